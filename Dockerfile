@@ -1,4 +1,4 @@
-# Builds the container image in one of two ways. (Release images come from tools/image, which does not need Docker.) To
+# Builds the container image in one of two ways. (Release images come from tools/package/image, which does not need Docker.) To
 # package an existing binary (target/release/quorumscale), which takes seconds:
 #
 #   docker build --target prebuilt -t quorumscale .
@@ -42,7 +42,8 @@ COPY . .
 # The build context does not include .git, so the commit has to be passed in.
 ARG QUORUMSCALE_COMMIT=
 ARG QUORUMSCALE_BUILD_TIME=
-RUN cargo build --profile dist --locked
+RUN cargo build --profile dist --locked && tools/package/notices >third-party-notices
 
 FROM runtime
 COPY --from=build /src/target/dist/quorumscale /usr/local/bin/quorumscale
+COPY --from=build /src/LICENSE /src/third-party-notices /usr/share/doc/quorumscale/

@@ -15,7 +15,7 @@
 # make audit      checks the dependencies' licenses, sources and advisories; OFFLINE=1 skips the advisories
 # make bench      runs the benchmarks, with NODES="100 300 1000" clients (docs/concepts/performance.md)
 # make deb        builds the Debian package in target/deb
-# make release    builds a release's packages, archives, images and checksums (tools/release);
+# make release    builds a release's packages, archives, images and checksums (tools/package/release);
 #                 PGO=1 adds profile-guided optimization
 
 # The captures are not part of the repository.
@@ -46,28 +46,26 @@ check-all:
 
 chaos:
 	@tools/check build
-	@CHAOS_SECONDS=$(SECONDS) CHAOS_REPLICAS=$(REPLICAS) CHAOS_ONLY=$(ONLY) CHAOS_SEED=$(SEED) CHAOS_DISTANCE=$(DISTANCE) tools/chaos
+	@CHAOS_SECONDS=$(SECONDS) CHAOS_REPLICAS=$(REPLICAS) CHAOS_ONLY=$(ONLY) CHAOS_SEED=$(SEED) CHAOS_DISTANCE=$(DISTANCE) tests/chaos/run
 
 abuse:
 	@tools/check build
-	@tools/abuse
+	@tests/abuse/run
 
 fuzz:
 	@tools/check test
-	@tools/fuzz $(or $(SECONDS),60)
+	@tests/fuzz/run $(or $(SECONDS),60)
 
 audit:
 	@tools/audit $(if $(OFFLINE),--offline)
 
 sim:
 	@tools/check test
-	@SIM_SEEDS=$(or $(SEEDS),100) SIM_SEED=$(SEED) tools/cargo test --release --locked \
-	  $(if $(AS_TESTED),--workspace --lib,-p quorumscale-simulation) \
-	  simulated_clusters_keep -- --nocapture
+	@SIM_SEEDS=$(or $(SEEDS),100) SIM_SEED=$(SEED) tools/cargo-test --lib simulated_clusters_keep -- --nocapture
 
 corpus:
 	@tools/check test
-	@tools/corpus $(POLICY_CORPUS)
+	@tests/corpus/run $(POLICY_CORPUS)
 
 bench:
 	@tools/check build
@@ -76,8 +74,8 @@ bench:
 deb:
 	@tools/check build
 	@tools/build optimized
-	@tools/deb
+	@tools/package/deb
 
 release:
 	@tools/check release
-	@tools/release
+	@tools/package/release

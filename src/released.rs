@@ -5,19 +5,22 @@
 
 #![allow(deprecated)]
 
+pub use quorumscale_diagnostics::metrics;
 pub use quorumscale_util::{Built, live, sensitive};
 
 /// The admin REST API.
 pub mod api {
     pub use quorumscale_api::{
-        COOKIE, Options, OutageSessions, PolicyMode, SESSION_LIFETIME, SocketUser, apikeys, authenticated, import,
-        limited, owner_of_login, preauthkeys, router, settings, sign_in_from_provider, types,
+        Options, OutageSessions, PolicyMode, SocketUser, apikeys, authenticated, import, limited, preauthkeys, router,
+        settings, types,
     };
+    pub use quorumscale_operations::login::owner_of_login;
+    pub use quorumscale_operations::session::{COOKIE, SESSION_LIFETIME, sign_in_from_provider};
 }
 
 /// The warnings that clients show to their users.
 pub mod client_messages {
-    pub use quorumscale_client_messages::{ClientMessages, MessageSettings, expiry_warning_start};
+    pub use quorumscale_policy::client_messages::{ClientMessages, MessageSettings, expiry_warning_start};
 }
 
 /// Raft replication, storage and backups.
@@ -51,7 +54,7 @@ pub mod config {
 
 /// The web console.
 pub mod console {
-    pub use quorumscale_console::router;
+    pub use quorumscale_server::console_router as router;
 }
 
 /// Tailscale's control protocol.
@@ -130,6 +133,13 @@ pub mod policy {
     };
     #[doc(hidden)]
     pub use quorumscale_policy::{Plan, Policies, Step, Told};
+}
+
+/// Starts and stops a replica.
+pub mod server {
+    #[doc(hidden)]
+    pub use quorumscale_server::leader_tasks;
+    pub use quorumscale_server::{StartError, check_files, run, wrong_files};
 }
 
 /// Tailnet-wide settings that the cluster stores.

@@ -10,7 +10,8 @@
 //! built (source/Cargo.toml). `cargo vendor --sync crates/librocksdb-sys/source/Cargo.toml`
 //! includes the crate.
 //!
-//! `ROCKSDB_LIB_DIR` names a directory with a `librocksdb.a` to use instead.
+//! `ROCKSDB_LIB_DIR` names a directory with a `librocksdb.a` to use instead. Otherwise, builds below
+//! `opt-level = 3` use an installed RocksDB if pkg-config finds one that fits: see [`link_installed`].
 
 use std::env;
 use std::error::Error;
@@ -84,13 +85,42 @@ fn main() -> Result<()> {
         None => {
             let directory = PathBuf::from(required("OUT_DIR")?);
             let optimization = if required("OPT_LEVEL")? == "3" { Optimization::Full } else { Optimization::Selective };
-            provide(&config, optimization, &directory)?;
+            // Packages must run on machines without that library.
+            if optimization == Optimization::Selective && link_installed(&directory).unwrap_or(false) {
+                return Ok(());
+            }
+provide(&config, optimization, &directory)?;
             directory
         }
     };
     println!("cargo:rustc-link-search=native={}", directory.display());
     println!("cargo:rustc-link-lib=static=rocksdb");
     link_cpp_library(&config)
+}
+
+/// Links the installed RocksDB if it has the minor version of the bindings and both compression
+/// methods that existing stores use. `ROCKSDB_NO_PKG_CONFIG=1` turns this off.
+fn link_installed(directory: &Path) -> Result<bool> {
+    let version = required("CARGO_PKG_VERSION")?;
+    let series = version.split_once('+').ok_or("no RocksDB version")?.1.trim_end_matches(char::is_numeric);
+    let mut search = pkg_config::Config::new();
+    let library = search.cargo_metadata(false).probe("rocksdb")?;
+    if !library.version.starts_with(series) {
+        return Ok(false);
+    }
+    // Running a program also shows that the loader finds the library.
+    let probe = directory.join("probe");
+    let mut compiler = cc::Build::new().try_get_compiler()?.to_command();
+    compiler.args(["probe.c", "-lrocksdb", "-o"]).arg(&probe);
+    compiler.args(library.include_paths.iter().map(|path| format!("-I{}", path.display())));
+    compiler.args(library.link_paths.iter().map(|path| format!("-L{}", path.display())));
+    if !compiler.status()?.success() || !Command::new(&probe).current_dir(directory).status()?.success() {
+        println!("cargo:warning=compiling RocksDB, because the installed one cannot be loaded or lacks LZ4 or Zstandard");
+        return Ok(false);
+    }
+    println!("cargo:warning=using the installed RocksDB {}", library.version);
+    search.cargo_metadata(true).probe("rocksdb")?;
+    Ok(true)
 }
 
 fn required(name: &str) -> Result<String> {

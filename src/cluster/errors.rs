@@ -1,6 +1,7 @@
 //! The errors that the cluster returns to its callers.
 
-use quorumscale_state::{Refused, ReplicaId};
+pub use quorumscale_cluster_types::Unavailable;
+use quorumscale_state::Refused;
 use std::path::PathBuf;
 
 /// A write failed, or its outcome is unknown.
@@ -12,45 +13,6 @@ pub enum WriteError {
     /// There is no leader with a quorum, or the leader didn't respond in time.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
-}
-
-/// The cluster is temporarily unable to serve the request.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum Unavailable {
-    /// There is no quorum. Nothing was written.
-    #[error(
-        "the cluster has no leader: fewer than a majority of its replicas can reach each other; start or reconnect \
-         the missing replicas (run \"cluster status\" on each one)"
-    )]
-    NoQuorum,
-    /// The request timed out. The command may or may not have been written.
-    #[error(
-        "the cluster did not respond within {0} s: the change may or may not have been applied; check before retrying"
-    )]
-    Timeout(u64),
-    /// The change is larger than the limit for messages between replicas. Nothing was written.
-    #[error("the change is too large: {0} bytes exceeds the limit of {limit}", limit = crate::write::PROPOSAL_LIMIT)]
-    TooLarge(usize),
-    /// The leader is rejecting writes, and nothing was written. The message includes the reason and the remedy.
-    #[error("{0}")]
-    Refused(String),
-    /// A member runs a release that cannot apply this change. Nothing was written.
-    #[error("replica {replica} runs {release}, which does not support {command}: upgrade it first")]
-    Mixed {
-        replica: ReplicaId,
-        release: String,
-        /// The command's name.
-        command: String,
-    },
-    /// There is a leader, but this replica has not applied its newest changes in time.
-    #[error("replica {0} is behind the leader: use another replica, or try again when \"cluster status\" shows no lag")]
-    Behind(ReplicaId),
-    /// This replica was removed from the cluster.
-    #[error("replica {0} was removed from the cluster: use another replica, and stop this one")]
-    Removed(ReplicaId),
-    /// This replica is shutting down.
-    #[error("this replica is stopping: use another replica")]
-    Stopping,
 }
 
 /// A failed membership change.

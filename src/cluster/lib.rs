@@ -76,6 +76,8 @@ pub use write::request_context::RequestContext;
 use futures::future::BoxFuture;
 use membership::MembershipChange;
 use quorumscale_state::{Batch, Command, Done, FeatureCommand, ReplicaId, State};
+use quorumscale_util::live::Live;
+use quorumscale_util::opaque::Opaque;
 use quorumscale_util::sensitive::Sensitive;
 use replica::Replica;
 use std::sync::{Arc, OnceLock};
@@ -94,7 +96,7 @@ pub struct Cluster {
 
 /// Stops the replica when the last handle is dropped, if it was not shut down before.
 struct RunningReplica {
-    replica: Arc<Replica>,
+    replica: Opaque<Arc<Replica>>,
     /// Set if this replica must not accept clients until its record is in the state.
     requires_record: OnceLock<()>,
     /// Deleted after the replica has stopped.
@@ -105,7 +107,7 @@ struct RunningReplica {
 impl RunningReplica {
     fn new(replica: Arc<Replica>) -> Self {
         Self {
-            replica,
+            replica: Opaque::new(replica),
             requires_record: OnceLock::new(),
             #[cfg(any(test, feature = "testing"))]
             _data_dir: None,
@@ -123,6 +125,12 @@ impl std::ops::Deref for RunningReplica {
 impl Drop for RunningReplica {
     fn drop(&mut self) {
         self.replica.abandon();
+    }
+}
+
+impl From<Cluster> for Live<Arc<State>> {
+    fn from(cluster: Cluster) -> Self {
+        Self::new(move || cluster.view())
     }
 }
 
@@ -340,7 +348,7 @@ impl Cluster {
     }
 
     /// Sets the YAML configuration that invited replicas copy. Only the first call has an effect.
-    pub fn share_configuration(&self, shared: impl Into<quorumscale_util::live::Live<Sensitive<String>>>) {
+    pub fn share_configuration(&self, shared: impl Into<Live<Sensitive<String>>>) {
         self.replica.reception.share_configuration(shared.into());
     }
 

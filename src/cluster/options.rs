@@ -1,5 +1,6 @@
 //! Options for a replica's cluster layer.
 
+pub use quorumscale_cluster_types::ConfiguredTiming;
 use quorumscale_state::{ReplicaId, Settings};
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -69,19 +70,4 @@ impl Options {
     /// The default time after which a follower without a leader starts an election, in addition to
     /// the lease that the follower gave its leader. On a LAN, the lease is as long as the upper bound here.
     pub const ELECTION_TIMEOUT: Range<Duration> = Duration::from_millis(300)..Duration::from_millis(450);
-}
-
-/// The timeouts that the configuration sets explicitly.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ConfiguredTiming {
-    pub heartbeat_interval: Option<Duration>,
-    pub election_timeout_min: Option<Duration>,
-    pub election_timeout_max: Option<Duration>,
-}
-
-impl ConfiguredTiming {
-    /// Returns true if either bound of the election timeout is set.
-    pub fn fixes_election_timeout(&self) -> bool {
-        self.election_timeout_min.is_some() || self.election_timeout_max.is_some()
-    }
 }

@@ -56,10 +56,10 @@ pub use settings::is_tailnet_wide;
 pub use suggestion::edit_distance;
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
-use quorumscale_client_messages::MessageSettings;
 use quorumscale_dns::authoritative::ZoneSettings;
 use quorumscale_dns::{Certificates, DnsSettings, ExtraRecord};
 use quorumscale_limits::Limits;
+use quorumscale_policy::client_messages::MessageSettings;
 use quorumscale_state::Allocation;
 use quorumscale_util::sensitive::Sensitive;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -350,10 +350,10 @@ pub struct ClusterConfig {
     /// cluster and waits for `cluster add` instead.
     pub peers: Vec<Peer>,
     /// Whether a replica without data belongs to a new or an existing cluster.
-    pub initial_state: quorumscale_cluster::InitialState,
+    pub initial_state: quorumscale_cluster_types::InitialState,
     /// Automatic membership, if this replica is a pod of a StatefulSet. In that case, `id` is the pod's first ID, and
     /// the running replica may have a later one.
-    pub stateful_set: Option<quorumscale_cluster::stateful_set::StatefulSet>,
+    pub stateful_set: Option<quorumscale_cluster_types::stateful_set::StatefulSet>,
     /// The file that holds the shared cluster secret (64 hex digits).
     pub secret_path: PathBuf,
     /// The file that holds the previous secret during a rotation.
@@ -372,13 +372,13 @@ pub struct ClusterConfig {
     /// The threshold above which a disk sync counts as slow. Zero disables the check.
     pub slow_sync: Duration,
     /// Controls whether the leader removes dead replicas.
-    pub autopilot: quorumscale_cluster::Autopilot,
+    pub autopilot: quorumscale_cluster_types::Autopilot,
     /// The backup schedule, or `None` if this replica doesn't save backups.
-    pub backup: Option<quorumscale_cluster::backup::BackupSchedule>,
+    pub backup: Option<quorumscale_cluster_types::backup::BackupSchedule>,
     /// A follower starts an election after a random timeout in this range without contact from the leader.
     pub election_timeout: std::ops::Range<Duration>,
     /// The timeouts that are set explicitly, and are therefore not derived from round-trip times.
-    pub timing: quorumscale_cluster::ConfiguredTiming,
+    pub timing: quorumscale_cluster_types::ConfiguredTiming,
     /// The replica that should lead whenever it is healthy.
     pub preferred_leader: Option<u64>,
     pub client_access: ClientAccessConfig,

@@ -1,8 +1,8 @@
 //! Propagates settings changes to the components that serve clients.
 
-use super::router_prober;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, Dns, LiveConfig};
+use quorumscale_controllers::router_prober;
 use quorumscale_dns::{DnsSettings, watch_extra_records};
 use quorumscale_netmap::{ClientSettings, Hub};
 use quorumscale_settings::restart_on_change;

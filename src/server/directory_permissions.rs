@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// Creates the data directory with mode 0700 and, if it is missing, the socket's directory with the access that
 /// `unix_socket_permission` requires. Permissions of the files inside come from the process umask: see
-/// [`crate::cli::run`].
+/// `cli::run`.
 pub fn prepare(config: &Config) -> Result<(), StartError> {
     let traversal = traversal_bits(config.unix_socket_permission);
     let (data, socket) = (&config.data_dir, directory_of(&config.unix_socket));

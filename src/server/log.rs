@@ -55,11 +55,18 @@ fn with_crate_names(targets: Targets) -> Targets {
 /// Returns the log targets that correspond to a module of the root crate.
 fn crate_paths(path: &str) -> impl Iterator<Item = String> {
     /// Modules whose code lives partly in a differently named crate.
-    const MOVED: [(&str, &str); 3] = [("web", "pages"), ("control", "http2"), ("import", "cluster::first_use")];
-    let moved = MOVED.into_iter().filter_map(move |(module, now)| match path.strip_prefix(module)? {
-        "" => Some(now.to_owned()),
-        rest if module == "web" => Some(format!("{now}{rest}")),
-        rest => now.ends_with(rest.strip_prefix("::")?).then(|| now.to_owned()),
+    const MOVED: [(&str, &str); 7] = [
+        ("control::http2", "http2"),
+        ("import::first_use", "cluster::first_use"),
+        ("metrics", "diagnostics::metrics"),
+        ("server", "certificates"),
+        ("server", "controllers"),
+        ("server", "diagnostics"),
+        ("web", "pages"),
+    ];
+    let moved = MOVED.into_iter().filter_map(move |(module, now)| match path.strip_prefix(module) {
+        Some(rest) => Some(format!("{now}{rest}")),
+        None => module.starts_with(path).then(|| now.to_owned()),
     });
     [path.to_owned(), format!("util::{path}")].into_iter().chain(moved).map(|path| format!("quorumscale_{path}"))
 }
@@ -77,7 +84,7 @@ mod tests {
         };
         assert!(logs_debug("", "quorumscale_state::apply"));
         assert!(logs_debug("::netmap", "quorumscale_netmap::stream"));
-        assert!(logs_debug("::server::acme", "quorumscale::server::acme::order"));
+        assert!(logs_debug("::server::acme", "quorumscale_certificates::acme::order"));
         assert!(logs_debug("::supervisor", "quorumscale_util::supervisor"));
         assert!(logs_debug("::web::login", "quorumscale_pages::login"));
         assert!(logs_debug("::control::http2", "quorumscale_http2::protocol"));

@@ -1,13 +1,15 @@
 //! Builds the HTTP router for each listener.
 
 use super::former_url::FormerUrl;
-use super::{acme, debug, relay};
-use crate::metrics;
+use super::relay;
 use axum::Extension;
 use axum::middleware::from_fn;
+use quorumscale_certificates::acme;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::journal::Journal;
 use quorumscale_config::{Config, LiveConfig, PolicySource};
+use quorumscale_diagnostics::debug;
+use quorumscale_diagnostics::metrics;
 use quorumscale_netmap::Hub;
 use quorumscale_oidc::Oidc;
 use quorumscale_policy::CompiledPolicies;
@@ -93,10 +95,7 @@ impl Components<'_> {
                 hosts.clone(),
             ));
         if config.console.enabled {
-            public = public.merge(quorumscale_web::inside(
-                quorumscale_console::router().layer(Extension(cluster.clone())),
-                hosts.clone(),
-            ));
+            public = public.merge(quorumscale_web::inside(console().layer(Extension(cluster.clone())), hosts.clone()));
         }
         if let Some(parts) = relay.filter(|parts| parts.listener.is_none()) {
             public = public.merge(parts.router());
@@ -140,4 +139,14 @@ fn hosts(config: &Config, cluster: &Cluster) -> quorumscale_web::KnownHosts {
 /// Returns the current server URL, which is used to build login links.
 pub(super) fn server_url(config: &LiveConfig) -> Live<String> {
     Live::derived(config, |config| config.server_url.as_str().to_owned())
+}
+
+/// Serves the console's files. With a [`Cluster`] as an extension, the console can check which replicas are running.
+pub fn console() -> axum::Router {
+    quorumscale_console::router().layer(axum::middleware::map_request(async |mut request: axum::extract::Request| {
+        if let Some(view) = request.extensions().get().map(Cluster::view) {
+            request.extensions_mut().insert(view);
+        }
+        request
+    }))
 }

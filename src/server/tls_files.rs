@@ -2,7 +2,7 @@
 //! don't notify this server.
 
 use super::StartError;
-use super::served_certificate::{ServedCertificate, acceptor};
+use quorumscale_certificates::served_certificate::{ServedCertificate, acceptor};
 use quorumscale_config::TlsFiles;
 use quorumscale_derp::{Certificate, CertificateError};
 use rustls::sign::CertifiedKey;

@@ -87,6 +87,10 @@ impl<K: Id, V> IdMap<K, V> {
         self.iter_from(K::of_number(0))
     }
 
+    pub fn keys(&self) -> impl Iterator<Item = K> {
+        self.iter().map(|(id, _)| id)
+    }
+
     pub fn values(&self) -> impl Iterator<Item = &V> {
         self.iter().map(|(_, value)| value)
     }

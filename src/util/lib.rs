@@ -7,13 +7,17 @@ pub mod clock;
 pub mod http_client;
 pub mod id_map;
 pub mod live;
+pub mod opaque;
 pub mod outbound;
 pub mod process;
 pub mod processor;
 pub mod request_id;
 pub mod sensitive;
+pub mod small_map;
 pub mod supervisor;
 pub mod text_file;
+pub mod time;
 pub mod timer_coalescing;
+pub mod udp;
 
 pub use built::Built;

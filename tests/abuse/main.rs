@@ -47,7 +47,7 @@ fn main() -> ExitCode {
 
 async fn run() -> Vec<Row> {
     let only = std::env::var("ABUSE_FLOODS").unwrap_or_default();
-    let cluster = Cluster::start_with(1, Settings { exclusive: true, ..Settings::default() }).await;
+    let cluster = Cluster::start(1).await;
     let owner = cluster.create_user(1, "owner");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &owner, "--reusable", "-e", "24h"]);
     let target = Target { address: cluster.address(1), key: server_key(&cluster.url(1)).await };

@@ -1,4 +1,4 @@
-//! Checks the OpenAPI documents with third-party tools; run it with `tools/api-test`. `schemathesis` looks for
+//! Checks the OpenAPI documents with third-party tools; run it with `tests/api/run`. `schemathesis` looks for
 //! responses that violate a document, and a client generated from the v1 document registers nodes.
 //!
 //! `API_TOOLS` is the directory that contains the tools. `API_SECONDS` limits each `schemathesis` run, and
@@ -15,9 +15,9 @@ use support::{Cluster, Settings, program};
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/api");
 
-/// Returns a command for a tool that `tools/api-test` installed.
+/// Returns a command for a tool that `tests/api/run` installed.
 fn tool(name: &str) -> Command {
-    let directory = std::env::var_os("API_TOOLS").expect("API_TOOLS is set: run tools/api-test");
+    let directory = std::env::var_os("API_TOOLS").expect("API_TOOLS is set: run tests/api/run");
     Command::new(PathBuf::from(directory).join(name))
 }
 
@@ -41,7 +41,7 @@ fn is_isolated() -> bool {
 
 /// Runs `schemathesis` on a version of the API, with its default checks and an optional configuration file.
 fn schemathesis(cluster: &Cluster, version: &str, config: Option<&str>) {
-    assert!(is_isolated(), "the replica would send requests to generated URLs: run tools/api-test");
+    assert!(is_isolated(), "the replica would send requests to generated URLs: run tests/api/run");
     let seconds = std::env::var("API_SECONDS").unwrap_or_else(|_| "90".into());
     let seed = std::env::var("API_SEED").unwrap_or_else(|_| "1".into());
     let config = config.map(|name| format!("--config-file={SOURCES}/{name}"));
@@ -53,7 +53,7 @@ fn schemathesis(cluster: &Cluster, version: &str, config: Option<&str>) {
             // `schemathesis` writes files to its working directory.
             .current_dir(cluster.dir())
             .env("SCHEMATHESIS_HOOKS", format!("{SOURCES}/hooks.py"))
-            .env("QUORUMSCALE", env!("CARGO_BIN_EXE_quorumscale"))
+            .env("QUORUMSCALE", crate::support::BINARY)
             .env("QUORUMSCALE_CONFIG", cluster.replica_dir(1).join("config.yaml")),
     );
     assert!(!cluster.log(1).contains("panicked"), "{}", cluster.log(1));

@@ -21,10 +21,10 @@ struct Running {
 }
 
 impl Stock {
-    /// Starts the clients, unless `QUORUMSCALE_CLIENTS` (the output directory of `tools/clients`) is unset.
+    /// Starts the clients, unless `QUORUMSCALE_CLIENTS` (the output directory of `tests/clients/build`) is unset.
     pub async fn start(cluster: &Cluster, replicas: u64, key: &str, history: &Arc<History>) -> Stock {
         if std::env::var_os("QUORUMSCALE_CLIENTS").is_none() {
-            println!("  (skipping stock clients: set QUORUMSCALE_CLIENTS to the output of tools/clients)");
+            println!("  (skipping stock clients: set QUORUMSCALE_CLIENTS to the output of tests/clients/build)");
             return Stock { running: None };
         }
         let fleet = Fleet::start(&[]);

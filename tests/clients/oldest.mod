@@ -1,4 +1,4 @@
-// The oldest Tailscale release that the server supports. "tools/clients oldest" builds the clients with this file.
+// The oldest Tailscale release that the server supports. "tests/clients/build oldest" builds the clients with this file.
 module quorumscale/tests/clients
 
 go 1.26.6

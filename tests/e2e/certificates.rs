@@ -22,7 +22,7 @@ async fn cluster() -> Cluster {
         "dns:\n  base_domain: net.example.com\n  authoritative:\n    listen_addr: ADDRESS:{DNS_PORT}\n    \
          name_servers: [vpn.example.com]\n    resolvers: [\"ADDRESS:{DNS_PORT}\"]\n"
     );
-    Cluster::start_with(3, Settings { config, exclusive: true, ..Settings::default() }).await
+    Cluster::start_with(3, Settings { config, ..Settings::default() }).await
 }
 
 /// The CA's resolver, which queries the name servers one after the other.

@@ -36,7 +36,7 @@ async fn headscale_symlink_behaves_the_same() {
     let cluster = Cluster::start(1).await;
     cluster.create_user(1, "alice");
     let link = cluster.dir().join("headscale");
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_quorumscale"), &link).expect("a link");
+    std::os::unix::fs::symlink(crate::support::BINARY, &link).expect("a link");
     let config = cluster.dir().join("node1/config.yaml");
     let output = std::process::Command::new(link).arg("-c").arg(config).args(["users", "list"]).output();
     let output = output.expect("the binary runs");

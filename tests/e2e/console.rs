@@ -62,7 +62,7 @@ async fn signed_in(cluster: &Cluster, replica: u64, role: &str) -> Chromium {
     browser
 }
 
-/// Saves a screenshot of each page if `QUORUMSCALE_SCREENSHOTS` names a directory. See `tools/console-test`.
+/// Saves a screenshot of each page if `QUORUMSCALE_SCREENSHOTS` names a directory. See `tests/console/run`.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_page_fits_and_is_accessible() {
     let cluster = Cluster::start(3).await;

@@ -12,10 +12,10 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const GRACE: Duration = Duration::from_secs(15);
 
 /// Starts three replicas in network namespaces.
-async fn cluster(exclusive: bool) -> Cluster {
+async fn cluster() -> Cluster {
     // Prevent a slow disk from triggering a leadership transfer.
     let cluster_config = "  slow_sync: 0\n".into();
-    Cluster::start_with(3, Settings { network: true, exclusive, cluster_config, ..Settings::default() }).await
+    Cluster::start_with(3, Settings { network: true, cluster_config, ..Settings::default() }).await
 }
 
 fn others(id: u64) -> [u64; 2] {
@@ -35,7 +35,7 @@ async fn status(url: &str, path: &str) -> u16 {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn isolated_replica_sheds_clients() {
-    let cluster = cluster(false).await;
+    let cluster = cluster().await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let server = server_key(&cluster.url(1)).await;
@@ -97,7 +97,7 @@ async fn isolated_replica_sheds_clients() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn deaf_leader_is_replaced() {
-    let cluster = cluster(false).await;
+    let cluster = cluster().await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
     cluster.network().drop_inbound(leader);
@@ -117,7 +117,7 @@ async fn deaf_leader_is_replaced() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn unreachable_leader_steps_down() {
-    let cluster = cluster(false).await;
+    let cluster = cluster().await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
     let has_problem = |id: u64, kind: &str| {
@@ -161,7 +161,7 @@ async fn unreachable_leader_steps_down() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn flapping_follower_is_not_disruptive() {
-    let cluster = cluster(true).await;
+    let cluster = cluster().await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let leader = cluster.leader(1).await;
@@ -191,7 +191,7 @@ async fn flapping_follower_is_not_disruptive() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn partitioned_followers_keep_leader() {
-    let cluster = cluster(true).await;
+    let cluster = cluster().await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
     let before = term(&cluster, leader);
@@ -208,7 +208,7 @@ async fn partitioned_followers_keep_leader() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn stock_client_skips_isolated_replica() {
-    let cluster = cluster(false).await;
+    let cluster = cluster().await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     // Dial plans differ by client: two of these six list the isolated replica first.

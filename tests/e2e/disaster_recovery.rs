@@ -164,7 +164,7 @@ async fn backups_resume_without_old_key_file() {
 #[ignore = "slow: make check-all"]
 async fn rolling_upgrade_keeps_scheduled_backups() {
     let release =
-        std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set: run tools/upgrade-test");
+        std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set: run tests/e2e/run-upgrade");
     let cluster_config = "  backup: { directory: ../backups, key_path: secret, interval: 1h }\n".to_owned();
     let settings = Settings { release: Some(release.into()), cluster_config, ..Settings::default() };
     let mut cluster = Cluster::start_with(3, settings).await;

@@ -63,7 +63,7 @@ async fn invite(page: &mut Page, address: &str) {
 async fn getting_started() {
     let network = Network::require();
     // Waits for tests that need the whole machine.
-    let _share = crate::support::Loopback::new().await;
+    let _share = crate::support::Loopback::new();
     let [first, second, third, shared] = [1, 2, 3, 200].map(|host| network.peer_address(host).to_string());
     let mut page = Page::open("docs/getting-started.md").on(network);
     page.fill("192.168.1.100", &shared);
@@ -266,7 +266,7 @@ async fn backups() {
     for (word, value) in [
         ("FILE", path("first.snapshot")),
         ("/var/lib/quorumscale/backups", path("backups")),
-        // Nothing listens there. `tools/minio-test` uses real storage.
+        // Nothing listens there. `tests/e2e/run-minio` uses real storage.
         ("https://minio.example.com:9000", format!("http://{}:9000", cluster.address_of(40))),
         ("ACCESS_KEY_ID", "id".into()),
         ("setup", format!("setup --address {}", cluster.address_of(7))),
@@ -423,7 +423,7 @@ async fn console_guide() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubernetes_operator_guide() {
-    // tools/operator-test covers the Helm commands and the manifests.
+    // tests/operator/run covers the Helm commands and the manifests.
     let cluster = Cluster::start(3).await;
     let page = Page::open("docs/guides/kubernetes-operator.md").with(&cluster);
     cluster.set_policy(1, &page.block("tagOwners"));

@@ -1,7 +1,7 @@
 //! Measures how soon writes succeed after a leader change. The targets are asserted at five times their value because
 //! test machines are busy. The measured times are printed.
 
-use crate::support::{Cluster, Settings, request};
+use crate::support::{Cluster, request};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -20,7 +20,7 @@ async fn create(url: &str, bearer: &str, name: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_resume_after_leader_kill() {
-    let mut cluster = Cluster::start_with(3, Settings { exclusive: true, ..Settings::default() }).await;
+    let mut cluster = Cluster::start(3).await;
     let bearer = format!("Bearer {}", cluster.ok(1, &["apikeys", "create"]));
     let mut times = Vec::new();
     for round in 0..ROUNDS {
@@ -42,7 +42,7 @@ async fn writes_resume_after_leader_kill() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_resume_after_leader_transfer() {
-    let cluster = Cluster::start_with(3, Settings { exclusive: true, ..Settings::default() }).await;
+    let cluster = Cluster::start(3).await;
     let key = cluster.ok(1, &["apikeys", "create"]);
     let bearer = format!("Bearer {key}");
     let mut gaps = Vec::new();

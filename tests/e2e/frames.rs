@@ -1,10 +1,10 @@
 //! Tailscale's own decoders must read both encodings of a large full map: separately compressed parts that are spliced
-//! together (`src/netmap/splice.rs`), and plain JSON for clients that request no compression.
+//! together (`src/features/netmap/splice.rs`), and plain JSON for clients that request no compression.
 
 use crate::support::{Cluster, Fleet, Machine, RustClient, Settings, Up, server_key};
 use futures::{StreamExt, stream};
 
-/// Enough peers to fill several blocks (`src/netmap/render/peer_blocks.rs`).
+/// Enough peers to fill several blocks (`src/features/netmap/render/peer_blocks.rs`).
 const OTHERS: usize = 150;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,7 +10,6 @@ const CHANGES: usize = 600;
 #[tokio::test(flavor = "multi_thread")]
 async fn replica_joins_after_log_purge() {
     let settings = Settings {
-        exclusive: true,
         // Snapshot often, so that the start of the log is purged before the new replica joins.
         cluster_config: "  snapshot_every: 100\n  keep_log: 20\n".into(),
         ..Settings::default()

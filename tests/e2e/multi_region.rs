@@ -1,5 +1,5 @@
 //! Replicas in different regions, as real processes behind delaying proxies. The simulation asserts on durations
-//! (`src/simulation/world/regions.rs`); the benchmarks here measure them for docs/guides/multi-region.md.
+//! (`src/testing/simulation/world/regions.rs`); the benchmarks here measure them for docs/guides/multi-region.md.
 
 mod benchmark;
 
@@ -87,7 +87,7 @@ async fn replica_joins_from_a_snapshot_at_300_ms() {
     cluster.cli(1, "cluster verify");
 }
 
-/// `tools/upgrade-test` builds the previous release and runs this test.
+/// `tests/e2e/run-upgrade` builds the previous release and runs this test.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs QUORUMSCALE_PREVIOUS"]
 async fn rolling_upgrade_keeps_elections_working() {

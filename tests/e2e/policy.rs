@@ -150,7 +150,7 @@ async fn newest_policy_file_wins() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn policy_change_reaches_1000_streams() {
-    let cluster = Cluster::start_with(3, Settings { exclusive: true, ..Settings::default() }).await;
+    let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     // Give each node few peers, to measure the policy change rather than a full mesh.
     let closed = r#"{"acls": [{"action": "accept", "src": ["x"], "dst": ["x:1"]}], "hosts": {"x": "100.64.0.1"}}"#;

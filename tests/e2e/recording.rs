@@ -65,7 +65,7 @@ async fn enforced_sessions_are_recorded_or_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: tools/slow-test"]
+#[ignore = "slow: tests/e2e/run-slow"]
 async fn unenforced_sessions_fail_open() {
     let net = Tailnet::start(&policy("accept", false)).await;
     net.echo("no-node").await;
@@ -85,7 +85,7 @@ async fn unenforced_sessions_fail_open() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: tools/slow-test"]
+#[ignore = "slow: tests/e2e/run-slow"]
 async fn second_recorder_takes_new_sessions() {
     let net = Tailnet::start(&policy("accept", true)).await;
     let mut older = net.add_recorder(13, DEVICE).await;
@@ -116,7 +116,7 @@ async fn second_recorder_takes_new_sessions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: tools/slow-test"]
+#[ignore = "slow: tests/e2e/run-slow"]
 async fn checked_sessions_are_recorded() {
     let net = Tailnet::start(&policy("check", true)).await;
     net.refuses(NO_RECORDER).await;
@@ -140,7 +140,7 @@ async fn checked_sessions_are_recorded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: tools/slow-test"]
+#[ignore = "slow: tests/e2e/run-slow"]
 async fn recording_survives_outages_and_restore() {
     let mut net = Tailnet::start(&policy("accept", true)).await;
     let mut node = net.add_recorder(13, DEVICE).await;
@@ -206,7 +206,7 @@ async fn rolling_upgrade_delays_recording() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MinIO: tools/minio-test"]
+#[ignore = "needs MinIO: tests/e2e/run-minio"]
 async fn minio_outage_and_crash_lose_nothing() {
     let net = Tailnet::start(&policy("accept", true)).await;
     let mut node = net.add_recorder(13, None).await;

@@ -18,7 +18,7 @@ const FAILED_KEYS: &str = "limits:\n  failed_keys_per_minute: 60000\n";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_use_key_admits_one_of_1000() {
-    let settings = Settings { exclusive: true, config: FAILED_KEYS.into(), ..Settings::default() };
+    let settings = Settings { config: FAILED_KEYS.into(), ..Settings::default() };
     let cluster = Cluster::start_with(3, settings).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice]);
@@ -52,7 +52,7 @@ async fn single_use_key_admits_one_of_1000() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn registrations_survive_leader_kill() {
-    let mut cluster = Cluster::start_with(3, Settings { exclusive: true, ..Settings::default() }).await;
+    let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let server = server_key(&cluster.url(1)).await;
@@ -191,7 +191,7 @@ fn assert_registered_once(machines: &[Machine], nodes: &[Value]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn swarm_fleet_follows_policy() {
-    let cluster = Cluster::start_with(1, crate::support::Settings { exclusive: true, ..Default::default() }).await;
+    let cluster = Cluster::start(1).await;
     let line = format!(
         "debug swarm --policy fleet -n 1300 --connected 100 --rounds 3 --flaps 1 --settle 0s --wait 1m --keep -o json --servers {}",
         cluster.url(1)
@@ -218,7 +218,7 @@ async fn swarm_measures_quorum_recovery() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn swarm_scales_past_open_file_limit() {
-    let cluster = Cluster::start_with(1, crate::support::Settings { exclusive: true, ..Default::default() }).await;
+    let cluster = Cluster::start(1).await;
     let key = cluster.cli(1, &format!("preauthkeys create --reusable --user {}", cluster.create_user(1, "alice")));
     let swarm = |files: u32| {
         let script = format!(
@@ -226,7 +226,7 @@ async fn swarm_scales_past_open_file_limit() {
              --auth-key {key} --servers {}",
             cluster.url(1)
         );
-        std::process::Command::new("sh").args(["-c", &script, env!("CARGO_BIN_EXE_quorumscale")]).output().expect("sh")
+        std::process::Command::new("sh").args(["-c", &script, crate::support::BINARY]).output().expect("sh")
     };
     let output = swarm(500);
     let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));

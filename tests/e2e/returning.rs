@@ -1,7 +1,7 @@
 //! Measures how soon a restarted replica serves clients. Until the cluster has recorded its restart, it must reject the
 //! upgrade instead of keeping clients waiting.
 
-use crate::support::{Cluster, Machine, Session, Settings, server_key};
+use crate::support::{Cluster, Machine, Session, server_key};
 use std::time::{Duration, Instant};
 
 const ROUNDS: usize = 5;
@@ -15,7 +15,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_replica_serves_quickly() {
-    let mut cluster = Cluster::start_with(3, Settings { exclusive: true, ..Settings::default() }).await;
+    let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let noise = server_key(&cluster.url(1)).await;

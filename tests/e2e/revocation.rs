@@ -128,7 +128,7 @@ async fn stock_client_cannot_outlast_its_expiry() {
     eventually("the peer lists the laptop as expired", TIMEOUT, is_shown_expired).await;
 }
 
-/// `tools/upgrade-test` builds the previous release and runs this test.
+/// `tests/e2e/run-upgrade` builds the previous release and runs this test.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the binary of 0.2.0 in QUORUMSCALE_PREVIOUS"]
 async fn rolling_upgrade_keeps_access_then_enforces_revocations() {

@@ -24,7 +24,7 @@ pub struct Machines {
 impl Machines {
     pub async fn new() -> Machines {
         let dir = tempfile::Builder::new().prefix("quorumscale-").tempdir().expect("a directory");
-        Machines { environment: Vec::new(), network: None, loopback: Loopback::new().await, dir }
+        Machines { environment: Vec::new(), network: None, loopback: Loopback::new(), dir }
     }
 
     /// Returns machines in network namespaces on one bridge.

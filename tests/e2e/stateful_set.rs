@@ -24,7 +24,7 @@ struct Pods {
 impl Pods {
     /// Starts three pods, and creates a cluster with the user alice.
     async fn start_three() -> Self {
-        let loopback = Loopback::new().await;
+        let loopback = Loopback::new();
         let [a, b, c, _] = loopback.address(1).octets();
         let (dir, host) = (tempfile::tempdir().unwrap(), format!("{a}.{b}.{c}.1{{ordinal}}"));
         let mut pods = Self { running: BTreeMap::new(), dir, host, _loopback: loopback };

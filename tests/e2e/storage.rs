@@ -188,7 +188,7 @@ fn corrupt_a_user(store: &std::path::Path) {
 async fn clients_cannot_use_the_last_file_descriptors() {
     use tokio::io::AsyncReadExt;
 
-    let mut cluster = Cluster::start_with(1, Settings { exclusive: true, ..Settings::default() }).await;
+    let mut cluster = Cluster::start(1).await;
     cluster.limit_open_files(1, 400);
     let mut connections = Vec::new();
     for _ in 0..500 {

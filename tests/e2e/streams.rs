@@ -1,7 +1,7 @@
 //! Map streams during replica shutdowns, crashes and restarts. Streams on the affected replica move quickly, and all
 //! others stay open. `Watchers` reconnect like stock clients.
 
-use crate::support::{Cluster, Machine, Settings, Watchers, eventually, server_key};
+use crate::support::{Cluster, Machine, Watchers, eventually, server_key};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -140,7 +140,7 @@ const STREAMS: usize = 1000;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn graceful_stop_drains_1000_streams() {
-    let mut cluster = Cluster::start_with(3, Settings { exclusive: true, ..Settings::default() }).await;
+    let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader(1).await;
     // Use an empty policy, because a full mesh would send a million peer entries at startup.
     let policy = cluster.dir().join("policy.hujson");
@@ -170,7 +170,7 @@ async fn graceful_stop_drains_1000_streams() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stopping_all_replicas_is_fast() {
-    let mut cluster = Cluster::start_with(3, Settings { exclusive: true, ..Settings::default() }).await;
+    let mut cluster = Cluster::start(3).await;
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, r#"{"acls": []}"#).expect("a policy file");
     cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("a UTF-8 path")]);

@@ -1,4 +1,4 @@
-"""Access to the Kubernetes control plane that tools/helm-test starts."""
+"""Access to the Kubernetes control plane that tests/helm/run starts."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-//! `tools/keycloak-test`: logins, refreshes and federation against a real Keycloak, with three replicas and stock clients.
+//! `tests/keycloak/run`: logins, refreshes and federation against a real Keycloak, with three replicas and stock clients.
 //!
 //! Keycloak is slow to start, so the scenarios are steps of one test.
 

@@ -27,8 +27,8 @@ impl Keycloak {
     /// Starts a server whose realm has these users, all in the group `staff`. Each refresh token is valid once.
     pub async fn start(users: &[&str]) -> Self {
         let home =
-            PathBuf::from(std::env::var_os("KEYCLOAK_HOME").expect("KEYCLOAK_HOME is set: run tools/keycloak-test"));
-        let (loopback, dir) = (Loopback::new().await, tempfile::tempdir().expect("a directory"));
+            PathBuf::from(std::env::var_os("KEYCLOAK_HOME").expect("KEYCLOAK_HOME is set: run tests/keycloak/run"));
+        let (loopback, dir) = (Loopback::new(), tempfile::tempdir().expect("a directory"));
         let address = loopback.address(1);
         let mut command = java(&home);
         command.args(["start", "--optimized", "--http-enabled=true", "--hostname-strict=false", "--cache=local"]);

@@ -1,5 +1,5 @@
 // Package operator tests Tailscale's Kubernetes operator, installed with its own Helm chart, against a real API server
-// and three replicas. Run it with tools/operator-test.
+// and three replicas. Run it with tests/operator/run.
 //
 // The tests share one cluster and run one at a time. The policy and most manifests come from
 // docs/guides/kubernetes-operator.md.
@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// runAll leaves its processes running. They exit with the PID namespace of tools/operator-test.
+// runAll leaves its processes running. They exit with the PID namespace of tests/operator/run.
 func runAll(m *testing.M) error {
 	steps := []func() error{
 		requireLoopbackOnly, createNetwork, startCA, startTailnet, startKubelet, startBackend, installOperator, startLaptop,
@@ -61,11 +61,11 @@ func requireLoopbackOnly() error {
 	}
 	for _, link := range interfaces {
 		if link.Flags&net.FlagUp != 0 && link.Flags&net.FlagLoopback == 0 {
-			return errors.New("these tests need a network namespace with only loopback: run tools/operator-test")
+			return errors.New("these tests need a network namespace with only loopback: run tests/operator/run")
 		}
 	}
 	if os.Getenv("OPERATOR_TEST_DIR") == "" {
-		return errors.New("OPERATOR_TEST_DIR is not set: run tools/operator-test")
+		return errors.New("OPERATOR_TEST_DIR is not set: run tests/operator/run")
 	}
 	return os.Mkdir(workPath("logs"), 0o700)
 }
@@ -131,7 +131,7 @@ func startLaptop() error {
 	})
 }
 
-// program returns the path of a file that tools/operator-test built.
+// program returns the path of a file that tests/operator/run built.
 func program(name string) string {
 	return filepath.Join(os.Getenv("OPERATOR_TEST_PROGRAMS"), name)
 }

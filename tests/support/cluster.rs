@@ -12,7 +12,6 @@ use std::net::Ipv4Addr;
 use std::process::{Command, Output};
 use std::time::Duration;
 use tempfile::TempDir;
-use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// How long to wait for a cluster to become healthy.
 const HEALTHY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -20,19 +19,9 @@ const HEALTHY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Allows time for a graceful shutdown, which transfers leadership and drains clients.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Tests share this lock to run in parallel. Those that need the whole machine take it exclusively.
-static HOST: RwLock<()> = RwLock::const_new(());
-
-enum HostLock {
-    Shared { _guard: RwLockReadGuard<'static, ()> },
-    Exclusive { _guard: RwLockWriteGuard<'static, ()> },
-}
-
 /// Options for a test cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// Prevents other clusters from running at the same time. Intended for load tests.
-    pub exclusive: bool,
     /// Extra configuration for every replica. `ADDRESS` is replaced with the replica's address.
     pub config: String,
     /// The initial contents of each replica's `policy.hujson`. The file is used only if `config` refers to it.
@@ -78,7 +67,6 @@ pub struct Cluster {
     network: Option<Network>,
     distances: Option<Distances>,
     dir: TempDir,
-    _host_lock: HostLock,
 }
 
 impl Cluster {
@@ -88,10 +76,6 @@ impl Cluster {
     }
 
     pub async fn start_with(size: u64, settings: Settings) -> Cluster {
-        let host_lock = match settings.exclusive {
-            true => HostLock::Exclusive { _guard: HOST.write().await },
-            false => HostLock::Shared { _guard: HOST.read().await },
-        };
         raise_file_limit();
         let network = settings.network.then(Network::require);
         assert!(!settings.network || settings.distance.is_none(), "the delaying proxies only work on loopback");
@@ -105,7 +89,6 @@ impl Cluster {
             secret: hex::encode(rand::random::<[u8; 32]>()),
             settings,
             dir: tempfile::Builder::new().prefix("quorumscale-").tempdir().expect("a directory"),
-            _host_lock: host_lock,
         };
         for id in 1..=size {
             cluster.create_replica(id);
@@ -569,14 +552,12 @@ fn addresses(network: Option<&Network>, [a, b]: [u8; 2], id: u64) -> (Ipv4Addr, 
 /// Loopback addresses for tests that start their own servers.
 pub struct Loopback {
     octets: [u8; 2],
-    _host_lock: HostLock,
 }
 
 impl Loopback {
     /// Picks a loopback network that no other test uses.
-    pub async fn new() -> Loopback {
-        let _host_lock = HostLock::Shared { _guard: HOST.read().await };
-        Loopback { octets: free_network(), _host_lock }
+    pub fn new() -> Loopback {
+        Loopback { octets: free_network() }
     }
 
     pub fn address(&self, n: u64) -> Ipv4Addr {

@@ -1,4 +1,4 @@
-//! A real MinIO server with one bucket. `tools/minio-test` installs it.
+//! A real MinIO server with one bucket. `tests/e2e/run-minio` installs it.
 
 use super::http::request;
 use super::process::Process;
@@ -92,7 +92,7 @@ impl Minio {
 }
 
 fn spawn(address: Ipv4Addr, dir: &TempDir) -> Process {
-    let binary = std::env::var_os("QUORUMSCALE_MINIO").expect("QUORUMSCALE_MINIO is set: run tools/minio-test");
+    let binary = std::env::var_os("QUORUMSCALE_MINIO").expect("QUORUMSCALE_MINIO is set: run tests/e2e/run-minio");
     let mut command = Command::new(binary);
     command.arg("server").arg(dir.path().join("data")).args(["--address", &format!("{address}:9000")]);
     command.env("HOME", dir.path()).env("MINIO_UPDATE", "off").env("MINIO_BROWSER", "off");

@@ -1,8 +1,14 @@
-//! Client programs that `tools/clients` builds outside of Cargo.
+//! The server under test, and the client programs that `tests/clients/build` builds outside of Cargo.
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
+
+/// The server under test. `tools/cargo-test` selects the one that `make up` runs.
+pub const BINARY: &str = match option_env!("TESTED_BINARY") {
+    Some(path) => path,
+    None => env!("CARGO_BIN_EXE_quorumscale"),
+};
 
 /// Returns the path of `tsclient`, `tailscale`, `tailscaled`, `rust-client`, the OIDC provider's script or Headscale's
 /// example configuration. The first call builds them unless `make test` already has.
@@ -14,18 +20,18 @@ pub fn program(name: &str) -> PathBuf {
     });
     let oldest = oldest_clients().filter(|_| ["tsclient", "tailscale", "tailscaled"].contains(&name));
     let path = oldest.as_ref().unwrap_or(directory).join(name);
-    assert!(path.is_file(), "{} is missing: run tools/clients", path.display());
+    assert!(path.is_file(), "{} is missing: run tests/clients/build", path.display());
     path
 }
 
-/// Returns the directory of the oldest supported Go clients, if `tools/oldest-client-test` is running the tests.
+/// Returns the directory of the oldest supported Go clients, if `tests/e2e/run-oldest-client` is running the tests.
 fn oldest_clients() -> Option<PathBuf> {
     std::env::var_os("QUORUMSCALE_OLDEST_CLIENTS").map(PathBuf::from)
 }
 
 fn build() -> PathBuf {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/clients");
-    let output = Command::new(script).stderr(Stdio::inherit()).output().expect("tools/clients runs");
-    assert!(output.status.success(), "tools/clients failed");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/build");
+    let output = Command::new(script).stderr(Stdio::inherit()).output().expect("tests/clients/build runs");
+    assert!(output.status.success(), "tests/clients/build failed");
     PathBuf::from(String::from_utf8_lossy(&output.stdout).trim())
 }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The server under test.
-const BINARY: &str = env!("CARGO_BIN_EXE_quorumscale");
+use crate::support::BINARY;
 
 /// The path at which Debian installs libfaketime.
 const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";

@@ -1,4 +1,4 @@
-//! Written by tools/rocksdb-bindings.
+//! Written by crates/librocksdb-sys/generate-bindings.
 
 #[repr(C)]
 #[derive(Copy, Clone)]

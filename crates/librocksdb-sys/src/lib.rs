@@ -1,7 +1,8 @@
 //! The functions of RocksDB's C header `rocksdb/c.h`.
 //!
-//! `src/bindings.rs` is generated, and is in the repository so that a build needs no libclang. `tools/rocksdb-bindings`
-//! writes it anew for another version of RocksDB.
+//! `src/bindings.rs` is generated from that header by the build script of rust-rocksdb's `librocksdb-sys`. The header is
+//! copyright Facebook, Inc. and the LevelDB Authors, and is used under the Apache-2.0 and BSD-3-Clause licenses. The
+//! bindings are in the repository so that a build needs no libclang, and `generate-bindings` updates them.
 
 // Linked for RocksDB, which calls them.
 use lz4_sys as _;

@@ -2,7 +2,7 @@ apiVersion: v2
 name: quorumscale
 description: A highly available Tailscale control server
 type: application
-# tools/helm-package sets both versions to the server's.
+# tools/package/helm sets both versions to the server's.
 version: 0.4.0
 appVersion: 0.4.0
 kubeVersion: ">=1.27.0-0"

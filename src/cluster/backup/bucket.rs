@@ -4,9 +4,9 @@
 use super::directory::SavedBackup;
 use super::file::{self, Decoded};
 use super::names::BackupNames;
-use super::s3::{S3Client, S3Location, S3Url};
 use super::{BackupError, EncryptionKey};
 use bytes::{Buf, Bytes};
+use quorumscale_s3::{S3Client, S3Location, S3Url};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};

@@ -13,9 +13,9 @@ use aead_stream::{DecryptorBE32, EncryptorBE32};
 use argon2::{Algorithm, Argon2, Params, Version};
 use chacha20poly1305::aead::Payload;
 use chacha20poly1305::{ChaCha20Poly1305, Key};
+pub use quorumscale_cluster_types::backup::EncryptionKey;
 use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;
 
@@ -34,41 +34,6 @@ const HEADER_LIMIT: usize = 4096;
 const COST: Cost = Cost { memory_kib: 64 << 10, passes: 3, lanes: 4 };
 /// Higher costs are rejected. No release has ever used them.
 const MAX_COST: Cost = Cost { memory_kib: 1 << 20, passes: 16, lanes: 16 };
-
-/// The key or passphrase that encrypts a backup.
-#[derive(Clone, PartialEq, Eq)]
-pub enum EncryptionKey {
-    Passphrase(Sensitive<String>),
-    /// The 32 bytes of a key file, which "generate secret" creates.
-    Key(Sensitive<[u8; 32]>),
-}
-
-impl EncryptionKey {
-    /// Reads the key from a key file.
-    pub fn from_file(path: &Path) -> Result<Self, BackupError> {
-        let bytes = std::fs::read(path).map(Sensitive::new);
-        let bytes = bytes.map_err(|source| BackupError::Io { path: path.to_owned(), source })?;
-        let text = Sensitive::new(String::from_utf8_lossy(&bytes).into_owned());
-        Self::from_hex(&text)
-            .ok_or_else(|| BackupError::NotAKey { path: path.to_owned(), characters: text.trim().chars().count() })
-    }
-
-    /// Parses a key of 64 hexadecimal digits.
-    pub fn from_hex(text: &str) -> Option<Self> {
-        let mut key = Sensitive::new([0; 32]);
-        hex::decode_to_slice(text.trim(), &mut *key).ok()?;
-        Some(Self::Key(key))
-    }
-}
-
-impl fmt::Debug for EncryptionKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            EncryptionKey::Passphrase(_) => "Passphrase(redacted)",
-            EncryptionKey::Key(_) => "Key(redacted)",
-        })
-    }
-}
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 struct Header {

@@ -1,8 +1,8 @@
 //! Finds and downloads a backup in S3-compatible storage for a restore.
 
 use super::bucket::read_object;
-use super::s3::{S3Client, S3Location, S3Url};
 use super::{Backup, BackupError, EncryptionKey, names};
+use quorumscale_s3::{S3Client, S3Location, S3Url};
 use quorumscale_state::Time;
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Tests backups against a mock of S3 that can misbehave. `tools/minio-test` uses a real server.
+//! Tests backups against a mock of S3 that can misbehave. `tests/e2e/run-minio` uses a real server.
 
 use super::bucket::BackupBucket;
 use super::names::BackupNames;

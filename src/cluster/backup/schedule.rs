@@ -4,16 +4,15 @@
 //! status. Backups on a lost replica therefore stop counting, and another replica saves a new one.
 
 use super::directory::SavedBackup;
-use super::{BackupError, EncryptionKey, S3Location};
 use crate::backup::ScheduledBackups;
 use crate::health::clock_skew::PeerClocks;
 use crate::peer::ConnectionPurpose;
 use crate::peer_monitor::{ProbeResults, Prober, Quorum};
 use crate::raft::node::RaftNode;
 use crate::{BackupStatus, LastBackup, wire};
+pub use quorumscale_cluster_types::backup::{BackupSchedule, KeySource};
 use quorumscale_state::{CLOCK_TOLERANCE, ReplicaId, Time};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -24,35 +23,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum grace period during which an unresponsive replica's backups still count, and during which a replica
 /// whose backup failed is not retried.
 const MAX_GRACE: Duration = Duration::from_secs(600);
-
-/// The configuration section `cluster.backup`. At least one of `directory` and `s3` is set.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BackupSchedule {
-    /// The interval between backups of the cluster.
-    pub interval: Duration,
-    /// How many backups are kept in each destination; at least 1.
-    pub keep: usize,
-    pub key: KeySource,
-    pub directory: Option<PathBuf>,
-    pub s3: Option<S3Location>,
-}
-
-/// The source of the key that encrypts scheduled backups.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum KeySource {
-    /// A file, which is read each time the key is needed.
-    File(PathBuf),
-    Value(EncryptionKey),
-}
-
-impl KeySource {
-    pub(super) fn load(&self) -> Result<EncryptionKey, BackupError> {
-        match self {
-            Self::File(path) => EncryptionKey::from_file(path),
-            Self::Value(key) => Ok(key.clone()),
-        }
-    }
-}
 
 /// Why a replica could not be asked to save a backup.
 #[derive(Debug, thiserror::Error)]

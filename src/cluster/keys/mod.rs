@@ -14,10 +14,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
 use chacha20poly1305::{ChaCha20Poly1305, Key, Nonce};
+pub use quorumscale_cluster_types::KeysError;
 use quorumscale_state::ServerKeys;
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use quorumscale_util::sensitive::Sensitive;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 /// The length of a ChaCha20-Poly1305 nonce, which precedes the ciphertext.
@@ -25,25 +26,6 @@ const NONCE_BYTES: usize = 12;
 
 /// Stands in for the cluster ID when data is not bound to one cluster.
 const ANY_CLUSTER: &str = "";
-
-/// An error with the server's keys.
-#[derive(Debug, thiserror::Error)]
-pub enum KeysError {
-    /// The keys were encrypted with another shared secret.
-    #[error(
-        "cannot decrypt the cluster's keys with the secret in {0}: either the secret or the data directory belongs to \
-         another cluster; copy the correct secret to that file"
-    )]
-    WrongSecret(PathBuf),
-    /// This release cannot read the encrypted keys.
-    #[error("the cluster's encrypted keys are malformed ({0}): they were written by another release, or are damaged")]
-    Malformed(&'static str),
-    /// The file at `noise.private_key_path` is not a key file.
-    #[error(
-        "noise.private_key_path: {path}: {reason}; fix the file, or remove it to have the cluster generate a new key"
-    )]
-    Import { path: PathBuf, reason: String },
-}
 
 /// The server's keys, decrypted.
 pub(super) struct Keyring {

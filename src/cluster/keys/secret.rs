@@ -1,6 +1,7 @@
 //! The cluster's shared secret: the only thing that an operator has to copy to a new replica.
 
 use crate::keys::derive;
+pub use quorumscale_cluster_types::SecretError;
 use quorumscale_util::sensitive::Sensitive;
 use std::fmt;
 use std::fs;
@@ -13,32 +14,6 @@ use std::path::{Path, PathBuf};
 pub struct Secret {
     bytes: Sensitive<[u8; 32]>,
     path: PathBuf,
-}
-
-/// Why the secret's file cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum SecretError {
-    /// The file does not contain a secret.
-    #[error(
-        "cluster.secret_path: {path}: not a cluster secret (expected 64 hex digits, got {got} characters); \
-         copy the file from another replica"
-    )]
-    Malformed { path: PathBuf, got: usize },
-    /// The file cannot be read or created.
-    #[error("cluster.secret_path: {path}: {source}")]
-    Io { path: PathBuf, source: std::io::Error },
-    /// The file is missing. During a rotation, both files must exist and neither is created.
-    #[error(
-        "{0} does not exist: both secret files are required while cluster.previous_secret_path is set; copy the file \
-         from another replica"
-    )]
-    Missing(PathBuf),
-    /// Both files contain the same secret.
-    #[error(
-        "cluster.secret_path {0} and cluster.previous_secret_path {1} contain the same secret: write a new one to the \
-         first file (see \"generate secret\"), or remove cluster.previous_secret_path"
-    )]
-    Same(PathBuf, PathBuf),
 }
 
 /// The secrets that a replica accepts: normally one, or two during a rotation.

@@ -5,6 +5,7 @@ use crate::membership::{MembershipChange, MembershipChanges};
 use crate::raft::node::RaftNode;
 use crate::write::Writer;
 use openraft::ServerState;
+pub use quorumscale_cluster_types::{Autopilot, LEAST_MIN_QUORUM};
 use quorumscale_state::{AdminAction, Command, Origin, ReplicaId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,30 +17,6 @@ use tokio::time::Instant;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A member that responded within this time counts as alive.
 const ALIVE: Duration = Duration::from_secs(10);
-/// With fewer voters than this, the loss of one more would cost the quorum.
-pub const LEAST_MIN_QUORUM: usize = 3;
-
-/// The configuration section `cluster.autopilot`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Autopilot {
-    /// Whether dead replicas are removed at all.
-    pub cleanup_dead_servers: bool,
-    /// How long a replica must be out of contact with the leader to count as dead.
-    pub dead_server_last_contact_threshold: Duration,
-    /// The number of voters that autopilot always keeps. A value below `LEAST_MIN_QUORUM` has no
-    /// effect.
-    pub min_quorum: usize,
-}
-
-impl Default for Autopilot {
-    fn default() -> Self {
-        Self {
-            cleanup_dead_servers: false,
-            dead_server_last_contact_threshold: Duration::from_secs(24 * 3600),
-            min_quorum: LEAST_MIN_QUORUM,
-        }
-    }
-}
 
 /// A member as the leader sees it.
 #[derive(Clone, Copy, Debug)]

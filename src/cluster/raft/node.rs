@@ -9,6 +9,7 @@ use crate::{Options, PeerContact};
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use quorumscale_state::{ReplicaId, Standing};
+use quorumscale_util::opaque::Opaque;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub struct RaftNode {
     id: ReplicaId,
     incarnation: u64,
     options: Options,
-    raft: Raft,
+    raft: Opaque<Raft>,
     feed: Arc<Feed>,
     links: Arc<PeerConnections>,
     runtime: Handle,
@@ -44,7 +45,7 @@ impl RaftNode {
             id: options.id,
             incarnation: rand::random(),
             options,
-            raft,
+            raft: Opaque::new(raft),
             feed,
             links,
             runtime: Handle::current(),

@@ -175,7 +175,7 @@ impl Bootstrap {
     /// Returns an error if `cluster.initial_state` indicates an existing cluster.
     fn check_may_bootstrap(&self) -> Result<(), StartError> {
         let data_dir = &self.node.options().data_dir;
-        if self.node.options().initial_state.may_bootstrap(data_dir) {
+        if super::initial_state::may_bootstrap(self.node.options()) {
             return Ok(());
         }
         Err(StartError::Config(format!(

@@ -1,11 +1,9 @@
 //! Tracks the number of replicas that the StatefulSet should have.
 
+pub use quorumscale_cluster_types::stateful_set::MAX_REPLICAS;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-
-/// The maximum number of replicas. More voters would only slow down writes.
-pub const MAX_REPLICAS: u64 = 9;
 
 /// How long an announced number takes precedence. The kubelet takes a minute or two to update a mounted file.
 const ANNOUNCEMENT_LIFETIME: Duration = Duration::from_secs(300);

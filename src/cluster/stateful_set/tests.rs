@@ -8,8 +8,10 @@ use crate::keys::secret::Secrets;
 use crate::store::Store;
 use crate::testing::{TIMEOUT, create, eventually, record, settings, survive_fatal_errors};
 use crate::{MembershipError, has_data, wire};
+use quorumscale_state::Time;
 use quorumscale_state::{COMMAND_FORMAT, ReplicaId};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 

@@ -126,7 +126,7 @@ impl Disk {
     }
 
     fn try_open(path: &Path) -> Result<Self, StoreError> {
-        std::fs::create_dir_all(path).map_err(|e| StoreError::opening(path, &e))?;
+        std::fs::create_dir_all(path).map_err(|e| super::open_error(path, &e))?;
         let mut options = Options::default();
         options.create_if_missing(true);
         options.create_missing_column_families(true);
@@ -137,7 +137,7 @@ impl Disk {
         options.set_stats_persist_period_sec(0);
         options.set_keep_log_file_num(2);
         options.set_max_log_file_size(ENGINE_LOG_LIMIT);
-        let opening = |error: std::io::Error| StoreError::opening(path, &error);
+        let opening = |error: std::io::Error| super::open_error(path, &error);
         let (mark, synced) = SyncMarker::open(path).map_err(opening)?;
         // After a power failure, any page that was not synced may be missing. The log is recovered
         // up to the first missing page, which must include everything that was synced. If the
@@ -148,7 +148,7 @@ impl Disk {
         });
         wal_gap::mark(path).map_err(opening)?;
         let families = ColumnFamily::ALL.map(|f| ColumnFamilyDescriptor::new(f.name(), f.options()));
-        let db = DB::open_cf_descriptors(&options, path, families).map_err(|e| StoreError::opening(path, &e))?;
+        let db = DB::open_cf_descriptors(&options, path, families).map_err(|e| super::open_error(path, &e))?;
         let recovered = db.latest_sequence_number();
         if let Some(lost) = synced.and_then(|synced| synced.checked_sub(recovered)).filter(|lost| *lost > 0) {
             return Err(StoreError::Lost { path: path.to_owned(), lost });

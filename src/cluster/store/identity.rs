@@ -23,7 +23,7 @@ impl StoredReplica {
         if !has_data(data_dir) {
             return Ok(None);
         }
-        let unreadable = |error: io::Error| StoreError::reading(data_dir, &error);
+        let unreadable = |error: io::Error| super::read_error(data_dir, &error);
         let disk = Disk::open(&data_dir.join(DIRECTORY))?;
         let Some(id) = disk.owner(data_dir)? else { return Ok(None) };
         disk.check_identity(data_dir, id, DATA_FORMAT)?;

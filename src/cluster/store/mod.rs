@@ -35,6 +35,8 @@ pub use disk::{ColumnFamily, Pair};
 pub use identity::StoredReplica;
 pub use install::SnapshotReceiver;
 pub use offline::{InitialContents, OfflineStore, StoreContents};
+pub use quorumscale_cluster_types::REPLACE;
+pub use quorumscale_cluster_types::StoreError;
 pub use record_check::{RecordCheck, RecordChecker};
 #[cfg(test)]
 pub use snapshot::Rows as SnapshotRows;
@@ -49,7 +51,7 @@ use log_cache::LogCache;
 use quorumscale_state::ReplicaId;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -62,68 +64,23 @@ const DIRECTORY: &str = "store";
 /// How long closing waits for other users of the database to finish.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The remedy for data that cannot be trusted.
-pub const REPLACE: &str = "replace this replica: run \"cluster remove ID\" on another replica, move this directory \
-     away, start this replica with an empty data_dir and an unused cluster.id, and add it with \"cluster add\" (a \
-     single-replica cluster must be restored from a backup)";
-
-/// Why the data directory cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum StoreError {
-    /// RocksDB cannot open the database, which may be damaged.
-    #[error("cannot open the store in {path}: {reason}; if it is damaged, {REPLACE}")]
-    Open { path: PathBuf, reason: String },
-    /// Another process has the database open.
-    #[error("another process has the store in {path} open: stop that replica, or give this one a separate data_dir")]
-    InUse { path: PathBuf },
-    /// The disk is full. The data is intact.
-    #[error("the disk of {path} is full ({reason}): free up space, then restart")]
-    Full { path: PathBuf, reason: String },
-    /// A resource limit or file permission prevents access. The data is intact.
-    #[error("cannot open the store in {path}: {reason}; {remedy}, then restart")]
-    Setting { path: PathBuf, reason: String, remedy: &'static str },
-    /// A newer release wrote the data.
-    #[error("the data in {path} has format {found}, but this release supports only up to {known}: run a newer release")]
-    TooNew { path: PathBuf, found: u32, known: u32 },
-    /// The data belongs to another replica.
-    #[error(
-        "the data in {path} belongs to replica {found}, but cluster.id is {configured}: correct cluster.id or data_dir"
-    )]
-    OtherReplica { path: PathBuf, found: u64, configured: u64 },
-    /// The content of the database cannot be read.
-    #[error("the data in {path} is damaged: {reason}; {REPLACE}")]
-    Damaged { path: PathBuf, reason: String },
-    /// The write-ahead log ends before the position up to which it was synced. The lost changes may
-    /// have been acknowledged.
-    #[error(
-        "the store in {path} lost the last {lost} synced changes: its write-ahead log is truncated or damaged; \
-         {REPLACE}"
-    )]
-    Lost { path: PathBuf, lost: u64 },
-    /// The data was found to differ from the other replicas'.
-    #[error("the data in {path} can no longer be used: {reason}; {REPLACE}")]
-    MarkedCorrupt { path: PathBuf, reason: String },
+/// Returns the error for a database that cannot be opened. RocksDB and the operating system use
+/// the same words for a full disk.
+fn open_error(path: &Path, reason: &impl ToString) -> StoreError {
+    let (path, reason) = (path.to_owned(), reason.to_string());
+    match remedy::for_setting(&reason) {
+        Some(remedy) => StoreError::Setting { path, reason, remedy },
+        None if reason.contains("No space left") => StoreError::Full { path, reason },
+        None if reason.contains("/LOCK: ") => StoreError::InUse { path },
+        None => StoreError::Open { path, reason },
+    }
 }
 
-impl StoreError {
-    /// Returns the error for a database that cannot be opened. RocksDB and the operating system use
-    /// the same words for a full disk.
-    fn opening(path: &Path, reason: &impl ToString) -> Self {
-        let (path, reason) = (path.to_owned(), reason.to_string());
-        match remedy::for_setting(&reason) {
-            Some(remedy) => Self::Setting { path, reason, remedy },
-            None if reason.contains("No space left") => Self::Full { path, reason },
-            None if reason.contains("/LOCK: ") => Self::InUse { path },
-            None => Self::Open { path, reason },
-        }
-    }
-
-    /// Returns the error for a database whose content cannot be read or completed.
-    fn reading(path: &Path, reason: &impl ToString) -> Self {
-        match Self::opening(path, reason) {
-            Self::Open { path, reason } => Self::Damaged { path, reason },
-            intact => intact,
-        }
+/// Returns the error for a database whose content cannot be read or completed.
+fn read_error(path: &Path, reason: &impl ToString) -> StoreError {
+    match open_error(path, reason) {
+        StoreError::Open { path, reason } => StoreError::Damaged { path, reason },
+        intact => intact,
     }
 }
 
@@ -157,7 +114,7 @@ impl Store {
         // The keys in the store are encrypted, but other local users shouldn't be able to list the tailnet's users and
         // nodes either.
         let create = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
-        create.map_err(|e| StoreError::opening(data_dir, &e))?;
+        create.map_err(|e| open_error(data_dir, &e))?;
         Self::with(Disk::open(&data_dir.join(DIRECTORY))?, data_dir, id, syncs)
     }
 
@@ -174,7 +131,7 @@ impl Store {
         id: ReplicaId,
         syncs: SyncLatency,
     ) -> Result<(Self, StateMachine, Arc<Feed>), StoreError> {
-        let unread = |error: io::Error| StoreError::reading(data_dir, &error);
+        let unread = |error: io::Error| read_error(data_dir, &error);
         let disk = Arc::new(disk);
         disk.check_identity(data_dir, id, DATA_FORMAT)?;
         if let Some(reason) = corruption_record::corruption(&disk).map_err(unread)? {

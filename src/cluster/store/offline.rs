@@ -125,6 +125,6 @@ impl OfflineStore {
     }
 
     fn damaged(&self, error: &io::Error) -> StoreError {
-        StoreError::reading(&self.data_dir, error)
+        super::read_error(&self.data_dir, error)
     }
 }

@@ -26,7 +26,7 @@ pub fn for_write(error: &str) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use super::super::StoreError;
+    use super::super::{open_error, read_error};
     use super::*;
     use std::io::Error;
     use std::path::Path;
@@ -43,7 +43,7 @@ mod tests {
         ] {
             let error = Error::from_raw_os_error(number);
             assert!(for_write(&error.to_string()).contains(remedy), "{error}");
-            for error in [StoreError::opening, StoreError::reading].map(|kind| kind(Path::new("data"), &error)) {
+            for error in [open_error, read_error].map(|kind| kind(Path::new("data"), &error)) {
                 let text = error.to_string();
                 assert!(text.contains(remedy) && !text.contains("replace"), "{text}");
             }

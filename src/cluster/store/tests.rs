@@ -464,7 +464,7 @@ fn full_disk_does_not_advise_replacement() {
     let path = std::path::Path::new("/data");
     let rocksdb = "IO error: No space left on device: While appending to file: /data/store/000008.sst";
     let system = std::io::Error::from_raw_os_error(rustix::io::Errno::NOSPC.raw_os_error());
-    for error in [StoreError::opening(path, &rocksdb), StoreError::reading(path, &system)] {
+    for error in [super::open_error(path, &rocksdb), super::read_error(path, &system)] {
         let error = error.to_string();
         assert!(error.contains("free up space") && !error.contains("cluster remove"), "{error}");
     }

@@ -26,7 +26,7 @@ impl Cluster {
         let replica = started.recv().expect("the replica failed to start");
         Self {
             replica: Arc::new(RunningReplica {
-                replica,
+                replica: crate::Opaque::new(replica),
                 requires_record: Default::default(),
                 _data_dir: Some(data_dir),
             }),
@@ -51,7 +51,7 @@ impl Cluster {
         F: Future<Output = T> + Send + 'static,
     {
         let (sender, done) = mpsc::channel();
-        let work = work(self.replica.replica.clone());
+        let work = work(Arc::clone(&self.replica.replica));
         self.replica.node.runtime().spawn(async move { sender.send(work.await) });
         done.recv().expect("the replica has stopped")
     }

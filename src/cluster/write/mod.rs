@@ -23,6 +23,7 @@ use futures::StreamExt;
 use futures::future::join_all;
 use openraft::errors::ClientWriteError;
 use openraft::raft::WriteResult;
+pub use quorumscale_cluster_types::PROPOSAL_LIMIT;
 use quorumscale_state::{AnyCommand, AnyProposal, Command, Done, Proposal, ReplicaId, Time};
 use quorumscale_util::batcher::{BatchLimits, Batcher};
 use quorumscale_util::request_id::TraceId;
@@ -44,9 +45,6 @@ pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest time that a forwarded command may wait at the leader.
 const FORWARDED_TIMEOUT: Duration = Duration::from_secs(30);
-/// The largest proposal in bytes. A log entry that is too large for a message between peers would
-/// stop replication permanently.
-pub const PROPOSAL_LIMIT: usize = 32 << 20;
 
 /// Limits for the batches that a leader appends to its log. One batch is in flight at a time, and the next collects
 /// everything that arrives in the meantime, so a busier leader shares each disk sync among more writes. Under sustained

@@ -2,9 +2,8 @@
 
 use crate::duration;
 use crate::reader::Reader;
-use quorumscale_cluster::backup::{
-    BackupSchedule, EncryptionKey, InvalidS3Location, KeySource, S3Credentials, S3Location,
-};
+use quorumscale_cluster_types::backup::{BackupSchedule, EncryptionKey, KeySource};
+use quorumscale_s3::{InvalidS3Location, S3Credentials, S3Location};
 use quorumscale_util::sensitive::Sensitive;
 use std::path::Path;
 use std::str::FromStr;
@@ -123,7 +122,7 @@ fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, key: &str) 
 #[cfg(test)]
 mod tests {
     use crate::{Environment, LoadError, load};
-    use quorumscale_cluster::backup::{BackupSchedule, KeySource};
+    use quorumscale_cluster_types::backup::{BackupSchedule, KeySource};
 
     const S3: &str = "url: 's3://backups/vpn', access_key_id: id, secret_access_key: hunter2";
 

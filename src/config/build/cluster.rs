@@ -3,8 +3,8 @@
 use crate::reader::Reader;
 use crate::tree::Value;
 use crate::{ClusterConfig, Peer, ServerUrl, duration};
-use quorumscale_cluster::stateful_set::is_host_port;
-use quorumscale_cluster::{Autopilot, InitialState};
+use quorumscale_cluster_types::stateful_set::is_host_port;
+use quorumscale_cluster_types::{Autopilot, InitialState};
 use quorumscale_state::ReplicaId;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};

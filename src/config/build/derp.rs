@@ -36,7 +36,7 @@ pub(super) fn derp(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> Derp {
     let paths = reader.list("derp.paths");
     let paths: Vec<_> = paths.iter().map(|path| reader.resolve_path("derp.paths", path)).collect();
     let map = reader.non_empty("derp.map");
-    if let Some(Err(reason)) = map.as_deref().map(quorumscale_derp::check_map) {
+    if let Some(Err(reason)) = map.as_deref().map(quorumscale_tailcfg::derp_map_file::check_map) {
         reader.problem("derp.map", "", reason);
     }
     // Clients need a relay to reach "Running", so enable the built-in one unless others are configured.

@@ -25,7 +25,7 @@ pub(super) use general::{cli, data_dir, unix_socket};
 use super::reader::Reader;
 use super::settings::Source;
 use super::{ClusterConfig, Config, PolicySource, RelayListener};
-use quorumscale_client_messages::MessageSettings;
+use quorumscale_policy::client_messages::MessageSettings;
 
 /// Builds the full configuration.
 pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config {

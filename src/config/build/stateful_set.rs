@@ -1,7 +1,7 @@
 //! Parses the `cluster.stateful_set` section.
 
 use crate::reader::Reader;
-use quorumscale_cluster::stateful_set::{InvalidPeerAddress, MAX_REPLICAS, StatefulSet};
+use quorumscale_cluster_types::stateful_set::{InvalidPeerAddress, MAX_REPLICAS, StatefulSet};
 use quorumscale_state::Time;
 
 const POD_NAME: &str = "cluster.stateful_set.pod_name";

@@ -2,7 +2,7 @@
 
 use crate::duration;
 use crate::reader::Reader;
-use quorumscale_cluster::ConfiguredTiming;
+use quorumscale_cluster_types::ConfiguredTiming;
 use std::time::Duration;
 
 /// Returns the values that are set explicitly.

@@ -20,7 +20,7 @@ fn replica(id: u64, address: &str) -> NewReplica {
 #[test]
 fn first_replica_listens_for_peers() {
     let config = loaded(&replica(1, "192.168.1.10").first_file("setup"));
-    assert_eq!(config.cluster.initial_state, quorumscale_cluster::InitialState::Existing);
+    assert_eq!(config.cluster.initial_state, quorumscale_cluster_types::InitialState::Existing);
     assert_eq!(config.server_url.as_str(), "http://192.168.1.10:8080");
     assert_eq!(config.listen_addr.to_string(), "0.0.0.0:8080");
     assert_eq!(config.cluster.listen_addr.unwrap().to_string(), "0.0.0.0:7946");

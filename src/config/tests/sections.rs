@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{LogLevel, PolicySource, RelayListener, Tls, TlsFiles};
-use quorumscale_cluster::InitialState;
+use quorumscale_cluster_types::InitialState;
 use quorumscale_state::Allocation;
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 // Package terraform tests API v2 with Tailscale's Go client, by sending the requests that Tailscale's Terraform
-// provider sends for each resource and data source. It also tests gitops-pusher. Run it with tools/terraform-test.
+// provider sends for each resource and data source. It also tests gitops-pusher. Run it with tests/clients/terraform/run.
 //
 // The tests share one cluster of three replicas and run one at a time.
 package terraform
@@ -61,13 +61,13 @@ func requireLoopbackOnly() error {
 	}
 	for _, link := range interfaces {
 		if link.Flags&net.FlagUp != 0 && link.Flags&net.FlagLoopback == 0 {
-			return errors.New("these tests need a network namespace with only loopback: run tools/terraform-test")
+			return errors.New("these tests need a network namespace with only loopback: run tests/clients/terraform/run")
 		}
 	}
 	return nil
 }
 
-// program returns the path of a program that tools/terraform-test built.
+// program returns the path of a program that tests/clients/terraform/run built.
 func program(name string) string {
 	return filepath.Join(os.Getenv("TERRAFORM_TEST_PROGRAMS"), name)
 }

@@ -1,4 +1,4 @@
-// Command tkaoracle evaluates tailnet lock data with Tailscale's tka package, for src/tka/tests/differential.rs.
+// Command tkaoracle evaluates tailnet lock data with Tailscale's tka package, for src/protocols/tka/tests/differential.rs.
 // It reads one JSON request per line, and writes one JSON response for each.
 package main
 

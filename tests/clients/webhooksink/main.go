@@ -1,4 +1,4 @@
-// Command webhooksink accepts and discards webhook requests. See tools/bench-features.sh.
+// Command webhooksink accepts and discards webhook requests. See benches/scripts/features.sh.
 package main
 
 import (

@@ -52,7 +52,7 @@ fn on_terminal(cluster: &Cluster, columns: usize, line: &str) -> String {
     let mut script = Command::new("script");
     without_settings(&mut script);
     script.args(["-qec", &format!("stty cols {columns} && \"$PROGRAM\" -c config.yaml {line}"), "/dev/null"]);
-    script.envs([("PROGRAM", env!("CARGO_BIN_EXE_quorumscale")), ("SHELL", "/bin/sh"), ("NO_COLOR", "1")]);
+    script.envs([("PROGRAM", crate::support::BINARY), ("SHELL", "/bin/sh"), ("NO_COLOR", "1")]);
     script.env("HEADSCALE_CLI_TIMEOUT", "30s").current_dir(cluster.replica_dir(2)).stdin(Stdio::null());
     let output = script.output().expect("util-linux's script is installed");
     assert!(output.status.success(), "{line}: {output:?}");

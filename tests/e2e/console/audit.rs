@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-const PHRASES: &str = include_str!("../../../src/console/assets/pages/audit/phrases.js");
+const PHRASES: &str = include_str!("../../../src/edge/console/assets/pages/audit/phrases.js");
 
 /// Collects the string literals that look like actions from the source files that create audit log entries.
 fn collect_actions(path: &Path, actions: &mut BTreeSet<String>) {

@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 const MAX_LOADS: usize = 20;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: run tools/upgrade-test"]
+#[ignore = "needs the previous release: run tests/e2e/run-upgrade"]
 async fn rolling_upgrade_keeps_console_loading() {
     let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
     let mut cluster = Cluster::start_with(3, Settings { release, ..Settings::default() }).await;

@@ -185,7 +185,7 @@ fn referenced_commands_exist() {
             continue;
         }
         let help = |path: &[&str]| {
-            Command::new(env!("CARGO_BIN_EXE_quorumscale")).arg("help").args(path).output().expect("the binary runs")
+            Command::new(crate::support::BINARY).arg("help").args(path).output().expect("the binary runs")
         };
         let mut output = help(&path);
         if !output.status.success() {

@@ -68,7 +68,7 @@ impl Page {
         let project = Path::new(env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(project.join(name)).unwrap_or_else(|e| panic!("{name}: {e}"));
         let dir = tempfile::Builder::new().prefix("quorumscale-page-").tempdir().expect("a directory");
-        let binary = env!("CARGO_BIN_EXE_quorumscale");
+        let binary = crate::support::BINARY;
         for path in ["bin/quorumscale", "bin/qs", "bin/headscale", "target/release/quorumscale"] {
             let link = dir.path().join(path);
             std::fs::create_dir_all(link.parent().expect("a parent")).expect("a directory");
@@ -454,7 +454,9 @@ fn check_make(text: &str) -> Result<(), String> {
     if target != "check-all" && !CI_SCRIPTS.iter().any(|script| read(script).lines().any(runs_target)) {
         return Err(format!("none of {CI_SCRIPTS:?} runs \"make {target}\""));
     }
-    let script = read(&format!("tools/{target}"));
+    let script = [format!("tools/{target}"), format!("tools/package/{target}"), format!("tests/{target}/run")]
+        .map(|path| read(&path))
+        .concat();
     let line = text.split(" #").next().unwrap_or_default();
     let names = line.split_whitespace().filter_map(|word| word.split_once('=')).map(|(name, _)| name.trim_matches('['));
     for name in names {

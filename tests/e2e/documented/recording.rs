@@ -18,7 +18,7 @@ const AS_SERVICE: &str = r#"chown -R 64999 "$2"; exec setpriv --reuid=64999 --re
     --inh-caps=+net_bind_service --ambient-caps=+net_bind_service"#;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs asciinema: tools/slow-test"]
+#[ignore = "needs asciinema: tests/e2e/run-slow"]
 async fn session_recording_guide() {
     let net = Tailnet::start(TAGS).await;
     let mut page = Page::open("docs/guides/session-recording.md").with(&net.cluster);

@@ -57,7 +57,7 @@ async fn reports_missing_pieces_and_recovers() {
     eventually("the ingress is ready", TIMEOUT, || net.metric(2, "ready") == 1).await;
 }
 
-/// `tools/oldest-client-test` also runs this, because older releases dial unknown addresses on the host's network.
+/// `tests/e2e/run-oldest-client` also runs this, because older releases dial unknown addresses on the host's network.
 #[tokio::test]
 #[ignore = "slow, and needs root"]
 async fn tailscaled_is_confined() {

@@ -70,7 +70,7 @@ async fn reports_are_authorized_and_bounded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: tools/slow-test"]
+#[ignore = "slow: tests/e2e/run-slow"]
 async fn report_does_not_wait_for_a_quorum() {
     let mut cluster = Cluster::start(3).await;
     cluster.set_policy(1, &policy("accept", true));

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 pub const TIMEOUT: Duration = Duration::from_secs(90);
-pub const BINARY: &str = env!("CARGO_BIN_EXE_quorumscale");
+pub use crate::support::BINARY;
 pub const TAGS: &str = r#"{"tagOwners": {"tag:server": [], "tag:recorder": []}}"#;
 
 /// Returns a policy that records alice's sessions on `tag:server`.

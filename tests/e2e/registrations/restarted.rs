@@ -68,7 +68,7 @@ async fn restore_allows_only_pending_login_retries() {
     assert_eq!(cluster.nodes(1).len(), 2);
 }
 
-/// `tools/upgrade-test` builds the previous release and runs this test.
+/// `tests/e2e/run-upgrade` builds the previous release and runs this test.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the binary of 0.2.0 in QUORUMSCALE_PREVIOUS"]
 async fn rolling_upgrade_defers_login_retries() {

@@ -40,7 +40,7 @@ async fn lock_excludes_nodes_until_signed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn revoke_keys_forks_the_log() {
     let tailnet = Tailnet::start(3).await;
     let (first, second, stolen) = (tailnet.join(1).await, tailnet.join(2).await, tailnet.join(3).await);
@@ -64,7 +64,7 @@ async fn revoke_keys_forks_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn clients_sync_across_checkpoints() {
     let tailnet = Tailnet::start(1).await;
     let (signer, mut offline) = (tailnet.join(1).await, tailnet.join(2).await);
@@ -83,7 +83,7 @@ async fn clients_sync_across_checkpoints() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn wireguard_peers_need_signatures() {
     let tailnet = Tailnet::start(1).await;
     let signer = tailnet.join(1).await;

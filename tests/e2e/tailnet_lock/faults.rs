@@ -18,7 +18,7 @@ async fn call(session: &mut Session, path: &str, body: Value) {
 
 /// A stock client can't be paused between its two requests, so this test sends them itself.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn init_finishes_on_another_replica() {
     let mut tailnet = Tailnet::start(3).await;
     let leader = tailnet.cluster.leader(1).await;
@@ -44,7 +44,7 @@ async fn init_finishes_on_another_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn sync_survives_leader_kill_and_lost_quorum() {
     let mut tailnet = Tailnet::start(3).await;
     let leader = tailnet.cluster.leader(1).await;
@@ -79,7 +79,7 @@ async fn sync_survives_leader_kill_and_lost_quorum() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn offline_clients_drop_disabled_log() {
     let tailnet = Tailnet::start(1).await;
     let (signer, mut early, mut late) = (tailnet.join(1).await, tailnet.join(2).await, tailnet.join(3).await);
@@ -116,7 +116,7 @@ async fn restore(cluster: &mut Cluster, backup: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn clients_repair_restored_log() {
     let mut tailnet = Tailnet::start(1).await;
     let (first, second) = (tailnet.join(1).await, tailnet.join(2).await);

@@ -23,7 +23,7 @@ async fn fill(tailnet: &Tailnet, server: &[u8; 32]) -> Vec<Machine> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn init_of_10000_nodes_survives_leader_kill() {
     let mut tailnet = Tailnet::start(3).await;
     let server = server_key(&tailnet.cluster.url(1)).await;

@@ -56,7 +56,7 @@ async fn signature_survives_reauthentication() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, and needs root: run by tools/slow-test"]
+#[ignore = "slow, and needs root: run by tests/e2e/run-slow"]
 async fn signature_survives_many_rotations() {
     let tailnet = Tailnet::start(1).await;
     let (signer, client) = (tailnet.join(1).await, tailnet.join(2).await);

@@ -27,9 +27,9 @@ async fn machine_list_latency() {
 async fn fleet_list_latency() {
     let nodes = node_count("NODES", 100_000);
     let connected = node_count("CONNECTED", 36_000).min(nodes);
-    let binary = std::env::var("BINARY").unwrap_or_else(|_| env!("CARGO_BIN_EXE_quorumscale").into());
+    let binary = std::env::var("BINARY").unwrap_or_else(|_| crate::support::BINARY.into());
     let binary = std::fs::canonicalize(&binary).unwrap_or_else(|error| panic!("BINARY={binary}: {error}"));
-    let settings = Settings { exclusive: true, release: Some(binary.clone()), ..Settings::default() };
+    let settings = Settings { release: Some(binary.clone()), ..Settings::default() };
     let cluster = Cluster::start_with(3, settings).await;
 
     let mut swarm = Command::new(binary);

@@ -1,0 +1,207 @@
+//! API keys, which authenticate administrators over the network.
+
+use crate::auth::{Principal, REVOKED_EVERYWHERE};
+use crate::rest::body::Body;
+use crate::rest::formats;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::query::Query;
+use crate::rest::render;
+use crate::rest::request::{ReadState, WriteContext, id};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_operations::secret::NewKey;
+use quorumscale_state::{ApiKeyId, Command, Done, Refused, Role, STRICT_ACCESS_FORMAT, shown_part};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The prefix of an API key.
+pub const KEY_START: &str = "hskey-api-";
+
+/// The lifetime of a key that is created without an `expiration`, matching the CLI's default. Headscale's API creates
+/// such keys already expired.
+pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+
+/// Returns the operations on API keys.
+pub fn operations() -> Vec<Operation> {
+    const REVOKED: &str = "The request completes once no replica accepts the credential.";
+    vec![
+        Operation::get("/apikey", "listApiKeys", "Lists API keys", list),
+        Operation::post("/apikey", "createApiKey", "Creates an API key", create)
+            .description("The full key is returned only in this response."),
+        Operation::post("/apikey/expire", "expireApiKey", "Revokes an API key", expire).description(REVOKED),
+        Operation::delete("/apikey/{prefix}", "deleteApiKey", "Deletes an API key", destroy).description(REVOKED),
+        Operation::delete("/apikey/", "deleteApiKeyById", "Deletes an API key by ID", destroy_by_id)
+            .description(REVOKED),
+    ]
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ApiKeyAnswer {
+    api_key: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ApiKeysAnswer {
+    api_keys: Vec<types::ApiKey>,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct CreateKey {
+    /// When the key expires. The default is 90 days from now.
+    #[schemars(with = "formats::Time")]
+    expiration: Option<jiff::Timestamp>,
+    /// `admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.
+    #[schemars(with = "formats::Role")]
+    role: String,
+    /// The owner of the key, as shown in the audit log.
+    #[schemars(with = "formats::KeyOwner")]
+    owner: String,
+}
+
+/// The maximum length of an owner label, such as a name, email address or team, in characters.
+const MAX_OWNER: usize = 64;
+
+/// Parses the role of a new API key or sign-in link, which is admin by default.
+pub fn checked_role(text: &str) -> Result<Role, ApiError> {
+    const ROLES: &str = "use admin, network-admin or auditor";
+    match text.parse() {
+        _ if text.is_empty() => Ok(Role::Admin),
+        Ok(Role::Member) => {
+            Err(invalid_field("role", format!("members sign in through the identity provider: {ROLES}"), text))
+        }
+        Ok(role) => Ok(role),
+        Err(_) => Err(invalid_field("role", format!("{text:?} is not a role: {ROLES}"), text)),
+    }
+}
+
+/// Validates and trims the owner label of a key or session.
+pub fn checked_owner(owner: &str) -> Result<String, ApiError> {
+    if owner.chars().count() > MAX_OWNER || owner.chars().any(char::is_control) {
+        let expected = format!("expected at most {MAX_OWNER} characters on one line");
+        return Err(invalid_field("owner", expected, owner));
+    }
+    Ok(owner.trim().into())
+}
+
+fn invalid_field(name: &str, reason: impl std::fmt::Display, got: &str) -> ApiError {
+    ApiError::invalid().at(format!("body.{name}"), format!("{name}: {reason}"), got.into())
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+// Exactly one of the two must be set.
+#[schemars(extend(
+    "if" = {"required": ["prefix"], "properties": {"prefix": {"type": "string", "minLength": 1}}},
+    "then" = {"properties": {"id": {"type": ["string", "integer", "null"], "pattern": "^0*$", "maximum": 0}}},
+    "else" = {"required": ["id"], "properties": {"id": formats::nonzero_id()}},
+))]
+struct KeySelector {
+    /// The key's prefix, the masked key as it is listed, or the full key.
+    prefix: String,
+    /// The key's ID, as an alternative to the prefix.
+    #[schemars(with = "formats::IdOrEmpty")]
+    id: String,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct KeyId {
+    /// The key's ID.
+    #[schemars(with = "formats::Id", length(min = 1))]
+    id: String,
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Body(body): Body<CreateKey>,
+) -> Result<Json<ApiKeyAnswer>, ApiError> {
+    const ACTION: &str = "creating api key";
+    let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
+    let user = principal.operator()?.user.filter(|_| options.cluster.supports(STRICT_ACCESS_FORMAT));
+    let command = |key: &NewKey| {
+        let expiration = Some(key.expiration(body.expiration, DEFAULT_LIFETIME));
+        Command::CreateApiKey {
+            prefix: key.prefix.clone(),
+            hash: key.hash(),
+            expiration,
+            role,
+            owner: owner.clone(),
+            user,
+        }
+    };
+    match NewKey::create(&options.cluster, KEY_START, ctx.0, command).await {
+        Ok((key, Done::ApiKey(_))) => Ok(Json(ApiKeyAnswer { api_key: key.text() })),
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
+    }
+}
+
+async fn list(ReadState(view): ReadState) -> Json<ApiKeysAnswer> {
+    Json(ApiKeysAnswer { api_keys: view.api_keys().map(|key| render::api_key(&view, key)).collect() })
+}
+
+async fn expire(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(body): Body<KeySelector>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = find(&options, &body.id, &body.prefix).await?;
+    let written = options.cluster.write_once(ctx.0, Command::ExpireApiKey { id }).await;
+    written.map_err(|error| ApiError::write("getting api key", error))?;
+    revoked_everywhere(&options).await;
+    Ok(Json(types::Empty {}))
+}
+
+/// Waits until a revocation made on this replica has taken effect on all replicas.
+pub async fn revoked_everywhere(options: &Options) {
+    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
+}
+
+async fn destroy(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(prefix): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = find(&options, "", &prefix).await?;
+    delete_key(&options, ctx, id).await
+}
+
+async fn destroy_by_id(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Query(query): Query<KeyId>,
+) -> Result<Json<types::Empty>, ApiError> {
+    delete_key(&options, ctx, id("invalid api key id", &query.id)?).await
+}
+
+async fn delete_key(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<Json<types::Empty>, ApiError> {
+    let written = options.cluster.write_once(ctx.0, Command::DeleteApiKey { id }).await;
+    written.map_err(|error| ApiError::write("getting api key", error))?;
+    revoked_everywhere(options).await;
+    Ok(Json(types::Empty {}))
+}
+
+/// Finds a key by ID, or by its prefix in any form that the API or the CLI displays.
+async fn find(options: &Options, by_id: &str, prefix: &str) -> Result<ApiKeyId, ApiError> {
+    let number = if by_id.is_empty() { ApiKeyId(0) } else { id("invalid api key id", by_id)? };
+    match (number.0 != 0, !prefix.is_empty()) {
+        (true, true) => Err(ApiError::bad_request("provide either id or prefix, not both")),
+        (false, false) => Err(ApiError::bad_request("must provide id or prefix")),
+        (true, false) => Ok(number),
+        (false, true) => {
+            let bare = shown_part(prefix.strip_prefix(KEY_START).unwrap_or(prefix));
+            let view = options.cluster.linearizable().await?;
+            let key = view.api_key_by_prefix(bare);
+            key.map(|key| key.id).ok_or_else(|| ApiError::refused("getting api key", &Refused::ApiKeyNotFound))
+        }
+    }
+}

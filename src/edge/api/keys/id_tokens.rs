@@ -1,0 +1,65 @@
+//! The issuer and signing key of nodes' ID tokens.
+
+use crate::Options;
+use crate::keys::apikeys::revoked_everywhere;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{ReadState, WriteContext};
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use quorumscale_state::{Command, State as View};
+use schemars::JsonSchema;
+use serde::Serialize;
+use std::sync::Arc;
+
+/// Returns the operations on the issuer.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/id-tokens", "getIdTokenIssuer", "Shows the issuer and signing key of ID tokens", show),
+        Operation::post("/id-tokens/rotate-key", "rotateIdTokenKey", "Replaces the key that signs ID tokens", rotate)
+            .description("The previous key is removed from the published key set immediately."),
+    ]
+}
+
+#[derive(JsonSchema, Serialize)]
+struct IdTokenIssuer {
+    /// The `iss` claim of every token. The discovery document is at `/.well-known/openid-configuration` below it.
+    issuer: String,
+    /// Absent until a token or the key set is first requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<IdTokenSigningKey>,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct IdTokenSigningKey {
+    /// `RS256` or `ES256`.
+    algorithm: String,
+    created_at: String,
+    /// The `kid` in tokens and in the key set.
+    id: String,
+}
+
+async fn show(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<IdTokenIssuer> {
+    Json(describe(&options, &view))
+}
+
+async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<IdTokenIssuer>, ApiError> {
+    const ACTION: &str = "rotating the signing key";
+    let key = quorumscale_operations::id_token::generate_key(&options.cluster, options.server_url.get()).await;
+    let key = key.map_err(|error| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, ACTION).because(error))?;
+    let written = options.cluster.write_once(ctx.0, Command::PutIdTokenKey { key, replace: true }).await;
+    written.map_err(|error| ApiError::write(ACTION, error))?;
+    revoked_everywhere(&options).await;
+    Ok(Json(describe(&options, &options.cluster.view())))
+}
+
+fn describe(options: &Options, view: &View) -> IdTokenIssuer {
+    let key = view.id_token_key().map(|key| IdTokenSigningKey {
+        algorithm: key.algorithm.clone(),
+        created_at: key.created.to_string(),
+        id: key.id.clone(),
+    });
+    IdTokenIssuer { issuer: quorumscale_operations::id_token::url(view, options.server_url.get()), key }
+}

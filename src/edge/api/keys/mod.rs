@@ -1,0 +1,6 @@
+//! API keys and auth keys.
+
+pub mod apikeys;
+pub mod id_tokens;
+pub mod preauthkeys;
+pub mod search;

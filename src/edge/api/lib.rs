@@ -1,0 +1,212 @@
+//! The admin REST API, which every replica serves: `/api/v1` is compatible with Headscale's API, and `/api/v2` with
+//! Tailscale's. [`router`] serves the Unix socket, whose file permissions control access. [`authenticated`] serves the
+//! network, and requires an API key, an OAuth token or a console session.
+//!
+//! **To see what a role or an OAuth scope may do, read the table in `auth/permission.rs`.**
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `auth` | authentication, the permission table, and rate limits for invalid credentials |
+//! | `rest` | operation declarations, request extractors and validation, and error responses |
+//! | `openapi` | the OpenAPI document, generated from the operations |
+//! | [`types`] | the JSON objects that the server and the CLI share |
+//! | `users` | users and their roles |
+//! | `keys` | API keys, auth keys and the signing key of ID tokens |
+//! | `nodes` | nodes, addresses, routes, client health and updates, pending logins and WireGuard peers |
+//! | `inbox` | the requests that need approval, and decisions about nodes and routes |
+//! | `lock` | tailnet lock's status, and the consent to enable it |
+//! | `services` | services and their hosts |
+//! | `funnel` | enabling Funnel, its readiness and the public nodes |
+//! | `policy` | the policy, its history, tests and explanations |
+//! | `tailnet` | settings, DNS, imports and the stream of changes |
+//! | `cluster` | health, membership, invitations and backups |
+//! | `audit` | the audit log |
+//! | `console` | console sessions and sign-in |
+//! | `v2` | Tailscale's API |
+//!
+//! Each topic lists its endpoints in an `operations` function. The router, the permission checks and the OpenAPI
+//! document are built from those lists. Only the event stream and the sign-in and token endpoints are routed separately.
+//!
+//! - **Reads** are linearizable. With `?stale=true` or the header `X-Quorumscale-Stale: true`, they return this
+//!   replica's local state, which also works without a quorum.
+//! - **Writes** accept an `Idempotency-Key` of 1 to 128 visible ASCII characters. A retry by the same principal within
+//!   a day, through any replica, changes nothing and returns the first response, including the secret of a new key.
+//!   A retry that names a deleted key by its prefix returns 404.
+//! - **Errors** are RFC 9457 problems ([`types::Problem`]), with a `requestId` to search the logs for, and `code` and
+//!   `message` for clients of Headscale 0.29. Without a quorum, the status is 503 with `Retry-After`. A well-formed
+//!   request that conflicts with the current state returns 409, unless Headscale's clients expect another status.
+//! - **Revocations** return once no replica accepts the credential.
+//! - **Keys** without an `expiration` expire after [`preauthkeys::DEFAULT_LIFETIME`] or [`apikeys::DEFAULT_LIFETIME`].
+
+#![forbid(unsafe_code)]
+
+mod audit;
+mod auth;
+mod cluster;
+mod console;
+mod funnel;
+mod inbox;
+mod keys;
+mod lock;
+mod nodes;
+mod openapi;
+mod policy;
+mod rest;
+mod services;
+mod tailnet;
+pub mod types;
+mod users;
+mod v2;
+
+#[cfg(test)]
+mod tests;
+
+use auth::Permission;
+pub use auth::{OutageSessions, limited};
+use axum::Router;
+use axum::http::{Method, StatusCode, Uri};
+pub use keys::{apikeys, preauthkeys};
+pub use nodes::machines::types::MachinePage;
+use openapi::Version;
+use quorumscale_cluster::Cluster;
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_util::live::Live;
+use rest::operation::{Operation, group};
+use rest::problem::{self, ApiError};
+pub use rest::request::SocketUser;
+use std::sync::{Arc, OnceLock};
+use tailnet::{dns, events};
+pub use tailnet::{import, settings};
+
+/// The base path of the Headscale-compatible and cluster operations. Tailscale's are in [`v2`].
+const ROOT: &str = "/api/v1";
+
+/// The dependencies and settings of the API.
+#[derive(Clone)]
+pub struct Options {
+    /// The cluster that serves reads and writes.
+    pub cluster: Cluster,
+    /// The compiled policies, used to check tag ownership.
+    pub policies: Arc<CompiledPolicies>,
+    /// Whether the API may change the policy.
+    pub policy_mode: PolicyMode,
+    /// Whether this replica serves its clients over TLS.
+    pub has_tls: bool,
+    /// The server URL that clients and browsers use.
+    pub server_url: Live<String>,
+    /// Whether people can sign in to the console through an OpenID provider.
+    pub has_provider: Live<bool>,
+    pub settings: quorumscale_settings::TailnetSettings,
+    /// The events that this replica has observed but not yet replicated.
+    pub journal: quorumscale_cluster::journal::Journal,
+    /// The read-only console sessions that were created through the Unix socket during an outage.
+    pub outage_sessions: OutageSessions,
+    /// The guard for requests to URLs that callers supply.
+    pub outbound: quorumscale_util::outbound::Outbound,
+}
+
+/// The source of this replica's policy (`policy.mode`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PolicyMode {
+    /// The policy is set through the API.
+    Database,
+    /// The policy is read from a file, and the API refuses to change it.
+    File,
+}
+
+/// Returns the API for the Unix socket, which requires no authentication.
+pub fn router(options: Options) -> Router {
+    let socket_auth = axum::middleware::from_fn_with_state(options.cluster.id(), auth::trust_socket);
+    let version =
+        |version: &Version| Router::new().nest(version.root, routes(version, &options).layer(socket_auth.clone()));
+    VERSIONS.into_iter().map(version).fold(openapi::router(), Router::merge)
+}
+
+/// Returns the network-facing API, which requires an API key, an OAuth token or a console session.
+pub fn authenticated(options: Options) -> Router {
+    let authenticator = auth::Authenticator::new(options.cluster.clone());
+    let guard =
+        axum::middleware::from_fn_with_state(auth::Authorizer::new(authenticator.clone(), &options), auth::authorize);
+    let version = |version: &Version| {
+        let guarded = routes(version, &options).layer(guard.clone());
+        Router::new().nest(version.root, guarded.layer(axum::middleware::from_fn(problem::adapt_for_client)))
+    };
+    VERSIONS
+        .into_iter()
+        .map(version)
+        .fold(openapi::router(), Router::merge)
+        .merge(v2::oauth::router(authenticator.clone()))
+        .merge(v2::token_exchange::router(authenticator.clone(), &options))
+        .merge(console::router(options.clone(), authenticator))
+}
+
+static VERSION: Version = Version {
+    root: ROOT,
+    title: "Quorumscale API",
+    description: "The Headscale-compatible API, with additional operations for managing the cluster. Every replica \
+                  serves all operations. Errors use `application/problem+json`, and include `code` and `message` for \
+                  clients of Headscale 0.29.",
+    operations,
+    has_numeric_ids: true,
+    common_errors: &[],
+    document: OnceLock::new(),
+};
+
+static VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
+
+/// Returns the operations under [`ROOT`], with the default permissions of each group.
+fn operations() -> Vec<Operation> {
+    use Permission::*;
+    let admin = |operations| group(operations, ReadTailnet, Administer);
+    let groups = [
+        group(users::operations(), ReadUsers, Administer),
+        admin(users::roles::operations()),
+        group(preauthkeys::operations(), ReadAuthKeys, ManageAuthKeys),
+        admin(apikeys::operations()),
+        admin(keys::id_tokens::operations()),
+        group(nodes::operations(), ReadTailnet, ManageNodes),
+        group(nodes::machines::operations(), ReadNodes, ManageNodes),
+        group(nodes::defaults::operations(), ReadTailnet, ManageNodes),
+        admin(nodes::logins::operations()),
+        group(policy::operations(), ReadPolicy, ManagePolicy),
+        group(policy::history::operations(), ReadPolicy, ManagePolicy),
+        group(policy::explain::operations(), ReadPolicy, ReadPolicy),
+        group(policy::recording::operations(), ReadRecording, ManagePolicy),
+        admin(audit::operations()),
+        admin(cluster::health::operations()),
+        admin(cluster::operations()),
+        admin(cluster::invitations::operations()),
+        admin(import::operations()),
+        admin(nodes::pending::operations()),
+        admin(inbox::operations()),
+        admin(console::operations()),
+        group(dns::operations(), ReadTailnet, ManageNetwork),
+        group(nodes::addresses::operations(), ReadTailnet, ManageNetwork),
+        group(nodes::attributes::operations(), ReadAttributes, ManageAttributes),
+        admin(nodes::wireguard::operations()),
+        group(lock::operations(), ReadLock, AllowLockInit),
+        group(services::operations(), ReadServices, ManageServices),
+        group(funnel::operations(), ReadFunnel, ManageFunnel),
+        group(settings::operations(), ReadSettings, Administer),
+    ];
+    groups.into_iter().flatten().collect()
+}
+
+fn routes(version: &Version, options: &Options) -> Router {
+    let (root, options) = (version.root, Arc::new(options.clone()));
+    let operations = (version.operations)().into_iter();
+    let mut router = operations.fold(Router::new(), |router, operation| router.route(operation.path, operation.route));
+    if root == v2::ROOT {
+        router = router.route_layer(axum::middleware::from_fn_with_state(options.clone(), v2::guard::check));
+    }
+    router
+        .route(events::PATH, axum::routing::get(events::watch).layer(axum::Extension(events::Streams::default())))
+        .fallback(async move |method: Method, uri: Uri| match root {
+            v2::ROOT => v2::guard::not_implemented(&method, &uri),
+            _ => ApiError::not_found(format!("no such operation: {method} {root}{}", uri.path())),
+        })
+        .method_not_allowed_fallback(async move |method: Method, uri: Uri| {
+            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, format!("{root}{} does not support {method}", uri.path()))
+        })
+        .with_state(options)
+}

@@ -1,0 +1,390 @@
+//! Nodes.
+
+pub mod addresses;
+pub mod attributes;
+pub mod client_update;
+mod connection;
+pub mod defaults;
+pub mod health;
+pub mod listing;
+pub mod logins;
+pub mod machines;
+mod owner;
+mod peers;
+pub mod pending;
+pub mod routes;
+pub mod wireguard;
+
+use crate::auth::{self, Permission, Principal, members};
+use crate::rest::body::{Body, OptionalBody};
+use crate::rest::error_text::few;
+use crate::rest::formats;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::query::{LegacyParams, Query, UserParam};
+use crate::rest::render;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_cluster::WriteError;
+use quorumscale_state::{Command, Done, Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Returns the operations on nodes.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/node", "listNodes", "Lists nodes", list)
+            .description("`user` is a user name. Use `tagged-devices` to list tagged nodes.")
+            .needs(Permission::ReadNodes),
+        Operation::get("/node/{nodeId}", "getNode", "Shows a node", show).needs(Permission::ReadNodes),
+        Operation::get(
+            "/node/{nodeId}/connection",
+            "getNodeConnection",
+            "Shows a node's replicas, home relay and endpoints",
+            connection::show,
+        )
+        .needs(Permission::ReadNodes),
+        Operation::get("/node/{nodeId}/health", "getNodeHealth", "Shows a node's health warnings", health::show)
+            .description(
+                "Asks the node's client. If it does not report its health, `status` and `message` explain why.",
+            )
+            .needs(Permission::ReadNodes),
+        Operation::get(
+            "/node/{nodeId}/client_update",
+            "getNodeClientUpdate",
+            "Checks whether a node's client can be updated",
+            client_update::show,
+        )
+        .needs(Permission::ReadNodes),
+        Operation::post(
+            "/node/{nodeId}/client_update",
+            "updateNodeClient",
+            "Starts an update of a node's client",
+            client_update::create,
+        )
+        .description(
+            "Returns when the update is running. The status is 409 if the node is offline or declines, and 424 if its \
+             updater does not start.",
+        )
+        .errors(client_update::ERRORS)
+        .needs(Permission::UpdateClients),
+        Operation::get(
+            "/node/{nodeId}/peers",
+            "getNodePeers",
+            "Lists a node's peers and the ports that are open between them",
+            peers::show,
+        ),
+        Operation::delete("/node/{nodeId}", "deleteNode", "Deletes a node", destroy).needs(Permission::EditNodes),
+        Operation::post("/node/{nodeId}/expire", "expireNode", "Sets a node's key expiry", expire)
+            .description("Without a request body, the key expires immediately.")
+            .needs(Permission::EditNodes),
+        Operation::post("/node/{nodeId}/rename/{newName}", "renameNode", "Renames a node", rename)
+            .needs(Permission::EditNodes),
+        Operation::post("/node/{nodeId}/tags", "setTags", "Replaces a node's tags", set_tags).description(
+            "The policy must define every tag, or the request fails with 409. A tagged node no longer belongs to a \
+             user, and its last tag cannot be removed.",
+        ),
+        Operation::post(
+            "/node/{nodeId}/approve_routes",
+            "setApprovedRoutes",
+            "Replaces the approved routes",
+            approve_routes,
+        )
+        .description("Approving either 0.0.0.0/0 or ::/0 approves both, which allows the node to act as an exit node.")
+        .needs(Permission::ManageRoutes),
+        Operation::post("/node/{nodeId}/user", "setNodeOwner", "Assigns a node to a user", owner::set)
+            .description("The node gets the user's access without a new login. A tagged node loses its tags.")
+            .needs(Permission::ChangeOwners),
+        Operation::get("/approvals", "listUnapprovedNodes", "Lists nodes that are awaiting approval", list_unapproved),
+        Operation::post("/node/{nodeId}/approve", "approveNode", "Approves a node, or revokes its approval", approve),
+        Operation::post("/node/backfillips", "backfillNodeIPs", "Assigns missing IP addresses to nodes", backfill)
+            .description("Use this after adding an IPv4 or IPv6 prefix."),
+    ]
+}
+
+/// A node, including the legacy tag fields that clients of Headscale 0.27 and earlier read.
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "Node")]
+pub struct NodeJson {
+    #[serde(flatten)]
+    node: types::Node,
+    /// The same as `tags`. Kept for older clients.
+    forced_tags: Vec<String>,
+    /// Always empty. Kept for older clients.
+    valid_tags: Vec<String>,
+    /// Always empty. Kept for older clients.
+    invalid_tags: Vec<String>,
+}
+
+impl From<types::Node> for NodeJson {
+    fn from(node: types::Node) -> Self {
+        Self { forced_tags: node.tags.clone(), valid_tags: Vec::new(), invalid_tags: Vec::new(), node }
+    }
+}
+
+/// A response that contains one node.
+#[derive(JsonSchema, Serialize)]
+pub struct NodeAnswer {
+    pub node: NodeJson,
+}
+
+impl NodeAnswer {
+    /// Returns the response for a node, or 404 if it does not exist.
+    pub fn of(view: &View, id: NodeId) -> Result<Json<Self>, ApiError> {
+        let node = view.node(id).ok_or_else(|| ApiError::not_found("node not found"))?;
+        Ok(Json(Self { node: render::node(view, node).into() }))
+    }
+}
+
+#[derive(JsonSchema, Serialize)]
+pub struct NodesAnswer {
+    pub nodes: Vec<NodeJson>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct BackfillAnswer {
+    changes: Vec<String>,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+#[schemars(extend(
+    "if" = {"properties": {"disableExpiry": {"const": true}}, "required": ["disableExpiry"]},
+    "then" = {"properties": {"expiry": {"type": "null"}}},
+))]
+struct ExpireNode {
+    /// When the node key expires.
+    #[schemars(with = "formats::Time")]
+    expiry: Option<jiff::Timestamp>,
+    /// Disables key expiry. Cannot be combined with `expiry`.
+    disable_expiry: bool,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct SetTags {
+    /// The tags that replace the node's current tags.
+    #[schemars(with = "Vec<formats::Tag>", length(min = 1))]
+    pub tags: Vec<String>,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct SetRoutes {
+    /// The routes that replace the node's currently approved routes.
+    #[schemars(with = "Vec<formats::Prefix>")]
+    routes: Vec<String>,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Confirmation {
+    /// Must be true.
+    #[schemars(extend("const" = true))]
+    confirmed: bool,
+}
+
+/// Lists nodes, optionally filtered by user. The user `tagged-devices` selects tagged nodes.
+async fn list(
+    principal: Principal,
+    Query(filter): Query<UserParam>,
+    ReadState(view): ReadState,
+) -> Result<Json<NodesAnswer>, ApiError> {
+    if let Some(member) = principal.member() {
+        let member = members::require_self(&view, member, &filter.user)?;
+        let nodes = view.nodes_of_user(member).map(|node| render::node(&view, node).into()).collect();
+        return Ok(Json(NodesAnswer { nodes }));
+    }
+    let owner = match filter.user.as_str() {
+        "" => None,
+        name if name == quorumscale_state::tagged_devices().name => Some(None),
+        name => match view.user_by_name(name) {
+            Some(user) => Some(Some(user.id)),
+            None => return Err(ApiError::refused("listing nodes", &Refused::UserNotFound)),
+        },
+    };
+    let wanted = |node: &quorumscale_state::Node| match (&owner, &node.owner) {
+        (None, _) | (Some(None), Owner::Tags(_)) => true,
+        (Some(Some(wanted)), Owner::User(user)) => wanted == user,
+        _ => false,
+    };
+    let nodes = view.nodes().filter(|node| wanted(node)).map(|node| render::node(&view, node).into()).collect();
+    Ok(Json(NodesAnswer { nodes }))
+}
+
+async fn list_unapproved(ReadState(view): ReadState) -> Json<NodesAnswer> {
+    let waiting = view.nodes_awaiting_approval();
+    Json(NodesAnswer { nodes: waiting.map(|node| render::node(&view, node).into()).collect() })
+}
+
+async fn show(Path(node): Path<String>, ReadState(view): ReadState) -> Result<Json<NodeAnswer>, ApiError> {
+    NodeAnswer::of(&view, node_id(&node)?)
+}
+
+pub async fn destroy(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = node_id(&node)?;
+    match options.cluster.write_once(ctx.0, Command::DeleteNode { id }).await {
+        Ok(_) => Ok(Json(types::Empty {})),
+        Err(error) => Err(without_action("deleting node", error)),
+    }
+}
+
+/// Sets a node's key expiry, which defaults to now. Also accepts the fields as query parameters, as Headscale 0.29
+/// does.
+async fn expire(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+    LegacyParams(Query(query)): LegacyParams<Query<ExpireNode>>,
+    OptionalBody(body): OptionalBody<ExpireNode>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = node_id(&node)?;
+    // Members need an up-to-date view, because their request is checked against the node's current expiry.
+    let view = options.cluster.view_for_write(|view| principal.member().is_none() && view.node(id).is_some()).await?;
+    let node = view.node(id).ok_or_else(|| ApiError::write_node("expiring node", id, Refused::NodeNotFound.into()))?;
+    let expiry = match (body.disable_expiry || query.disable_expiry, body.expiry.or(query.expiry)) {
+        (true, Some(_)) => return Err(ApiError::bad_request("cannot set both disable_expiry and expiry")),
+        (true, None) => Expiry::Never,
+        (false, Some(time)) => Expiry::At(Time::from_jiff(time)),
+        (false, None) => Expiry::Now,
+    };
+    let command = match principal.member() {
+        Some(_) => members::shorten_expiry(node, expiry, auth::now(&options.cluster, &view))?,
+        None => Some(Command::SetNodeExpiry { id, expiry }),
+    };
+    match command {
+        Some(command) => write(&options, ctx, "expiring node", id, command).await,
+        None => NodeAnswer::of(&view, id),
+    }
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Approval {
+    /// Revokes the node's access until it is approved again.
+    revoke: bool,
+}
+
+async fn approve(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+    OptionalBody(body): OptionalBody<Approval>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = node_id(&node)?;
+    let _ = NodeAnswer::of(&*options.cluster.view_for_write(|view| view.node(id).is_some()).await?, id)?;
+    write(&options, ctx, "approving node", id, Command::SetNodeApproval { id, approved: !body.revoke }).await
+}
+
+pub async fn rename(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path((node, given_name)): Path<(String, String)>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = node_id(&node)?;
+    let command = Command::RenameNode { id, given_name };
+    write(&options, ctx, "renaming node", id, command).await
+}
+
+/// Replaces a node's tags. An administrator may assign any tag that the policy defines.
+pub async fn set_tags(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<SetTags>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    const ACTION: &str = "setting tags";
+    let id = node_id(&node)?;
+    if body.tags.is_empty() {
+        return Err(ApiError::refused(ACTION, &Refused::NoTags));
+    }
+    let mut tags = BTreeSet::new();
+    for text in &body.tags {
+        let tag: Tag = text.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
+        tags.insert(tag);
+    }
+    let decide = |view: &Arc<View>| {
+        if view.node(id).is_none() {
+            return Err(ApiError::not_found("node not found"));
+        }
+        let policy = options.policies.in_force(view);
+        let unknown: Vec<&str> = tags.iter().filter(|tag| !policy.defines_tag(tag)).map(Tag::as_str).collect();
+        if !unknown.is_empty() {
+            let refused = Refused::TagsNotPermitted(format!("[{}]", few(unknown, " ")));
+            return Err(ApiError::refused(ACTION, &refused));
+        }
+        Ok(Command::SetTags { id, tags: tags.clone(), policy_version: view.policy_version() })
+    };
+    let outcome = options.cluster.write_optimistic(&ctx.0, decide).await?;
+    outcome.map_err(|error| without_action(ACTION, error))?;
+    NodeAnswer::of(&options.cluster.view(), id)
+}
+
+/// Replaces a node's approved routes. Approving an exit route for one address family approves both.
+pub async fn approve_routes(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<SetRoutes>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    const ACTION: &str = "setting approved routes";
+    let id = node_id(&node)?;
+    if options.cluster.view_for_write(|view| view.node(id).is_some()).await?.node(id).is_none() {
+        return Err(ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()));
+    }
+    let routes = routes::parse(&body.routes).map_err(|error| ApiError::bad_request("parsing route").because(error))?;
+    write(&options, ctx, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
+}
+
+async fn backfill(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Query(Confirmation { confirmed }): Query<Confirmation>,
+) -> Result<Json<BackfillAnswer>, ApiError> {
+    const ACTION: &str = "backfilling node IPs";
+    if !confirmed {
+        return Err(ApiError::bad_request(ACTION).because("not confirmed, aborting"));
+    }
+    let seed = quorumscale_operations::secret::seed(&options.cluster, "backfillips", &ctx.0);
+    match options.cluster.write_once(ctx.0, Command::BackfillIps { seed }).await {
+        Ok(Done::Changes(changes)) => Ok(Json(BackfillAnswer { changes })),
+        Ok(Done::Nothing) => Ok(Json(BackfillAnswer { changes: Vec::new() })),
+        Ok(other) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
+    }
+}
+
+pub async fn write(
+    options: &Options,
+    ctx: WriteContext,
+    action: &str,
+    id: NodeId,
+    command: Command,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let written = options.cluster.write_once(ctx.0, command).await;
+    written.map_err(|error| ApiError::write_node(action, id, error))?;
+    NodeAnswer::of(&options.cluster.view(), id)
+}
+
+/// Converts a write error for the operations that report a bare `node not found`.
+fn without_action(action: &str, error: WriteError) -> ApiError {
+    match error {
+        WriteError::Refused(Refused::NodeNotFound) => ApiError::not_found("node not found"),
+        other => ApiError::write(action, other),
+    }
+}
+
+/// Parses a node ID from a path.
+pub fn node_id(text: &str) -> Result<NodeId, ApiError> {
+    crate::rest::request::id("invalid node id", text)
+}

@@ -1,0 +1,159 @@
+//! Declares an operation's route, permissions, handler and documentation in one place. The request and response types
+//! are derived from the handler's signature.
+
+use crate::Options;
+use crate::auth::Permission;
+use crate::openapi::{Describe, Draft};
+use axum::extract::{FromRequest, FromRequestParts, Request, State};
+use axum::http::Method;
+use axum::http::request::Parts;
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, MethodRouter, on};
+use futures::future::BoxFuture;
+use std::sync::Arc;
+
+/// An HTTP method and path, with its handler.
+pub struct Operation {
+    pub method: Method,
+    /// The path relative to the API version's root, in the template syntax that axum and OpenAPI share.
+    pub path: &'static str,
+    /// The OpenAPI operation ID, which generated clients use as a method name. Matches Headscale's if it has one.
+    pub id: &'static str,
+    /// A one-line summary.
+    pub summary: &'static str,
+    /// A longer description. May be empty.
+    pub description: &'static str,
+    /// The permissions that allow this operation. A caller needs any one of them. Empty until set on the operation or
+    /// its group.
+    pub permissions: Vec<Permission>,
+    /// Error statuses that cannot be derived from the handler's signature.
+    pub errors: &'static [u16],
+    pub describe: fn(&mut Draft),
+    pub route: MethodRouter<Arc<Options>>,
+}
+
+/// A step of a request, which may end it with an error response.
+type Fallible<'a, T> = BoxFuture<'a, Result<T, Response>>;
+
+type ErasedHandler = Arc<dyn Fn(Request, Arc<Options>) -> Fallible<'static, Response> + Send + Sync>;
+
+/// Routes a method to a handler. Erasing the handler's type keeps axum's services from being compiled for each one.
+fn route(method: MethodFilter, handler: ErasedHandler) -> MethodRouter<Arc<Options>> {
+    on(method, move |State(options): State<Arc<Options>>, request: Request| handler(request, options))
+}
+
+macro_rules! methods {
+    ($($name:ident $method:ident)*) => {
+        $(
+            #[doc = concat!("Creates a `", stringify!($method), "` operation.")]
+            pub fn $name<H: Endpoint<P>, P>(path: &'static str, id: &'static str, summary: &'static str, handler: H) -> Self
+            {
+                Self {
+                    method: Method::$method,
+                    path,
+                    id,
+                    summary,
+                    description: "",
+                    permissions: Vec::new(),
+                    errors: &[],
+                    describe: H::describe,
+                    route: route(
+                        MethodFilter::$method,
+                        Arc::new(move |request, options| handler.clone().call(request, options)),
+                    ),
+                }
+            }
+        )*
+    };
+}
+
+impl Operation {
+    methods! {
+        get GET
+        post POST
+        put PUT
+        patch PATCH
+        delete DELETE
+    }
+
+    /// Adds a permission that allows the operation.
+    pub fn needs(mut self, permission: Permission) -> Self {
+        self.permissions.push(permission);
+        self
+    }
+
+    /// Adds an alternative permission. The handler checks which one applies to the request.
+    pub fn or(self, permission: Permission) -> Self {
+        self.needs(permission)
+    }
+
+    /// Documents additional error statuses.
+    pub fn errors(self, errors: &'static [u16]) -> Self {
+        Self { errors, ..self }
+    }
+
+    /// Sets the longer description.
+    pub fn description(self, description: &'static str) -> Self {
+        Self { description, ..self }
+    }
+}
+
+/// Sets the default permission for operations that don't declare their own: `read` for `GET`, and `write` for other
+/// methods.
+pub fn group(operations: Vec<Operation>, read: Permission, write: Permission) -> Vec<Operation> {
+    let complete = |operation: Operation| match (operation.permissions.is_empty(), operation.method == Method::GET) {
+        (false, _) => operation,
+        (true, true) => operation.needs(read),
+        (true, false) => operation.needs(write),
+    };
+    operations.into_iter().map(complete).collect()
+}
+
+/// A handler whose request and response types can be described in OpenAPI.
+pub trait Endpoint<Arguments>: Clone + Send + Sync + 'static {
+    /// Adds the handler's request and response types to the draft.
+    fn describe(draft: &mut Draft);
+    /// Extracts the arguments and runs the handler. axum's `Handler` would compile the extractors into each handler.
+    fn call(self, request: Request, options: Arc<Options>) -> Fallible<'static, Response>;
+}
+
+fn extract<'a, T: FromRequestParts<Arc<Options>>>(parts: &'a mut Parts, options: &'a Arc<Options>) -> Fallible<'a, T> {
+    Box::pin(async move { T::from_request_parts(parts, options).await.map_err(IntoResponse::into_response) })
+}
+
+fn extract_last<T: FromRequest<Arc<Options>, M>, M>(request: Request, options: Arc<Options>) -> Fallible<'static, T> {
+    Box::pin(async move { T::from_request(request, &options).await.map_err(IntoResponse::into_response) })
+}
+
+macro_rules! endpoints {
+    ($(($($part:ident)*))*) => {
+        $(
+            impl<F, Future, Res, M, Last, $($part),*> Endpoint<(M, Last, $($part,)*)> for F
+            where
+                F: Fn($($part,)* Last) -> Future + Clone + Send + Sync + 'static,
+                Future: std::future::Future<Output = Res> + Send,
+                Res: Describe + IntoResponse,
+                Last: Describe + FromRequest<Arc<Options>, M> + Send,
+                $($part: Describe + FromRequestParts<Arc<Options>> + Send,)*
+            {
+                fn describe(draft: &mut Draft) {
+                    $($part::describe(draft);)*
+                    Last::describe(draft);
+                    Res::describe(draft);
+                }
+
+                #[allow(non_snake_case, unused_mut)]
+                fn call(self, request: Request, options: Arc<Options>) -> Fallible<'static, Response> {
+                    Box::pin(async move {
+                        let (mut parts, body) = request.into_parts();
+                        $(let $part = extract(&mut parts, &options).await?;)*
+                        let last = extract_last(Request::from_parts(parts, body), options).await?;
+                        Ok(self($($part,)* last).await.into_response())
+                    })
+                }
+            }
+        )*
+    };
+}
+
+endpoints! { () (A) (A B) (A B C) (A B C D) (A B C D E) }

@@ -1,0 +1,304 @@
+//! Auth keys, API keys, OAuth clients and federated identities, which share endpoints in Tailscale's API.
+
+use super::key::{AUTH, CLIENT, FEDERATED, Key, api_key, auth_key, client};
+use super::key_request::{KeyRequest, NewDevices};
+use super::{federated, oauth_settings, tags};
+use crate::Options;
+use crate::auth::Permission::{
+    Administer, ManageAuthKeys, ManageFederation, ManageOauthClients, ReadAuthKeys, ReadFederation, ReadOauthClients,
+    ReadTailnet,
+};
+use crate::auth::{CLIENT_PREFIX, Principal};
+use crate::keys::apikeys::revoked_everywhere;
+use crate::keys::preauthkeys::KEY_START;
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::query::Query;
+use crate::rest::request::{ReadState, WriteContext, read_id};
+use crate::types::{Empty, TailnetKey};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_operations::secret::{Lifetime, NewKey};
+use quorumscale_state::{ApiKey, AuthKeyId, Command, Done, KeyNote, OauthSettings, Owner, State as View, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The lifetime of an auth key that is created without `expirySeconds`, as in Tailscale.
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+
+/// How much a key's lifetime may differ from the requested one. The expiry comes from the clock of the replica that
+/// handled the request, but the creation time comes from the leader's.
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(15);
+
+/// The length of an OAuth client ID. Some consist only of decimal digits, but auth key IDs are never this long.
+const CLIENT_ID_LEN: usize = 12;
+
+/// The first command format with pre-approved keys.
+const PREAPPROVED_FORMAT: u32 = 9;
+
+/// The first command format with disposable keys.
+const DISPOSABLE_FORMAT: u32 = 10;
+
+/// Returns the operations on keys. The required scope depends on the key type.
+pub fn operations() -> Vec<Operation> {
+    const KEYS_PATH: &str = "/tailnet/{tailnet}/keys";
+    const KEY_PATH: &str = "/tailnet/{tailnet}/keys/{id}";
+    let read = |operation: Operation| operation.needs(ReadAuthKeys).or(ReadOauthClients).or(ReadFederation);
+    let write = |operation: Operation| operation.needs(ManageAuthKeys).or(ManageOauthClients).or(ManageFederation);
+    vec![
+        read(Operation::get(KEYS_PATH, "listKeys", "Lists active keys, OAuth clients and federated identities", list)),
+        write(Operation::post(
+            KEYS_PATH,
+            "createKey",
+            "Creates an auth key, OAuth client or federated identity",
+            create,
+        )),
+        read(Operation::get(KEY_PATH, "getKey", "Shows a key, OAuth client or federated identity", show)),
+        Operation::put(KEY_PATH, "updateKey", "Updates an OAuth client or federated identity", update)
+            .description(
+                "Replaces all editable fields. Existing tokens lose any scopes and tags that are removed. Changing the \
+                 issuer, subject, audience or claim rules of a federated identity revokes its tokens.",
+            )
+            .needs(ManageOauthClients)
+            .or(ManageFederation),
+        write(Operation::delete(KEY_PATH, "deleteKey", "Revokes a key, OAuth client or federated identity", destroy)),
+    ]
+}
+
+#[derive(JsonSchema, Serialize)]
+struct KeyList {
+    keys: Vec<Key>,
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    principal: Principal,
+    Body(params): Body<KeyRequest>,
+) -> Result<Json<Key>, ApiError> {
+    params.check_description()?;
+    Ok(Json(match params.key_type.as_str() {
+        "" | AUTH => create_auth_key(&options, ctx, &principal, params).await?.into(),
+        CLIENT => create_client(&options, ctx, &principal, params).await?.into(),
+        FEDERATED => federated::create(&options, ctx, &principal, &params).await?,
+        other => {
+            let text = format!("cannot create keyType {other:?}: use {AUTH}, {CLIENT} or {FEDERATED}");
+            return Err(ApiError::bad_request(text));
+        }
+    }))
+}
+
+async fn create_auth_key(
+    options: &Options,
+    ctx: WriteContext,
+    principal: &Principal,
+    params: KeyRequest,
+) -> Result<TailnetKey, ApiError> {
+    const ACTION: &str = "creating auth key";
+    principal.require(&[ManageAuthKeys])?;
+    params.check_fields(AUTH)?;
+    let NewDevices { ephemeral, reusable, preauthorized, .. } = *params.devices();
+    let tags = tags(params.devices().tags())?;
+    let view = options.cluster.linearizable().await?;
+    principal.check_tag_assignment(&options.policies.in_force(&view), &tags)?;
+    let owner = match (principal, principal.user(&view)) {
+        _ if !tags.is_empty() => Owner::Tags(tags),
+        (_, Some(user)) => Owner::User(user),
+        (Principal::Operator(_) | Principal::Member(_), None) => return Err(missing_owner()),
+        (Principal::OauthClient(_), None) => {
+            return Err(ApiError::forbidden("an OAuth client must create tagged auth keys"));
+        }
+    };
+    let all_replicas_support = |format| view.replicas().all(|replica| replica.command_format >= format);
+    let disposable =
+        !reusable && matches!(principal, Principal::OauthClient(_)) && all_replicas_support(DISPOSABLE_FORMAT);
+    let wanted = (params.expiry_seconds > 0).then(|| Duration::from_secs(params.expiry_seconds));
+    // A retry gets the original key, unless it requests a different lifetime.
+    let is_same_lifetime = |first: &Lifetime| {
+        wanted.is_none_or(|wanted| first.expires.since(first.created).abs_diff(wanted) < MAX_CLOCK_SKEW)
+    };
+    let expiration = |key: &NewKey| {
+        key.original
+            .filter(is_same_lifetime)
+            .map_or_else(|| Time::cluster_now() + wanted.unwrap_or(DEFAULT_LIFETIME), |first| first.expires)
+    };
+    let command = |key: &NewKey| Command::CreatePreAuthKey {
+        prefix: key.prefix.clone(),
+        hash: key.hash(),
+        owner: owner.clone(),
+        reusable,
+        ephemeral,
+        expiration: Some(expiration(key)),
+        note: KeyNote { creator: None, description: params.description.clone(), disposable },
+        // Many clients always set this flag, and must keep working during a rolling upgrade.
+        preapproved: preauthorized && all_replicas_support(PREAPPROVED_FORMAT),
+    };
+    match NewKey::create(&options.cluster, KEY_START, ctx.0, command).await {
+        Ok((key, Done::PreAuthKey(created))) => {
+            Ok(TailnetKey { key: Some(key.text()), ..auth_key(&created, Time::cluster_now()) })
+        }
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
+    }
+}
+
+fn missing_owner() -> ApiError {
+    ApiError::bad_request("an auth key without tags must be created with a user-owned API key")
+        .because("add tags, or use an API key whose owner is a user name (\"apikeys create --owner NAME\")")
+}
+
+async fn create_client(
+    options: &Options,
+    ctx: WriteContext,
+    principal: &Principal,
+    params: KeyRequest,
+) -> Result<TailnetKey, ApiError> {
+    const ACTION: &str = "creating oauth client";
+    principal.require(&[ManageOauthClients])?;
+    params.check_fields(CLIENT)?;
+    let view = options.cluster.linearizable().await?;
+    let OauthSettings { scopes, tags, description } = oauth_settings::settings(options, &view, principal, &params)?;
+    let note = KeyNote { creator: principal.user(&view), description, disposable: false };
+    let command = |key: &NewKey| Command::CreateOauthClient {
+        id: key.prefix.clone(),
+        hash: key.hash(),
+        scopes: scopes.clone(),
+        tags: tags.clone(),
+        note: note.clone(),
+    };
+    match NewKey::create(&options.cluster, CLIENT_PREFIX, ctx.0, command).await {
+        Ok((key, Done::OauthClient(created))) => Ok(TailnetKey { key: Some(key.text()), ..client(&created) }),
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
+    }
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct ListOptions {
+    /// Includes the keys of other users. They are always included if the credential has no user.
+    all: bool,
+}
+
+/// Lists the active keys of the types that the caller may read. Only untagged auth keys and API keys belong to a user.
+async fn list(principal: Principal, Query(query): Query<ListOptions>, ReadState(view): ReadState) -> Json<KeyList> {
+    let now = Time::cluster_now().max(view.clock());
+    let caller = principal.user(&view).filter(|_| !query.all).map(|user| user.to_string());
+    let is_of_other_user = |key: &TailnetKey| caller.is_some() && key.user_id.is_some() && key.user_id != caller;
+    let auth_keys = view.pre_auth_keys().filter(|_| principal.has(ReadAuthKeys)).map(|key| auth_key(key, now));
+    let api_keys = view.api_keys().filter(|_| principal.has(ReadTailnet)).map(|key| api_key(&view, key, now));
+    let keys = auth_keys.chain(api_keys).filter(|key| !key.invalid && !is_of_other_user(key));
+    let mut clients: Vec<_> = view.oauth_clients().filter(|_| principal.has(ReadOauthClients)).collect();
+    clients.sort_by_key(|client| client.created);
+    let mut identities: Vec<_> = view.federated_identities().filter(|_| principal.has(ReadFederation)).collect();
+    identities.sort_by_key(|identity| identity.created);
+    let clients = clients.into_iter().map(|client| Key::client(&view, client));
+    let identities = identities.into_iter().map(|identity| Key::federated(identity));
+    Json(KeyList { keys: keys.map(Key::from).chain(clients).chain(identities).collect() })
+}
+
+/// Returns a key. The ID of an OAuth client or API key that the caller may not read behaves like an unknown ID.
+async fn show(
+    principal: Principal,
+    Path((_, id)): Path<(String, String)>,
+    ReadState(view): ReadState,
+) -> Result<Json<Key>, ApiError> {
+    let now = Time::cluster_now().max(view.clock());
+    if federated::is_id(&id) {
+        principal.require(&[ReadFederation])?;
+        return Ok(Json(Key::federated(view.federated_identity(&id).ok_or_else(|| federated::not_found(&id))?)));
+    }
+    if let Some(known) = view.oauth_client(&id).filter(|_| principal.has(ReadOauthClients)) {
+        return Ok(Json(Key::client(&view, known)));
+    }
+    if let Some(key) = visible_api_key(&view, &principal, &id) {
+        return Ok(Json(api_key(&view, key, now).into()));
+    }
+    // Terraform expects 404 for a deleted client, even if it may not read auth keys.
+    if principal.has(ReadOauthClients) && id.len() == CLIENT_ID_LEN {
+        return Err(not_found());
+    }
+    principal.require(&[ReadAuthKeys])?;
+    let key = auth_key_id(&id).ok().and_then(|id| view.pre_auth_key(id)).ok_or_else(not_found)?;
+    Ok(Json(auth_key(key, now).into()))
+}
+
+async fn update(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    principal: Principal,
+    Path((_, id)): Path<(String, String)>,
+    Body(params): Body<KeyRequest>,
+) -> Result<Json<Key>, ApiError> {
+    const ACTION: &str = "updating oauth client";
+    if federated::is_id(&id) {
+        return federated::update(&options, ctx, &principal, id, &params).await.map(Json);
+    }
+    principal.require(&[ManageOauthClients])?;
+    let view = options.cluster.linearizable().await?;
+    if view.oauth_client(&id).is_none() {
+        let is_auth_key =
+            principal.has(ReadAuthKeys) && auth_key_id(&id).is_ok_and(|id| view.pre_auth_key(id).is_some());
+        if is_auth_key || visible_api_key(&view, &principal, &id).is_some() {
+            let text = "auth keys and API keys cannot be updated: create a new key, then delete the old one";
+            return Err(ApiError::bad_request(text));
+        }
+        return Err(ApiError::not_found("oauth client not found"));
+    }
+    params.check_update(CLIENT)?;
+    let settings = oauth_settings::settings(&options, &view, &principal, &params)?;
+    let written = options.cluster.write_once(ctx.0, Command::UpdateOauthClient { id, settings }).await;
+    let done = written.map_err(|error| ApiError::write(ACTION, error))?;
+    revoked_everywhere(&options).await;
+    match done {
+        Done::OauthClient(updated) => Ok(Json(Key::client(&options.cluster.view(), &updated))),
+        other => Err(unexpected(ACTION, &other)),
+    }
+}
+
+/// Deletes an OAuth client or federated identity, or revokes a key. A revoked key can still be read for some time.
+async fn destroy(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    principal: Principal,
+    Path((_, id)): Path<(String, String)>,
+) -> Result<Json<Empty>, ApiError> {
+    if federated::is_id(&id) {
+        return federated::delete(&options, ctx, &principal, id).await.map(|()| Json(Empty {}));
+    }
+    if let Some(key) = visible_api_key(&*options.cluster.linearizable().await?, &principal, &id) {
+        principal.require(&[Administer])?;
+        let written = options.cluster.write_once(ctx.0, Command::ExpireApiKey { id: key.id }).await;
+        written.map_err(|error| ApiError::write("revoking api key", error))?;
+        revoked_everywhere(&options).await;
+        return Ok(Json(Empty {}));
+    }
+    // Decide by the form of the ID rather than by lookup: a retry no longer finds the client, but must issue the same
+    // command.
+    if principal.has(ManageOauthClients) && id.len() == CLIENT_ID_LEN {
+        let written = options.cluster.write_once(ctx.0, Command::DeleteOauthClient { id }).await;
+        written.map_err(|error| ApiError::write("deleting oauth client", error))?;
+        revoked_everywhere(&options).await;
+        return Ok(Json(Empty {}));
+    }
+    principal.require(&[ManageAuthKeys])?;
+    let command = Command::RevokePreAuthKey { id: auth_key_id(&id)? };
+    let written = options.cluster.write_once(ctx.0, command).await;
+    written.map_err(|error| ApiError::write("revoking auth key", error))?;
+    Ok(Json(Empty {}))
+}
+
+fn visible_api_key<'v>(view: &'v View, principal: &Principal, id: &str) -> Option<&'v Arc<ApiKey>> {
+    view.api_key_by_prefix(id).filter(|_| principal.has(ReadTailnet))
+}
+
+fn auth_key_id(text: &str) -> Result<AuthKeyId, ApiError> {
+    read_id(text).map_err(|_| not_found())
+}
+
+fn not_found() -> ApiError {
+    ApiError::not_found("auth key not found")
+}

@@ -1,0 +1,105 @@
+//! The control protocol between Tailscale clients and this server.
+//!
+//! A client fetches the server's key from `/key` (`server_key`), connects to `/ts2021` (`upgrade`, limited by
+//! `admission`) and proves its machine key in a Noise handshake (`noise`). It then sends HTTP/2 requests over that
+//! connection (`connection`) to register and to receive its network map (`machine`).
+//!
+//! This crate parses and authenticates requests. Changes go to [`Cluster`] as commands, and maps come from [`Hub`].
+
+#![forbid(unsafe_code)]
+
+mod admission;
+mod client_ip;
+mod connection;
+mod cork;
+mod machine;
+mod noise;
+mod server_key;
+mod upgrade;
+
+pub use cork::{Cork, Corked};
+pub use machine::login_url::ViaFormerUrl;
+// For the simulated clients in `quorumscale-swarm` and for benchmarks; not a stable interface.
+#[doc(hidden)]
+pub use noise::{InitiateError, Initiator, RecordEncryptor, respond};
+
+use admission::Admission;
+use axum::Router;
+use axum::routing::get;
+use quorumscale_cluster::Cluster;
+use quorumscale_limits::Limits;
+use quorumscale_netmap::Hub;
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_util::live::Live;
+use std::sync::Arc;
+use tokio::sync::{Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+
+/// The maximum number of Noise connections per replica, which bounds memory use during a flood. A node uses one to
+/// three.
+pub const MAX_CONNECTIONS: usize = 100_000;
+
+/// The dependencies and settings of the control endpoints.
+#[derive(Clone)]
+pub struct Options {
+    pub cluster: Cluster,
+    pub hub: Hub,
+    /// Used to choose address pools and to decide which SSH sessions need approval.
+    pub policies: Arc<CompiledPolicies>,
+    /// This replica's URL, without a trailing slash. Login URLs are built from it.
+    pub server_url: Live<String>,
+    /// Limits for unauthenticated clients.
+    pub limits: Limits,
+    /// Whether users log in through an identity provider.
+    pub by_provider: Live<bool>,
+    /// Holds the audit entries for recording failures that could not be replicated in time.
+    pub journal: quorumscale_cluster::journal::Journal,
+    /// Canceling this token closes open connections gracefully.
+    pub stop: CancellationToken,
+}
+
+/// Returns a router for `/key`, `/ts2021` and the documents that verify ID tokens.
+///
+/// The HTTP server must allow HTTP/1.1 upgrades. The client address is read
+/// from the [`ClientIp`](quorumscale_web::ClientIp) extension if present, or else from `ConnectInfo<SocketAddr>`.
+///
+/// Must be called from a Tokio runtime, because it spawns a task that watches the cluster until the router is dropped.
+pub fn router(options: Options) -> Router {
+    let issuer = quorumscale_operations::id_token::Issuer::new(options.cluster.clone(), options.server_url.clone());
+    let shared = Arc::new(Shared {
+        machine: machine::router(&options, issuer.clone()),
+        quorum: options.cluster.quorum(),
+        cluster: options.cluster,
+        stop: options.stop,
+        connections: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
+        admission: Admission::new(options.limits, options.hub.round_gate()),
+    });
+    routes(shared).merge(quorumscale_operations::id_token::router(issuer))
+}
+
+fn routes(shared: Arc<Shared>) -> Router {
+    Router::new()
+        .route("/key", get(server_key::get))
+        .route("/ts2021", get(upgrade::ts2021).post(upgrade::ts2021))
+        .with_state(shared)
+}
+
+/// State shared by `/key` and `/ts2021`.
+struct Shared {
+    cluster: Cluster,
+    quorum: watch::Receiver<bool>,
+    /// The routes served inside Noise connections.
+    machine: Router,
+    stop: CancellationToken,
+    connections: Arc<Semaphore>,
+    admission: Admission,
+}
+
+#[cfg(test)]
+mod abuse_tests;
+#[cfg(test)]
+mod fuzz_tests;
+#[cfg(test)]
+mod testing;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,164 @@
+//! The `/machine/…` endpoints served inside a Noise connection
+//! (docs/contributing/protocol.md, "Registration", "Maps" and "Other Noise endpoints").
+//!
+//! The handshake authenticates the client's machine key, and the node key in a request must belong to that machine.
+//! Routing ignores the authority, because clients use several different ones.
+
+mod auth_key;
+mod c2n;
+mod error_text;
+mod feature;
+mod home_relay;
+mod id_token;
+mod identity;
+mod ip_forwarding;
+pub(crate) mod login_url;
+mod login_waiters;
+mod lookup_limiter;
+mod map;
+mod node_lookup;
+mod ping;
+mod publish_command;
+mod publish_limiter;
+mod register;
+mod register_error;
+mod report_order;
+mod set_device_attr;
+mod set_dns;
+mod ssh;
+mod ssh_recording;
+mod stream_limiter;
+mod tka;
+
+pub(super) use tka::extra_body_size;
+
+use super::Options;
+use super::connection::ClientMachine;
+use axum::extract::DefaultBodyLimit;
+use axum::middleware::map_response;
+use axum::routing::{any, get, head, post};
+use axum::{Extension, Router};
+use http::StatusCode;
+use login_waiters::LoginWaiters;
+use lookup_limiter::LookupLimiter;
+use map::MapHandler;
+use quorumscale_cluster::Cluster;
+use quorumscale_dns::Certificates;
+use quorumscale_limits::{FailureLimiter, Limits};
+use quorumscale_netmap::Hub;
+use quorumscale_operations::id_token::Issuer;
+use quorumscale_util::live::Live;
+use register::{FOLLOWUP_TIMEOUT, Registrar};
+use set_dns::Publisher;
+use ssh::SshSessions;
+use std::sync::Arc;
+
+/// The maximum size of a feature query or a DNS challenge in bytes. Real ones have fewer than 500.
+const MAX_CERTIFICATE_REQUEST: usize = 4096;
+
+/// Returns a router for all endpoints. Requests must carry a [`ClientMachine`] extension.
+pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
+    let cluster = &options.cluster;
+    let server_url = options.server_url.clone();
+    let logins = LoginWaiters::spawn(cluster);
+    let sessions = SshSessions {
+        cluster: cluster.clone(),
+        policies: options.policies.clone(),
+        server_url: server_url.clone(),
+        logins: logins.clone(),
+        by_provider: options.by_provider.clone(),
+        lookups: LookupLimiter::new(cluster, options.limits, "SSH sessions"),
+        time_limit: ssh::TIMEOUT,
+    };
+    let registrar = Registrar {
+        cluster: cluster.clone(),
+        policies: options.policies.clone(),
+        server_url,
+        logins,
+        limits: options.limits,
+        failed_keys: FailureLimiter::new(options.limits.failed_keys_per_minute),
+        lookups: LookupLimiter::new(cluster, options.limits, "registrations"),
+        tailnet_lock: tka::LockRegistrar::new(cluster),
+        time_limit: FOLLOWUP_TIMEOUT,
+    };
+    let hub = options.hub.clone();
+    registrations(registrar)
+        .merge(ssh_actions(sessions))
+        .merge(ssh_recording::router(cluster, options.policies.clone(), options.journal.clone()))
+        .merge(maps(cluster, &options.hub, options.limits, options.server_url.clone()))
+        .merge(ping_routes(&options.hub))
+        .merge(set_device_attr::router(cluster, options.policies.clone(), options.limits))
+        .merge(certificates(cluster, options.policies.clone(), Live::new(move || hub.certificates()), options.limits))
+        .merge(id_token::router(cluster, issuer, options.limits))
+        .merge(tka::router(cluster, options.limits))
+        .merge(stateless_routes())
+        .layer(map_response(error_text::bound))
+}
+
+fn registrations(registrar: Registrar) -> Router {
+    Router::new().route("/machine/register", post(register::endpoint)).with_state(Arc::new(registrar))
+}
+
+fn ssh_actions(sessions: SshSessions) -> Router {
+    Router::new().route("/machine/ssh/action/{src}/to/{dst}", get(ssh::endpoint)).with_state(Arc::new(sessions))
+}
+
+fn maps(cluster: &Cluster, hub: &Hub, limits: Limits, server_url: quorumscale_util::live::Live<String>) -> Router {
+    let lookups = LookupLimiter::new(cluster, limits, "maps");
+    let (streams, reports) = Default::default();
+    let maps = MapHandler { server_url, cluster: cluster.clone(), hub: hub.clone(), streams, lookups, reports };
+    Router::new().route("/machine/map", post(map::endpoint)).with_state(Arc::new(maps))
+}
+
+fn ping_routes(hub: &Hub) -> Router {
+    Router::new()
+        .route("/machine/ping/{name}", head(ping::endpoint))
+        .route("/machine/c2n/{name}", post(c2n::endpoint))
+        .with_state(hub.clone())
+}
+
+fn certificates(
+    cluster: &Cluster,
+    policies: Arc<quorumscale_policy::CompiledPolicies>,
+    certificates: Live<Certificates>,
+    limits: Limits,
+) -> Router {
+    let lookups = LookupLimiter::new(cluster, limits, "DNS records");
+    let publisher =
+        Publisher { cluster: cluster.clone(), policies, lookups, certificates, limiter: Default::default() };
+    Router::new()
+        .route("/machine/set-dns", post(set_dns::endpoint))
+        .route("/machine/feature/query", post(feature::endpoint))
+        .layer(DefaultBodyLimit::max(MAX_CERTIFICATE_REQUEST))
+        .with_state(Arc::new(publisher))
+}
+
+/// Tailscale control plane endpoints that this server does not implement. Keep in sync with
+/// docs/contributing/protocol.md.
+const UNSUPPORTED: [(&str, &str); 2] =
+    [("/machine/audit-log", "client audit logs"), ("/machine/c2n", "c2n requests from clients")];
+
+/// Returns a router for the stateless endpoints.
+fn stateless_routes() -> Router {
+    let mut router = Router::new()
+        .route("/machine/whoami", get(whoami))
+        .route("/machine/update-health", post(StatusCode::NO_CONTENT));
+    for (path, description) in UNSUPPORTED {
+        let text = format!("this control server does not support {description}\n");
+        router = router.route(path, any((StatusCode::NOT_IMPLEMENTED, text)));
+    }
+    router
+}
+
+async fn whoami(Extension(peer): Extension<ClientMachine>) -> String {
+    format!("{} at {}, capability version {}\n", peer.machine_key, peer.ip, peer.version.0)
+}
+
+#[cfg(test)]
+mod map_tests;
+#[cfg(test)]
+mod pairs_tests;
+#[cfg(test)]
+pub(super) mod testing;
+#[cfg(test)]
+mod tests;

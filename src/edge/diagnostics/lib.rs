@@ -1,0 +1,7 @@
+//! Prometheus metrics and the debug pages, with the allocator and process statistics behind them.
+
+pub mod allocator;
+pub mod debug;
+pub mod gauges;
+pub mod metrics;
+pub mod process;

@@ -1,0 +1,329 @@
+//! Tests how refreshes and refused logins affect a user's access.
+
+use super::*;
+use quorumscale_oidc::testing::{RefreshHealth, Refresher};
+use quorumscale_policy::client_messages::MessageSettings;
+
+const HOUR: Duration = Duration::from_secs(3600);
+const TEAM: [&str; 4] = ["ann", "bob", "cat", "dan"];
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Status {
+    Active,
+    InGrace,
+    Disabled,
+}
+use Status::{Active, Disabled, InGrace};
+
+impl World {
+    /// Returns a world without background refreshes, so that the test controls when they run.
+    async fn refreshing(change: impl Fn(config::Oidc) -> config::Oidc) -> Self {
+        let mut world = Self::with(|rules| change(config::Oidc { refresh_interval: Some(HOUR), ..rules })).await;
+        world.tasks.take();
+        world
+    }
+
+    /// Starts a new leadership term.
+    async fn elect(&self) -> Refresher<'_> {
+        self.cluster.leadership().wait_for(|leads| *leads).await.unwrap();
+        Refresher::start(&self.oidc, &self.oidc.providers()[0], HOUR).await.unwrap()
+    }
+
+    /// Starts a new leadership term and signs in these users.
+    async fn lead(&self, subjects: &[&str]) -> Refresher<'_> {
+        let leader = self.elect().await;
+        for subject in subjects {
+            assert_eq!(self.sign_in(subject, json!({})).await.status, 302);
+        }
+        leader
+    }
+
+    async fn edit_token(&self, subject: &str, edit: impl FnOnce(&mut RefreshToken)) {
+        let user = self.user(subject).unwrap();
+        let Some(mut token) = self.cluster.view().refresh_token(user.id).map(|it| RefreshToken::clone(it)) else {
+            return;
+        };
+        edit(&mut token);
+        let access = user.access.clone();
+        self.cluster
+            .write(Command::SetUserAccess { user: user.id, access, token: Some(token), used_token: None })
+            .await
+            .unwrap();
+    }
+
+    /// Moves the times in these users' tokens into the past.
+    async fn age(&self, subjects: &[&str], time: Duration) {
+        for subject in subjects {
+            self.edit_token(subject, |token| {
+                token.refreshed = token.refreshed - time;
+                if let Some(GracePeriod { started, deadline, last_refused, .. }) = &mut token.grace {
+                    (*started, *deadline, *last_refused) = (*started - time, *deadline - time, *last_refused - time);
+                }
+            })
+            .await;
+        }
+    }
+
+    /// Makes these users due for a refresh and runs a round.
+    async fn next_hour(&self, leader: &mut Refresher<'_>, subjects: &[&str]) {
+        self.age(subjects, HOUR).await;
+        leader.run_round().await;
+    }
+
+    fn status(&self, subject: &str) -> Status {
+        let user = self.user(subject).unwrap();
+        match self.cluster.view().login_deadline(user.id) {
+            Some(_) => InGrace,
+            None if user.is_disabled() => Disabled,
+            None => Active,
+        }
+    }
+
+    fn access(&self, subject: &str) -> (Role, Vec<String>) {
+        let access = self.user(subject).unwrap().access.clone();
+        (access.role, access.groups.into_iter().collect())
+    }
+
+    fn warnings(&self) -> String {
+        RefreshHealth::of(&self.cluster.view(), &self.oidc.providers()[0], Time::now()).unwrap().warnings().join("\n")
+    }
+}
+
+fn staff() -> (Role, Vec<String>) {
+    (Role::Auditor, vec!["group:staff@oidc".into()])
+}
+
+fn restricted(rules: config::Oidc) -> config::Oidc {
+    config::Oidc { allowed_groups: vec!["staff".into()], allowed_domains: vec!["example.com".into()], ..rules }
+}
+
+#[tokio::test]
+async fn healthy_provider_disables_at_once() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&TEAM).await;
+    world.fake.revoke("ann");
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(TEAM.map(|name| world.status(name)), [Disabled, Active, Active, Active]);
+    assert_eq!(world.access("ann"), staff(), "`users enable` restores the role and groups");
+    assert_eq!((world.cluster.view().console_sessions().count(), &*world.warnings()), (3, ""));
+}
+
+#[tokio::test]
+async fn missing_claims_change_nothing() {
+    let world = World::refreshing(restricted).await;
+    let mut leader = world.lead(&["ann", "admin"]).await;
+    world.fake.set_account(json!({ "sub": "ann", "email": "ann@example.com", "hasgroups": true }));
+    world.fake.set_account(json!({ "sub": "admin" }));
+    world.next_hour(&mut leader, &["ann", "admin"]).await;
+    assert_eq!([world.status("ann"), world.status("admin")], [Active, Active]);
+    assert_eq!([world.access("ann"), world.access("admin")], [staff(), (Role::Admin, staff().1)]);
+    assert!(world.cluster.view().refresh_tokens().all(|(_, token)| token.refreshed + HOUR > Time::now()));
+}
+
+#[tokio::test]
+async fn disallowed_claims_disable() {
+    let world = World::refreshing(|rules| config::Oidc { omits_empty_groups: true, ..restricted(rules) }).await;
+    for changes in [
+        json!({ "groups": [] }),
+        json!({ "groups": null }),
+        json!({ "email": "ann@example.org" }),
+        json!({ "email_verified": false }),
+    ] {
+        world.lead(&["ann"]).await;
+        assert_eq!(world.status("ann"), Active);
+        world.fake.set_account(world.account("ann", &changes));
+        // A leader change explains a refused token, but not these claims.
+        world.next_hour(&mut world.elect().await, &["ann"]).await;
+        assert_eq!(world.status("ann"), Disabled, "{changes}");
+    }
+}
+
+#[tokio::test]
+async fn rotated_token_outlives_failure() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&["ann"]).await;
+    world.fake.says_nothing_of_users(500);
+    world.next_hour(&mut leader, &["ann"]).await;
+    world.fake.says_of_users(json!({ "sub": "ann", "groups": ["operators"] }));
+    leader.run_round().await;
+    assert_eq!((world.status("ann"), world.access("ann").0), (Active, Role::Admin));
+}
+
+#[tokio::test]
+async fn lost_response_starts_grace_period() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&[]).await;
+    let login = world.start_login("laptop", &[]).await;
+    world.log_in(&login, world.fake.person("ann")).await;
+    let messages = || {
+        let (view, node) = (world.cluster.view(), world.node(&login).unwrap());
+        let policy = world.oidc.policies().in_force(&view);
+        let settings = MessageSettings { enabled: true, latest_version: None };
+        settings
+            .messages(&view, &policy, &node, Time::now())
+            .warnings
+            .into_values()
+            .map(|it| it.title)
+            .collect::<Vec<_>>()
+    };
+    world.fake.lose_responses(true);
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!((world.status("ann"), messages()), (Active, vec![]));
+    world.fake.lose_responses(false);
+    leader.run_round().await;
+    assert_eq!((world.status("ann"), world.access("ann"), messages()), (InGrace, staff(), vec!["Log in again"]));
+
+    world.age(&["ann"], 22 * HOUR).await;
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(world.status("ann"), InGrace, "a retry must not change the grace period");
+    world.fake.breaks(true);
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(world.status("ann"), InGrace, "no one can log in during an outage");
+    world.fake.breaks(false);
+    leader.run_round().await;
+    assert_eq!((world.status("ann"), messages()), (Disabled, vec!["Account disabled"]));
+}
+
+#[tokio::test]
+async fn new_leader_doubts_inherited_tokens() {
+    let world = World::refreshing(|rules| rules).await;
+    world.lead(&["ann", "bob"]).await;
+    let mut leader = world.elect().await;
+    world.fake.revoke("ann");
+    world.next_hour(&mut leader, &["ann", "bob"]).await;
+    world.fake.revoke("bob");
+    world.next_hour(&mut leader, &["ann", "bob"]).await;
+    assert_eq!([world.status("ann"), world.status("bob")], [InGrace, Disabled]);
+}
+
+#[tokio::test]
+async fn overdue_token_starts_grace_period() {
+    for (refresh_grace_period, expected) in [(HOUR, InGrace), (Duration::ZERO, Disabled)] {
+        let world = World::refreshing(|rules| config::Oidc { refresh_grace_period, ..rules }).await;
+        let mut leader = world.lead(&["ann"]).await;
+        world.fake.revoke("ann");
+        world.age(&["ann"], HOUR).await;
+        world.next_hour(&mut leader, &["ann"]).await;
+        assert_eq!(world.status("ann"), expected);
+    }
+}
+
+#[tokio::test]
+async fn new_client_id_starts_grace_period() {
+    let world = World::refreshing(|rules| rules).await;
+    for error in ["invalid_grant", "unauthorized_client"] {
+        let mut leader = world.lead(&["ann"]).await;
+        assert_eq!(world.status("ann"), Active);
+        world.edit_token("ann", |token| token.client_id = Some("previous".into())).await;
+        world.fake.revoke("ann");
+        world.fake.set_refresh_error(error);
+        world.next_hour(&mut leader, &["ann"]).await;
+        assert_eq!(world.status("ann"), InGrace, "{error}");
+    }
+}
+
+#[tokio::test]
+async fn only_successful_login_ends_grace() {
+    let world = World::refreshing(restricted).await;
+    world.lead(&["ann"]).await;
+    world.fake.revoke("ann");
+    world.next_hour(&mut world.elect().await, &["ann"]).await;
+    assert_eq!(world.sign_in("ann", json!({ "groups": null })).await.status, 401);
+    assert_eq!(world.status("ann"), InGrace);
+    world.fake.stop_issuing_refresh_tokens();
+    world.sign_in("ann", json!({})).await;
+    assert_eq!((world.status("ann"), world.cluster.view().refresh_tokens().count()), (Active, 0));
+}
+
+#[tokio::test]
+async fn mass_refusal_opens_breaker() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&TEAM).await;
+    TEAM.iter().for_each(|name| world.fake.revoke(name));
+    // Only one user is due. The others are checked early.
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(TEAM.map(|name| world.status(name)), [InGrace; 4]);
+
+    let mut leader = world.elect().await;
+    world.age(&TEAM, 48 * HOUR).await;
+    leader.run_round().await;
+    assert_eq!(TEAM.map(|name| world.status(name)), [InGrace; 4], "no grace period runs out");
+    assert!(world.warnings().contains("refused 4 users at once"), "{}", world.warnings());
+
+    for name in ["ann", "bob"] {
+        world.sign_in(name, json!({})).await;
+    }
+    assert_eq!(world.warnings(), "");
+    world.next_hour(&mut leader, &TEAM).await;
+    assert_eq!(TEAM.map(|name| world.status(name)), [Active, Active, Disabled, Disabled]);
+}
+
+#[tokio::test]
+async fn breaker_covers_users_due_later() {
+    let world = World::refreshing(|rules| rules).await;
+    let names: Vec<String> = (0..11).map(|n| format!("user{n}")).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let mut leader = world.lead(&names).await;
+    names.iter().for_each(|name| world.fake.revoke(name));
+    world.next_hour(&mut leader, &names[..1]).await;
+    assert_eq!(world.status(names[10]), Active, "the sample has ten users");
+    world.next_hour(&mut leader, &names[10..]).await;
+    assert!(names.iter().all(|name| world.status(name) == InGrace));
+}
+
+#[tokio::test]
+async fn repaired_provider_needs_no_login() {
+    let world = World::refreshing(restricted).await;
+    let mut leader = world.lead(&TEAM).await;
+    for (changes, expected) in [(json!({ "groups": [] }), InGrace), (json!({}), Active)] {
+        TEAM.iter().for_each(|name| world.fake.set_account(world.account(name, &changes)));
+        world.next_hour(&mut leader, &TEAM).await;
+        assert_eq!((TEAM.map(|name| world.status(name)), world.access("ann")), ([expected; 4], staff()));
+    }
+}
+
+#[tokio::test]
+async fn warns_about_stale_users() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&["ann"]).await;
+    world.fake.revoke("ann");
+    world.fake.set_refresh_error("invalid_request");
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(world.warnings(), "");
+    world.age(&["ann"], 23 * HOUR).await;
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(world.status("ann"), Active);
+    assert!(world.warnings().contains("has not confirmed 1 user for more than 24h"), "{}", world.warnings());
+}
+
+#[tokio::test]
+async fn too_many_groups_hide_no_removal() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&["ann"]).await;
+    let many = json!({ "groups": (0..2001).map(|n| format!("g{n}")).collect::<Vec<_>>() });
+    world.fake.set_account(world.account("ann", &many));
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!((world.status("ann"), world.access("ann")), (Active, (Role::Member, vec![])));
+    let page = world.sign_in("bob", many).await;
+    assert!(page.status == 401 && page.text.contains("lists 2001 groups"), "{}", page.text);
+    assert!(world.user("bob").is_none());
+}
+
+#[tokio::test]
+async fn refused_login_disables_known_user() {
+    let world = World::with(restricted).await;
+    for (changes, expected) in [
+        (json!({ "email": "ann@example.org" }), Disabled),
+        (json!({ "groups": ["guests"] }), Disabled),
+        (json!({ "email": null }), Active),
+    ] {
+        let login = world.start_login("laptop", &[]).await;
+        world.log_in(&login, world.fake.person("ann")).await;
+        world.sign_in("ann", json!({})).await;
+        assert_eq!(world.sign_in("ann", changes.clone()).await.status, 401);
+        assert_eq!(world.status("ann"), expected, "{changes}");
+        let view = world.cluster.view();
+        let has_access = view.node_access(&world.node(&login).unwrap(), Time::now()).is_granted();
+        assert_eq!([has_access, view.console_sessions().count() > 0], [expected == Active; 2], "{changes}");
+    }
+}

@@ -1,0 +1,10 @@
+//! Background tasks that watch the state, the nodes or the clock, and write the changes that follow.
+
+#![forbid(unsafe_code)]
+
+pub mod delegation_monitor;
+pub mod event_recorder;
+pub mod leader_tasks;
+pub mod route_approver;
+pub mod router_prober;
+pub mod services;

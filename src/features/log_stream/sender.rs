@@ -1,0 +1,160 @@
+//! The leader's loop, which sends one batch at a time.
+
+use crate::SEALED_FOR;
+use crate::batch::{Batch, MAX_ENTRIES};
+use crate::bucket::{self, InvalidBucket};
+use crate::collector::{self, CollectorError};
+use bytes::Bytes;
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_s3::{S3Client, S3Error};
+use quorumscale_state::{Command, LogBucket, LogDestination, LogStream, LogStreamConfig, LogStreamEdit, State, Time};
+use quorumscale_util::http_client::RequestLimits;
+use quorumscale_util::outbound::Outbound;
+use quorumscale_util::sensitive::Sensitive;
+use std::time::{Duration, Instant};
+
+/// How often the leader checks its own view for new entries.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The shortest upload period. Each batch costs a write, so a burst of changes should share one.
+const MIN_PERIOD: Duration = Duration::from_secs(1);
+/// The delay before a retry starts at one second, and doubles up to this limit.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+/// The maximum length of a stored error, in characters.
+const MAX_ERROR: usize = 500;
+/// The body of a response is only read for its S3 error code.
+const LIMITS: RequestLimits = RequestLimits { time: collector::TIMEOUT, body: 64 << 10 };
+
+/// Why a batch was not delivered.
+#[derive(Debug, thiserror::Error)]
+enum SendError {
+    #[error(transparent)]
+    Collector(#[from] CollectorError),
+    #[error(transparent)]
+    S3(#[from] S3Error),
+    #[error(transparent)]
+    Bucket(#[from] InvalidBucket),
+    #[error("cannot decrypt the stream's secret: configure the stream again")]
+    Secret,
+    /// The destination was not contacted.
+    #[error(transparent)]
+    Cluster(#[from] WriteError),
+}
+
+/// Sends the stream's batches while this replica is the leader.
+pub struct Sender {
+    cluster: Cluster,
+    outbound: Outbound,
+    /// The result of the last request, until it has been written. Nothing is sent in the meantime, so a cluster that
+    /// rejects writes doesn't flood the destination with duplicates.
+    unrecorded: Option<LogStreamEdit>,
+    /// The stream version whose last request failed, and the time of the next attempt.
+    retry: Option<(u64, Instant)>,
+}
+
+impl Sender {
+    pub fn new(cluster: Cluster, outbound: Outbound) -> Self {
+        Self { cluster, outbound, unrecorded: None, retry: None }
+    }
+
+    pub async fn run(mut self) {
+        loop {
+            let delay = match self.step().await {
+                Ok(true) => continue,
+                Ok(false) => POLL_INTERVAL,
+                Err(error) => {
+                    tracing::debug!(%error, "log streaming is waiting for the cluster");
+                    MIN_PERIOD
+                }
+            };
+            tokio::time::sleep(delay).await;
+        }
+    }
+
+    /// Sends a batch if one is due, and records the result. Returns false if none was due.
+    pub async fn step(&mut self) -> Result<bool, WriteError> {
+        self.record_result().await?;
+        if !self.cluster.is_leader() || self.due(&self.cluster.view()).is_none() {
+            return Ok(false);
+        }
+        // An isolated leader may not know that the stream has been advanced or deleted.
+        let view = self.cluster.linearizable().await?;
+        let Some(stream) = self.due(&view) else { return Ok(false) };
+        let Batch { body, delivery } = Batch::next(&view, stream);
+        self.unrecorded = Some(match self.send(&stream.config, body).await {
+            Ok(()) => {
+                if stream.progress.failure.is_some() {
+                    tracing::info!(destination = %stream.config.destination, "log streaming has recovered");
+                }
+                LogStreamEdit::Delivered(delivery)
+            }
+            Err(SendError::Cluster(error)) => return Err(error),
+            Err(error) => self.schedule_retry(stream, &error),
+        });
+        self.record_result().await?;
+        Ok(true)
+    }
+
+    async fn record_result(&mut self) -> Result<(), WriteError> {
+        if let Some(edit) = self.unrecorded.clone() {
+            self.cluster.write(Command::EditLogStream { edit }).await?;
+            self.unrecorded = None;
+        }
+        Ok(())
+    }
+
+    /// Returns the stream if a batch should be sent now.
+    fn due<'v>(&self, view: &'v State) -> Option<&'v LogStream> {
+        let stream = view.log_stream()?;
+        let is_waiting = self.retry.is_some_and(|(version, at)| version == stream.version && Instant::now() < at);
+        (!is_waiting && has_batch(view, stream, self.cluster.now())).then_some(stream)
+    }
+
+    /// Delays the next attempt, and returns the edit that records the failure.
+    fn schedule_retry(&mut self, stream: &LogStream, error: &SendError) -> LogStreamEdit {
+        let earlier_attempts = stream.progress.failure.as_ref().map_or(0, |failure| failure.attempts);
+        let delay = Duration::from_secs(2_u64.saturating_pow(earlier_attempts)).min(MAX_RETRY_DELAY);
+        self.retry = Some((stream.version, Instant::now() + delay));
+        let error: String = error.to_string().chars().filter(|c| !c.is_control()).take(MAX_ERROR).collect();
+        tracing::warn!(destination = %stream.config.destination, error, retry_in = ?delay, "log streaming failed");
+        LogStreamEdit::Failed { version: stream.version, error }
+    }
+
+    async fn send(&self, config: &LogStreamConfig, body: Bytes) -> Result<(), SendError> {
+        let secret = self.cluster.unseal(SEALED_FOR, &config.sealed_secret).ok_or(SendError::Secret)?;
+        let secret = Sensitive::new(String::from_utf8_lossy(&secret).into_owned());
+        match &config.destination {
+            LogDestination::Splunk { url } => {
+                Ok(collector::send(&self.outbound.client(LIMITS), url, config, &secret, body).await?)
+            }
+            LogDestination::S3(bucket) => self.upload(bucket, config, secret, body).await,
+        }
+    }
+
+    /// Uploads a batch under a name that no other attempt uses. An attempt that timed out may still complete later, and
+    /// must not replace a larger batch.
+    async fn upload(
+        &self,
+        bucket: &LogBucket,
+        config: &LogStreamConfig,
+        secret: Sensitive<String>,
+        body: Bytes,
+    ) -> Result<(), SendError> {
+        let location = bucket::location(bucket, secret)?;
+        let client = S3Client::with_http(&location, self.outbound.client(LIMITS))?;
+        let time = bucket::next_object_time(self.cluster.now(), self.cluster.view().last_log_object_time());
+        self.cluster.write(Command::EditLogStream { edit: LogStreamEdit::ReserveObjectTime(time) }).await?;
+        Ok(client.put(&location.url, &bucket::object_name(time, config.compression), body).await?)
+    }
+}
+
+/// Returns true if the pending entries should not wait any longer.
+fn has_batch(view: &State, stream: &LogStream, now: Time) -> bool {
+    let LogStream { config, progress, .. } = stream;
+    let Some(oldest) = view.pending_log_entries().next() else { return progress.unreported_evictions() > 0 };
+    let period = Duration::from_secs(u64::from(config.upload_period_minutes) * 60).max(MIN_PERIOD);
+    // A new configuration is tried immediately, so that mistakes are visible without waiting for the period.
+    !progress.is_verified
+        // A time in the future means that a clock was set back.
+        || !(oldest.time..oldest.time + period).contains(&now)
+        || view.pending_log_entries().nth(MAX_ENTRIES - 1).is_some()
+}

@@ -1,0 +1,329 @@
+//! Network maps: sends changes to the open map streams of this replica.
+//!
+//! Other crates use [`Hub`]. `distribute` follows the cluster and adds each change to the `mailbox` of every affected
+//! stream, and the `update_scheduler` wakes those streams together. When its client is ready to read, each `stream`
+//! takes its changes, renders the latest state (`render`), and frames the message (`frame`).
+//!
+//! | Module | Responsibility |
+//! |---|---|
+//! | `registry`, `session` | Tracks this replica's streams. A node is online while it has a session |
+//! | `service_audience`, `funnel_audience` | Finds the streams that a change to a service or to Funnel affects |
+//! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
+//! | `tailnet_lock` | Announces the state of tailnet lock until each client has synced |
+//! | `report_batcher` | Batches client reports into commands |
+//! | `reconnect_storm`, `priority` | Detects when many clients connect at once, and which changes may then wait |
+//! | `full_map_limiter`, `round_gate` | Limits the full maps in flight, and lets updates go first |
+//! | `propagation_timer`, `meters` | Records metrics |
+//! | `derpmap`, `dialplan` | Builds the relay map and the list of addresses that clients dial |
+
+#![forbid(unsafe_code)]
+
+mod bench;
+mod c2n;
+mod client_activity;
+mod derpmap;
+mod dialplan;
+mod distribute;
+mod duplicates;
+mod frame;
+mod full_map_limiter;
+mod funnel_audience;
+mod idset;
+mod mailbox;
+mod meters;
+mod ping;
+mod priority;
+mod propagation_timer;
+mod reconnect_storm;
+mod registry;
+mod render;
+mod report_batcher;
+mod round_gate;
+mod service_audience;
+mod session;
+mod splice;
+mod stream;
+mod tailnet_lock;
+mod update_scheduler;
+
+// For benchmarks; not a stable interface.
+pub use bench::{FanOutBench, FanOutCost, RenderBench, compressed_len};
+pub use c2n::{VipService, VipServices};
+pub use client_activity::ClientActivity;
+pub use ping::PingOutcome;
+pub use quorumscale_cluster::C2nError;
+#[doc(hidden)]
+use quorumscale_util::opaque::Opaque;
+pub use quorumscale_util::timer_coalescing::coalesce;
+pub use render::{own_profile, profile};
+pub use round_gate::RoundGate;
+#[cfg(test)]
+mod tests;
+
+use bytes::Bytes;
+use c2n::PendingRequests;
+use full_map_limiter::FullMapLimiter;
+use mailbox::{PendingChanges, StreamEnd};
+use meters::METERS;
+use ping::PendingPings;
+use priority::Priority;
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_dns::{Certificates, DnsSettings};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_policy::client_messages::MessageSettings;
+use quorumscale_state::{ClientReport, NodeId, NodeUpdate};
+use quorumscale_tailcfg::{CapVer, DerpMap};
+use quorumscale_util::supervisor::supervised;
+use reconnect_storm::StormDetector;
+use registry::StreamRegistry;
+use render::Renderer;
+use report_batcher::ReportBatcher;
+use session::StreamSession;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use update_scheduler::UpdateScheduler;
+
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{ClientActivity as Heard, PingOutcome as Pinged, coalesce as shared_moment};
+
+/// How long [`Hub::drain`] waits for the last streams to be dropped.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Serves the map streams of this replica. Cloning is cheap.
+#[derive(Clone)]
+pub struct Hub {
+    inner: Opaque<Arc<Inner>>,
+    /// The tasks that follow the cluster and the environment. They are aborted when the last handle is dropped.
+    _tasks: Arc<JoinSet<()>>,
+}
+
+struct Inner {
+    cluster: Cluster,
+    quorum: watch::Receiver<bool>,
+    policies: Arc<CompiledPolicies>,
+    offline_grace: Duration,
+    keep_alive: Duration,
+    registry: StreamRegistry,
+    renderer: Renderer,
+    reports: ReportBatcher,
+    storm: Arc<StormDetector>,
+    full_maps: FullMapLimiter,
+    updates: Arc<UpdateScheduler>,
+    pings: PendingPings,
+    c2n: PendingRequests,
+    /// The number of live [`MapStream`]s, including those that have ended but have not been dropped.
+    bodies: watch::Sender<usize>,
+    /// Needed because a stream may be dropped outside the runtime.
+    runtime: tokio::runtime::Handle,
+}
+
+/// The inputs to network maps other than the cluster's state.
+pub struct Environment {
+    pub cluster: Cluster,
+    pub policies: Arc<CompiledPolicies>,
+    /// Loaded from `derp.urls` and `derp.paths`. The replicas' built-in relays are added from the state.
+    pub derp_map: watch::Receiver<Arc<DerpMap>>,
+    pub dns: watch::Receiver<Arc<DnsSettings>>,
+    /// The host name of `server_url`, sent as `Domain`.
+    pub domain: String,
+    pub taildrop: bool,
+    pub logtail: bool,
+    pub auto_update: bool,
+    pub messages: MessageSettings,
+    /// How long a node stays online after its stream ends, which gives it time to reconnect.
+    pub offline_grace: Duration,
+}
+
+/// The settings that every client receives with its map.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientSettings {
+    /// The host name of `server_url`.
+    pub domain: String,
+    pub taildrop: bool,
+    pub logtail: bool,
+    pub auto_update: bool,
+    pub messages: MessageSettings,
+}
+
+/// The options from a client's map request.
+#[derive(Clone, Copy, Debug)]
+pub struct StreamOptions {
+    pub cap_ver: CapVer,
+    /// `Compress: "zstd"`.
+    pub zstd: bool,
+    /// `KeepAlive: true`.
+    pub keep_alive: bool,
+    pub omit_peers: bool,
+}
+
+/// The framed messages of one stream, in order and split into arbitrary chunks. The first message other than a
+/// keep-alive is a full map.
+pub type MapStream = std::pin::Pin<Box<dyn futures::Stream<Item = Bytes> + Send>>;
+
+impl Hub {
+    /// Starts following the cluster's changes. Must be called from within a runtime.
+    pub fn start(environment: Environment) -> Self {
+        Self::start_with(environment, stream::KEEP_ALIVE)
+    }
+
+    /// Returns how nodes get certificates for their names.
+    pub fn certificates(&self) -> Certificates {
+        self.inner.renderer.certificates()
+    }
+
+    /// Replaces the settings from the [`Environment`], and sends the difference to all clients.
+    pub fn configure(&self, settings: ClientSettings) {
+        let before = self.inner.renderer.configure(settings.clone());
+        if *before == settings {
+            return;
+        }
+        // The domain and the logging flag are sent only in full maps.
+        let needs_full_map = (&before.domain, before.logtail) != (&settings.domain, settings.logtail);
+        add_to_all(
+            &self.inner,
+            if needs_full_map { |changes| changes.everything = true } else { |changes| changes.rules = true },
+        );
+    }
+
+    fn start_with(environment: Environment, keep_alive: Duration) -> Self {
+        let cluster = environment.cluster.clone();
+        let storm = Arc::<StormDetector>::default();
+        let updates = Arc::new(UpdateScheduler::new(storm.clone()));
+        let inner = Arc::new(Inner {
+            quorum: cluster.quorum(),
+            keep_alive,
+            policies: environment.policies.clone(),
+            offline_grace: environment.offline_grace,
+            registry: StreamRegistry::new(cluster.clone(), updates.clone()),
+            renderer: Renderer::new(&environment),
+            reports: ReportBatcher::new(cluster.clone()),
+            full_maps: FullMapLimiter::new(storm.clone(), updates.gate.clone()),
+            storm,
+            updates: updates.clone(),
+            pings: PendingPings::default(),
+            c2n: PendingRequests::default(),
+            bodies: watch::Sender::new(0),
+            runtime: tokio::runtime::Handle::current(),
+            cluster: cluster.clone(),
+        });
+        c2n::serve(&inner);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(supervised(async move { updates.run().await }));
+        tasks.spawn(supervised(distribute::follow(inner.clone(), cluster.changes())));
+        tasks.spawn(supervised(follow(inner.clone(), environment.derp_map, |changes| changes.derp_map = true)));
+        tasks.spawn(supervised(follow(inner.clone(), environment.dns, |changes| {
+            (changes.dns, changes.rules) = (true, true)
+        })));
+        tasks.spawn(supervised(end_without_quorum(inner.clone())));
+        Self { inner: Opaque::new(inner), _tasks: Arc::new(tasks) }
+    }
+
+    /// Opens a map stream for a node.
+    ///
+    /// Stores the data from the request, opens a session, and starts the stream with a full map that reflects both.
+    /// During a reconnect storm the map may be delayed, preceded by keep-alives if the client requested them. Once the
+    /// stream ends or is dropped, the session closes after the offline grace period.
+    ///
+    /// `activity` tracks data received from the client. `host` is the name that the client uses for this server;
+    /// requests to that name arrive on the same connection.
+    pub async fn open(
+        &self,
+        update: NodeUpdate,
+        options: StreamOptions,
+        activity: ClientActivity,
+        host: Option<&str>,
+    ) -> Result<MapStream, WriteError> {
+        self.inner.storm.connected();
+        let session = StreamSession::open(Arc::clone(&self.inner), update, host).await?;
+        Ok(stream::stream(Arc::clone(&self.inner), session, options, activity)?)
+    }
+
+    /// Stores an update that a client sent outside its stream, and returns once it is applied. Dropping the future
+    /// before the command is written cancels the update.
+    pub async fn update(&self, update: NodeUpdate) -> Result<(), WriteError> {
+        let done = self.inner.reports.report(ClientReport::Update(update)).await;
+        let counter = if done.is_ok() { &METERS.updates_ok } else { &METERS.updates_error };
+        counter.increment(1);
+        done
+    }
+
+    /// Returns a framed full map without opening a stream, or `None` if the node doesn't exist.
+    pub fn snapshot(&self, node: NodeId, options: StreamOptions) -> Option<Bytes> {
+        let (map, _) = self.inner.renderer.full_map(&self.inner.cluster.view(), node, options)?;
+        Some(self.inner.renderer.frame(map, options.zstd).concat().into())
+    }
+
+    /// Makes a node's client reconnect to another replica, without appearing offline. Returns false if the node has no
+    /// stream here.
+    #[doc(hidden)]
+    pub fn move_client(&self, node: NodeId, to: quorumscale_state::ReplicaId) -> bool {
+        let streams = self.inner.registry.of(node);
+        streams.iter().for_each(|stream| self.inner.end(*stream, StreamEnd::Moved(to)));
+        !streams.is_empty()
+    }
+
+    /// Returns the gate that expensive work for connecting clients must pass.
+    pub fn round_gate(&self) -> RoundGate {
+        self.inner.updates.gate.clone()
+    }
+
+    /// Returns the number of open streams.
+    pub fn streams(&self) -> usize {
+        self.inner.registry.count()
+    }
+
+    /// Closes all streams gradually over the duration `over`, and rejects new ones.
+    pub async fn drain(&self, over: Duration) {
+        self.inner.registry.close();
+        let streams = self.inner.registry.all();
+        let interval = over / u32::try_from(streams.len().max(1)).unwrap_or(u32::MAX);
+        // Use absolute deadlines, because consecutive sleeps would overshoot on a busy host.
+        let mut next = tokio::time::Instant::now();
+        for (stream, _) in streams {
+            self.inner.end(stream, StreamEnd::Stopping);
+            next += interval;
+            tokio::time::sleep_until(next).await;
+        }
+        let mut bodies = self.inner.bodies.subscribe();
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, bodies.wait_for(|bodies| *bodies == 0)).await;
+    }
+}
+
+/// Adds a change to every mailbox whenever `environment` changes.
+async fn follow<T>(inner: Arc<Inner>, mut environment: watch::Receiver<T>, add: fn(&mut PendingChanges)) {
+    while environment.changed().await.is_ok() {
+        add_to_all(&inner, add);
+    }
+}
+
+fn add_to_all(inner: &Inner, add: fn(&mut PendingChanges)) {
+    let nodes = inner.cluster.view().node_count();
+    for (_, mailbox) in inner.registry.all() {
+        mailbox.add(nodes, add);
+    }
+    inner.updates.request_round(Priority::Routine);
+}
+
+/// Closes all streams when quorum is lost. This replica's state may then be stale, so clients must reconnect to
+/// another.
+async fn end_without_quorum(inner: Arc<Inner>) {
+    let mut quorum = inner.quorum.clone();
+    while quorum.wait_for(|has_quorum| !has_quorum).await.is_ok() {
+        let streams = inner.registry.count();
+        if streams > 0 {
+            tracing::warn!(streams, "no quorum; closing all map streams on this replica");
+            inner.end_all(StreamEnd::Stopping);
+        }
+        if quorum.wait_for(|has_quorum| *has_quorum).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Locks a mutex, ignoring poisoning. Only for data that stays consistent even if a holder panics.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

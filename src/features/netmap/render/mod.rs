@@ -1,0 +1,278 @@
+//! Renders full maps and incremental updates from the state.
+
+mod address_lists;
+mod delta;
+mod display_messages;
+mod dns;
+mod frame_cache;
+mod full_map;
+mod funnel;
+mod message;
+mod node;
+mod node_cache;
+mod patch;
+mod peer_blocks;
+mod peer_list;
+mod profile;
+mod sent_state;
+mod service_catalog;
+mod service_routes;
+mod shared_list;
+mod sparse_blocks;
+
+pub use profile::{own_profile, profile};
+
+pub(super) use delta::Delta;
+pub(super) use frame_cache::MessageDraft;
+pub(super) use sent_state::SentState;
+
+use super::derpmap::DerpMapCache;
+use super::{ClientSettings, Environment, StreamOptions, lock};
+use arc_swap::ArcSwap;
+use bytes::Bytes;
+use dns::DnsConfigCache;
+use frame_cache::FrameCache;
+use message::Constants;
+use node::{Features, OwnServices};
+use node_cache::NodeCache;
+use peer_blocks::PeerBlockCache;
+use peer_list::PeerListCache;
+use quorumscale_dns::{Certificates, DnsSettings};
+use quorumscale_policy::client_messages::MessageSettings;
+use quorumscale_policy::{Attributes, CompiledPolicies, NetworkOptions, PacketFilter, PeerVisibility, PolicyView};
+use quorumscale_state::{Node, NodeId, Service, State};
+use quorumscale_tailcfg::DerpMap;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use service_catalog::CatalogCache;
+use service_routes::ServiceRoutes;
+use sparse_blocks::SparseBlockCache;
+use std::sync::{Arc, Mutex, MutexGuard};
+use tokio::sync::watch;
+
+const NO_SSH_RULES: &str = r#"{"rules":[]}"#;
+
+/// A part of a message, rendered once and shared.
+pub(super) type Json = Arc<RawValue>;
+
+/// Renders messages for all streams of a replica.
+pub(super) struct Renderer {
+    policies: Arc<CompiledPolicies>,
+    derp_maps: DerpMapCache,
+    dns: DnsConfigCache,
+    settings: ArcSwap<ClientSettings>,
+    /// To hold more than one of these locks, acquire them in this order.
+    sparse_blocks: Mutex<SparseBlockCache>,
+    peer_lists: Mutex<PeerListCache>,
+    nodes: Mutex<NodeCache>,
+    blocks: Mutex<PeerBlockCache>,
+    catalogs: Mutex<CatalogCache>,
+    frames: FrameCache,
+}
+
+/// The viewer and the inputs for rendering a message.
+struct RenderContext<'a> {
+    state: &'a State,
+    viewer: &'a Arc<Node>,
+    policy: Arc<PolicyView>,
+    options: StreamOptions,
+    /// A viewer without access gets no peers, rules or DNS settings. Expired nodes remain in the policy, because their
+    /// peers still list them.
+    has_access: bool,
+    /// Whether the viewer runs a Funnel and is allowed to, which implies `has_access`.
+    publishes: bool,
+}
+
+/// Renders a dial plan that sends a client to another replica.
+pub(super) fn redirection(state: &State, node: NodeId, to: quorumscale_state::ReplicaId) -> Option<MessageDraft> {
+    let dial_plan = Some(super::dialplan::starting_with(state, node, Some(to))?);
+    Some(MessageDraft::of_change(&message::Message { dial_plan, ..Default::default() }))
+}
+
+impl Renderer {
+    /// Creates a renderer with the environment's settings.
+    pub fn new(environment: &Environment) -> Self {
+        let Environment {
+            ref policies,
+            ref derp_map,
+            ref dns,
+            ref domain,
+            taildrop,
+            logtail,
+            auto_update,
+            messages,
+            ..
+        } = *environment;
+        let renderer = Self::of(policies.clone(), derp_map.clone(), dns.clone(), domain.clone());
+        renderer.configure(ClientSettings { domain: domain.clone(), taildrop, logtail, auto_update, messages });
+        renderer
+    }
+
+    /// Replaces the settings, and returns the previous ones.
+    pub fn configure(&self, settings: ClientSettings) -> Arc<ClientSettings> {
+        self.settings.swap(Arc::new(settings))
+    }
+
+    fn constants(&self) -> Constants {
+        let settings = self.settings.load();
+        Constants { domain: settings.domain.clone(), logtail: settings.logtail }
+    }
+
+    /// Creates a renderer with default settings.
+    pub fn of(
+        policies: Arc<CompiledPolicies>,
+        derp_map: watch::Receiver<Arc<DerpMap>>,
+        dns: watch::Receiver<Arc<DnsSettings>>,
+        domain: String,
+    ) -> Self {
+        Self {
+            policies,
+            derp_maps: DerpMapCache::new(derp_map),
+            dns: DnsConfigCache::new(dns),
+            settings: ArcSwap::from_pointee(ClientSettings {
+                domain,
+                taildrop: true,
+                logtail: false,
+                auto_update: false,
+                messages: MessageSettings::default(),
+            }),
+            peer_lists: Mutex::default(),
+            nodes: Mutex::default(),
+            blocks: Mutex::default(),
+            sparse_blocks: Mutex::default(),
+            catalogs: Mutex::default(),
+            frames: FrameCache::default(),
+        }
+    }
+
+    /// Renders the final message for a stream whose node is no longer in `state`.
+    pub fn deleted_node(&self, state: &State, sent: &SentState) -> Option<MessageDraft> {
+        if state.node(sent.own.node.id).is_some() {
+            return None;
+        }
+        let node = node::deleted(&sent.own, self.features(state, &sent.options))?;
+        Some(MessageDraft::of_change(&message::Message { node: Some(node), ..Default::default() }))
+    }
+
+    /// Frames a message as a sequence of chunks.
+    pub fn frame(&self, draft: MessageDraft, zstd: bool) -> Vec<Bytes> {
+        self.frames.frame(draft, zstd)
+    }
+
+    fn context<'a>(&self, state: &'a State, viewer: NodeId, options: StreamOptions) -> Option<RenderContext<'a>> {
+        let viewer = state.node(viewer)?;
+        let has_access = state.applied_node_access(viewer).is_granted();
+        let policy = self.policies.in_force(state);
+        let publishes = policy.publishes(state, viewer);
+        Some(RenderContext { state, viewer, policy, options, has_access, publishes })
+    }
+
+    fn features(&self, state: &State, options: &Arc<NetworkOptions>) -> Features {
+        let ClientSettings { taildrop, auto_update, .. } = **self.settings.load();
+        let certificates = self.certificates() != Certificates::Nowhere;
+        Features {
+            taildrop,
+            auto_update,
+            certificates,
+            portal_detection: self.derp_maps.detects_portals(state, options),
+        }
+    }
+
+    /// Returns how nodes get certificates for their names.
+    pub fn certificates(&self) -> Certificates {
+        self.dns.certificates()
+    }
+
+    fn nodes(&self) -> MutexGuard<'_, NodeCache> {
+        lock(&self.nodes)
+    }
+}
+
+impl RenderContext<'_> {
+    fn has_peers(&self) -> bool {
+        self.has_access && !self.options.omit_peers
+    }
+
+    /// Returns true if this node is in the viewer's map.
+    fn sees(&self, peer: &Node) -> bool {
+        self.has_peers()
+            && peer.id != self.viewer.id
+            && match self.viewer.ingress || peer.ingress {
+                true => self.sees_through_funnel(peer),
+                false => self.policy.is_full_mesh(self.state) || self.policy.sees(self.viewer, peer),
+            }
+    }
+
+    fn filter(&self) -> PacketFilter {
+        if self.publishes {
+            return self.funnel_filter();
+        }
+        if self.has_access { self.policy.filter_parts(self.viewer.id) } else { PacketFilter::default() }
+    }
+
+    fn filter_fingerprint(&self) -> u64 {
+        if self.publishes {
+            return self.funnel_filter_fingerprint();
+        }
+        if self.has_access { self.policy.filter_fingerprint(self.viewer) } else { 0 }
+    }
+
+    fn attributes(&self) -> Attributes {
+        if self.has_access { self.policy.client_attributes(self.state, self.viewer) } else { Attributes::new() }
+    }
+
+    /// Returns the viewer-specific details of a peer.
+    fn visibility(&self, peer: &Node) -> PeerVisibility {
+        self.policy.visibility(self.state, self.viewer.id, peer)
+    }
+
+    /// Returns the viewer-specific details of the viewer's own node.
+    fn own_visibility(&self) -> PeerVisibility {
+        self.policy.own_visibility(self.state, self.viewer)
+    }
+
+    /// Returns the services that the viewer is approved to host, even if it is draining or on standby.
+    fn hosted_services(&self) -> impl Iterator<Item = &Arc<Service>> {
+        self.state.services_hosted_by(self.viewer.id).filter(|_| self.has_access)
+    }
+
+    /// Returns the services that appear in the viewer's own node.
+    fn own_services(&self, routes: Option<&ServiceRoutes>) -> OwnServices {
+        OwnServices {
+            hosted: self.hosted_services().cloned().collect(),
+            usable: routes.and_then(ServiceRoutes::attributes).cloned(),
+        }
+    }
+
+    fn ssh(&self) -> Arc<str> {
+        if self.has_access { self.policy.ssh_policy(self.viewer) } else { NO_SSH_RULES.into() }
+    }
+}
+
+/// Serializes a protocol type.
+pub(super) fn to_json(value: &impl Serialize) -> Json {
+    serde_json::value::to_raw_value(value).expect("all keys are strings").into()
+}
+
+/// Validates JSON that is stored as text, and returns `fallback` if it is invalid.
+fn validated<'a>(text: &'a str, fallback: &'static str) -> &'a RawValue {
+    serde_json::from_str(text).unwrap_or_else(|error| {
+        tracing::error!(%error, fallback, "invalid JSON in a network map; sending a fallback instead");
+        serde_json::from_str(fallback).expect("the fallback is JSON")
+    })
+}
+
+/// Like [`validated`], but returns a copy that can be shared.
+fn checked_json(text: &str, fallback: &'static str) -> Json {
+    validated(text, fallback).to_owned().into()
+}
+
+/// Validates a packet filter. An invalid one is replaced by a filter that denies everything.
+fn filter_json(filter: &str) -> &RawValue {
+    validated(filter, "[]")
+}
+
+/// Validates an SSH policy. An invalid one is replaced by a policy that denies everything.
+fn ssh_json(ssh: &str) -> Json {
+    checked_json(ssh, NO_SSH_RULES)
+}

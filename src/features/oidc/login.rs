@@ -1,0 +1,597 @@
+//! The steps of a login.
+
+use super::access_rules::{self, AccessDenied};
+use super::claims::Claims;
+use super::error::LoginError;
+use super::provider::{Exchange, ProviderError};
+use super::seal::{LoginAttempt, StateSealer};
+use super::{DiscoveredProvider, Oidc, excerpt, user_access};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_config::Pkce;
+use quorumscale_limits::SourceNetwork;
+use quorumscale_operations::login::owner_of_login;
+use quorumscale_state::{
+    AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, ProviderUser, RefreshToken, Refused,
+    RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId,
+};
+use quorumscale_util::sensitive::Sensitive;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The maximum length of an authorization code. No provider issues longer ones.
+const MAX_PARAMETER: usize = 4096;
+
+/// The action that a login authorizes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "p", content = "i")]
+pub enum LoginPurpose {
+    #[serde(rename = "r")]
+    Registration(AuthId),
+    #[serde(rename = "s")]
+    SshSession(AuthId),
+    /// Signs in to the console, and optionally opens a machine's pending login there.
+    #[serde(rename = "c")]
+    Console(Option<AuthId>),
+}
+
+/// A cookie to set in the response.
+#[derive(Clone, Debug)]
+pub struct Cookie {
+    pub name: String,
+    pub value: Sensitive<String>,
+    pub path: String,
+    /// Whether to set `SameSite=Strict`.
+    pub strict: bool,
+    pub secure: bool,
+    /// The cookie's lifetime. Zero deletes the cookie.
+    pub lives: Duration,
+}
+
+/// A redirect to a provider's authorization endpoint.
+pub struct LoginRedirect {
+    /// The provider's display name.
+    pub provider: String,
+    pub location: String,
+    pub cookie: Cookie,
+}
+
+/// A request's cookies, by name.
+pub type Cookies = BTreeMap<String, String>;
+
+/// The parameters of a callback request.
+pub struct CallbackParams<'a> {
+    pub code: Option<&'a str>,
+    pub state: Option<&'a str>,
+    /// `iss` (RFC 9207).
+    pub issuer: Option<&'a str>,
+    /// The provider's `error` parameter, if it rejected the login.
+    pub error: Option<&'a str>,
+    pub cookies: &'a Cookies,
+    pub ip: IpAddr,
+}
+
+/// The result of a successful callback.
+pub enum CallbackOutcome {
+    /// The user must confirm that the machine is theirs.
+    Confirm(Box<Confirmation>),
+    /// The SSH session was approved.
+    SessionApproved,
+    /// The login or SSH check had already been decided.
+    Decided(AuthId),
+    /// The user is signed in to the console.
+    SignedIn {
+        cookie: Cookie,
+        /// A machine's pending login to show first.
+        login: Option<AuthId>,
+    },
+}
+
+/// The data for the confirmation page.
+pub struct Confirmation {
+    pub login: Arc<PendingLogin>,
+    pub user: User,
+    /// The token that the form must submit.
+    pub token: String,
+    pub cookie: Cookie,
+}
+
+/// The result of a confirmed registration.
+pub struct RegisteredMachine {
+    pub node: NodeId,
+    /// Whether an existing node was reauthenticated.
+    pub renewed: bool,
+    /// Deletes the confirmation cookie.
+    pub cookie: Cookie,
+}
+
+/// The contents of the encrypted `state` parameter.
+#[derive(Serialize, Deserialize)]
+struct SealedState {
+    #[serde(flatten)]
+    purpose: LoginPurpose,
+    /// The name of the provider. Absent if a replica of release 0.1.0 began the login.
+    #[serde(rename = "n", default, skip_serializing_if = "Option::is_none")]
+    provider: Option<String>,
+    /// The replica URL that was used in the redirect URI.
+    #[serde(rename = "u")]
+    server_url: String,
+    #[serde(rename = "d")]
+    deadline: Time,
+}
+
+/// The contents of the encrypted confirmation token.
+#[derive(Serialize, Deserialize)]
+struct SealedConfirmation {
+    #[serde(rename = "i")]
+    id: AuthId,
+    #[serde(rename = "u")]
+    user: UserId,
+    #[serde(rename = "s")]
+    provider_id: String,
+    #[serde(rename = "e")]
+    expiry: Option<Time>,
+    #[serde(rename = "d")]
+    deadline: Time,
+}
+
+impl Oidc {
+    /// Starts a login at each provider that has completed discovery.
+    pub fn begin(&self, purpose: &LoginPurpose) -> Vec<LoginRedirect> {
+        let redirects: Vec<_> = self.providers.iter().filter_map(|idp| self.begin_at(idp, purpose.clone())).collect();
+        metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "begun")
+            .increment((!redirects.is_empty()).into());
+        redirects
+    }
+
+    fn begin_at(&self, idp: &DiscoveredProvider, purpose: LoginPurpose) -> Option<LoginRedirect> {
+        let metadata = idp.provider.metadata()?;
+        let server_url = self.environment.server_url.get();
+        let sealed_state = SealedState {
+            purpose,
+            provider: Some(idp.rules.name.clone()),
+            server_url,
+            deadline: self.now() + self.lifetime(),
+        };
+        let (attempt, state) = self.states.seal(&sealed_state);
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        query.append_pair("response_type", "code");
+        query.append_pair("client_id", &idp.rules.client_id);
+        query.append_pair("redirect_uri", &redirect_uri(&sealed_state.server_url));
+        query.append_pair("scope", &idp.rules.scope.join(" "));
+        query.append_pair("state", &state);
+        query.append_pair("nonce", &self.states.secret(&attempt, "nonce"));
+        if let Some(method) = idp.rules.pkce {
+            let verifier = self.states.secret(&attempt, "verifier");
+            let (challenge, method) = match method {
+                Pkce::S256 => (BASE64.encode(Sha256::digest(verifier.as_bytes())), "S256"),
+                Pkce::Plain => (verifier.to_string(), "plain"),
+            };
+            query.append_pair("code_challenge", &challenge);
+            query.append_pair("code_challenge_method", method);
+        }
+        query.extend_pairs(&idp.rules.extra_params);
+        let endpoint = metadata.authorization_endpoint.to_string();
+        let separator = if endpoint.contains('?') { '&' } else { '?' };
+        let provider = match idp.rules.name.as_str() {
+            quorumscale_config::Oidc::DEFAULT_NAME => metadata.authorization_endpoint.host().unwrap_or_default().into(),
+            name => name.into(),
+        };
+        let cookie = self.cookie(&self.states, &attempt, "/oidc/callback".into(), false);
+        Some(LoginRedirect { provider, location: format!("{endpoint}{separator}{}", query.finish()), cookie })
+    }
+
+    /// Handles the callback from a provider. The login may have started on another replica.
+    pub async fn finish(&self, params: &CallbackParams<'_>) -> Result<CallbackOutcome, LoginError> {
+        let result = self.finish_unrecorded(params).await;
+        if let Err(error) = &result {
+            metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "refused").increment(1);
+            tracing::info!(ip = %params.ip, %error, "rejected OIDC login");
+        }
+        result
+    }
+
+    async fn finish_unrecorded(&self, params: &CallbackParams<'_>) -> Result<CallbackOutcome, LoginError> {
+        let (attempt, sealed_state, idp) = self.open_state(params)?;
+        if let Some(reason) = params.error {
+            return Err(LoginError::Denied(excerpt(reason)));
+        }
+        let code = params.code.filter(|code| !code.is_empty()).ok_or(LoginError::MissingParameters)?;
+        let source = SourceNetwork::of(params.ip);
+        if let Some(wait) = self.callback_limiter.wait(source) {
+            metrics::counter!("quorumscale_limited_total", "what" => "provider logins").increment(1);
+            return Err(LoginError::TooMany(wait.as_secs() + 1));
+        }
+        self.callback_limiter.spend(source);
+        // A code can be redeemed only once, so check for a quorum first. If there is none, the code stays valid and a
+        // proxy can retry the 503 on another replica.
+        self.environment.cluster.linearizable().await?;
+        let _permit = self.provider_requests.try_acquire().map_err(|_| LoginError::TooMany(5))?;
+        if !self.used.take(attempt, self.now(), sealed_state.deadline) {
+            return Err(LoginError::Used);
+        }
+        let (claims, refresh_token) = self.claims(idp, &attempt, &sealed_state, code).await?;
+        let access = self.check_access(idp, &claims, params.ip).await?;
+        let user = self.admit(idp, &claims, params.ip).await?;
+        if claims.has_unlisted_groups {
+            tracing::warn!(
+                who = user.provider_id,
+                why = AccessDenied::UnlistedGroups.name(),
+                "user logged in without groups"
+            );
+        }
+        let token = self.seal_refresh_token(idp, &claims.subject, &refresh_token);
+        if access != user.access || token.is_some() || self.environment.cluster.view().login_deadline(user.id).is_some()
+        {
+            self.store_access(&user, access, token, None, params.ip).await?;
+        }
+        match sealed_state.purpose {
+            LoginPurpose::Registration(id) => self.prepare_confirmation(idp, id, user, &claims).await,
+            LoginPurpose::SshSession(id) => self.approve_session(&id, &user, params.ip).await,
+            LoginPurpose::Console(login) => {
+                let cookie = self.sign_in(user, params.ip).await?;
+                Ok(CallbackOutcome::SignedIn { cookie, login })
+            }
+        }
+    }
+
+    /// Returns true if `state` belongs to a console sign-in.
+    pub fn is_for_console(&self, state: Option<&str>) -> bool {
+        let sealed_state = state.and_then(|state| self.states.open::<SealedState>(state));
+        sealed_state.is_some_and(|(_, sealed_state)| matches!(sealed_state.purpose, LoginPurpose::Console(_)))
+    }
+
+    /// Decrypts and validates the `state` parameter, and checks that it was issued to this browser.
+    fn open_state(
+        &self,
+        params: &CallbackParams<'_>,
+    ) -> Result<(LoginAttempt, SealedState, &DiscoveredProvider), LoginError> {
+        let state = params.state.filter(|state| !state.is_empty()).ok_or(LoginError::MissingParameters)?;
+        if params.code.is_some_and(|code| code.len() > MAX_PARAMETER) {
+            return Err(LoginError::MissingParameters);
+        }
+        let (attempt, sealed_state) = self.states.open::<SealedState>(state).ok_or(LoginError::ForeignState)?;
+        self.check_cookie(&self.states, &attempt, params.cookies)?;
+        if sealed_state.deadline <= self.now() {
+            return Err(LoginError::Gone);
+        }
+        let name = sealed_state.provider.as_deref().unwrap_or(quorumscale_config::Oidc::DEFAULT_NAME);
+        let idp = self.providers.iter().find(|idp| idp.rules.name == name).ok_or(LoginError::ForeignState)?;
+        // Reject responses from a different provider (RFC 9207, section 2.4).
+        let requires_iss = idp.provider.metadata().is_some_and(|m| m.authorization_response_iss_parameter_supported);
+        match params.issuer {
+            Some(issuer) if issuer != idp.rules.issuer => Err(LoginError::NotVerified),
+            None if requires_iss => Err(LoginError::NotVerified),
+            _ => Ok((attempt, sealed_state, idp)),
+        }
+    }
+
+    async fn claims(
+        &self,
+        idp: &DiscoveredProvider,
+        attempt: &LoginAttempt,
+        sealed_state: &SealedState,
+        code: &str,
+    ) -> Result<(Claims, Sensitive<String>), LoginError> {
+        let exchange = Exchange {
+            code,
+            redirect_uri: &redirect_uri(&sealed_state.server_url),
+            verifier: &self.states.secret(attempt, "verifier"),
+            nonce: &self.states.secret(attempt, "nonce"),
+            now: self.now(),
+        };
+        idp.provider.finish(&idp.client(), &exchange).await.map_err(|error| {
+            tracing::warn!(issuer = idp.rules.issuer, %error, "OIDC code exchange failed");
+            match error {
+                ProviderError::Unreachable(_) | ProviderError::NotFound | ProviderError::BadResponse { .. } => {
+                    LoginError::ProviderUnavailable
+                }
+                ProviderError::Refused(_) | ProviderError::Token(_) | ProviderError::Claims(_) => {
+                    LoginError::NotVerified
+                }
+            }
+        })
+    }
+
+    /// Returns the access that the login grants. A known user whose claims violate the `allowed_*` lists is disabled.
+    async fn check_access(
+        &self,
+        idp: &DiscoveredProvider,
+        claims: &Claims,
+        ip: IpAddr,
+    ) -> Result<UserAccess, LoginError> {
+        let (provider_id, view) = (claims.provider_id(), self.environment.cluster.linearizable().await?);
+        let known = view.user_by_provider_id(&provider_id);
+        let checked = match known {
+            Some(user) if user.suspended => Err(AccessDenied::Suspended),
+            _ => access_rules::check(claims, &idp.rules).and_then(|()| user_access::at_login(claims, &idp.rules)),
+        };
+        let Err(denied) = &checked else { return Ok(checked?) };
+        tracing::warn!(who = provider_id, why = denied.name(), "user is not allowed to log in");
+        if let Some(user) = known {
+            let disabled = user.access.disabled || access_rules::check_known_claims(claims, &idp.rules).is_err();
+            // As in a successful login, a missing groups claim grants no groups.
+            let claims = Claims { groups: Some(claims.groups.clone().unwrap_or_default()), ..claims.clone() };
+            let access = UserAccess { disabled, ..user_access::at_refresh(&claims, &idp.rules, user) };
+            // Passing the stored token keeps a grace period running: only a successful login ends it.
+            let used_token = view.refresh_token(user.id).filter(|_| !disabled).map(|token| token.sealed.clone());
+            if access != user.access {
+                self.store_access(user, access, None, used_token, ip).await?;
+            }
+        }
+        Ok(checked?)
+    }
+
+    async fn store_access(
+        &self,
+        user: &User,
+        access: UserAccess,
+        token: Option<RefreshToken>,
+        used_token: Option<String>,
+        ip: IpAddr,
+    ) -> Result<(), WriteError> {
+        let command = Command::SetUserAccess { user: user.id, access, token, used_token };
+        match self.environment.cluster.write_once(origin(&user.provider_id, ip), command).await {
+            // During a rolling upgrade, users log in without groups.
+            Ok(_) | Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Creates or updates the user from the provider's claims.
+    async fn admit(&self, idp: &DiscoveredProvider, claims: &Claims, ip: IpAddr) -> Result<User, LoginError> {
+        let mut new = claims.to_user(&idp.rules);
+        let cluster = &self.environment.cluster;
+        let releases = self.addresses(idp, &cluster.view()).settle(&mut new);
+        let context = || origin(&new.provider_id, ip);
+        for release in releases {
+            cluster.write_once(context(), Command::PutProviderUser(release)).await?;
+        }
+        let namesake = new.name.as_ref().and_then(|name| cluster.view().user_by_name(name).cloned());
+        let shares_name = namesake.is_some_and(|user| user.provider_id.is_empty());
+        let sharing = Command::PutProviderUser(ProviderUser { shares_name, ..new.clone() });
+        let written = match cluster.write_once(context(), sharing).await {
+            // During a rolling upgrade, the user gets a different name instead.
+            Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if shares_name => {
+                cluster.write_once(context(), Command::PutProviderUser(new.clone())).await
+            }
+            written => written,
+        };
+        match written {
+            Ok(Done::User(user)) => Ok(user),
+            Ok(_) => Err(LoginError::ProviderUnavailable),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Creates a console session and returns its cookie.
+    async fn sign_in(&self, user: User, ip: IpAddr) -> Result<Cookie, LoginError> {
+        let owner = if user.email.is_empty() { user.name } else { user.email };
+        let text = quorumscale_operations::session::sign_in_from_provider(
+            &self.environment.cluster,
+            user.id,
+            owner,
+            origin(&user.provider_id, ip),
+        )
+        .await?;
+        metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "signed in").increment(1);
+        Ok(Cookie {
+            name: quorumscale_operations::session::COOKIE.into(),
+            value: text,
+            path: "/".into(),
+            strict: true,
+            secure: self.environment.server_url.get().starts_with("https:"),
+            lives: quorumscale_operations::session::SESSION_LIFETIME,
+        })
+    }
+
+    /// Prepares the confirmation page. A login link can be sent to anyone, so users must see the machine before it is
+    /// registered to them.
+    async fn prepare_confirmation(
+        &self,
+        idp: &DiscoveredProvider,
+        id: AuthId,
+        user: User,
+        claims: &Claims,
+    ) -> Result<CallbackOutcome, LoginError> {
+        let view = self.environment.cluster.linearizable().await?;
+        let login = self.login(&view, &id)?;
+        if login.verdict != LoginDecision::Waiting {
+            return Ok(CallbackOutcome::Decided(id));
+        }
+        let confirmation = SealedConfirmation {
+            id,
+            user: user.id,
+            provider_id: user.provider_id.clone(),
+            expiry: idp.rules.use_expiry_from_token.then_some(claims.expiry),
+            deadline: self.now() + self.lifetime(),
+        };
+        let (attempt, token) = self.confirmations.seal(&confirmation);
+        let cookie = self.cookie(&self.confirmations, &attempt, confirm_path(&confirmation.id), true);
+        Ok(CallbackOutcome::Confirm(Box::new(Confirmation { login, user, token, cookie })))
+    }
+
+    /// Registers the machine after the user has submitted the confirmation form.
+    pub async fn confirm(
+        &self,
+        id: &AuthId,
+        token: &str,
+        cookies: &Cookies,
+        ip: IpAddr,
+    ) -> Result<RegisteredMachine, LoginError> {
+        let (attempt, confirmation) =
+            self.confirmations.open::<SealedConfirmation>(token).ok_or(LoginError::ForeignState)?;
+        if confirmation.id != *id {
+            return Err(LoginError::ForeignState);
+        }
+        self.check_cookie(&self.confirmations, &attempt, cookies)?;
+        if confirmation.deadline <= self.now() {
+            return Err(LoginError::Gone);
+        }
+        let (node, renewed) = self.register(&confirmation, ip).await?;
+        metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "registered").increment(1);
+        tracing::info!(%node, who = confirmation.provider_id, %ip, "registered node through OIDC");
+        let cookie = self.cookie(&self.confirmations, &attempt, confirm_path(id), true);
+        Ok(RegisteredMachine {
+            node,
+            renewed,
+            cookie: Cookie { lives: Duration::ZERO, value: Sensitive::default(), ..cookie },
+        })
+    }
+
+    /// Approves the pending login. Returns the node's ID and whether the node already existed.
+    async fn register(&self, confirmation: &SealedConfirmation, ip: IpAddr) -> Result<(NodeId, bool), LoginError> {
+        let cluster = &self.environment.cluster;
+        let seed = rand::random();
+        quorumscale_operations::login::permit_takeover(cluster, &self.environment.policies, &confirmation.id, |_| {
+            Some(confirmation.user)
+        })
+        .await?;
+        let mut before = cluster.view();
+        let decide = |view: &Arc<State>| {
+            before = view.clone();
+            let user = view.user(confirmation.user).filter(|user| user.provider_id == confirmation.provider_id);
+            let user = match user.ok_or(Refused::UserNotFound)? {
+                user if user.suspended => return Err(AccessDenied::Suspended.into()),
+                user if user.is_disabled() => return Err(LoginError::Gone),
+                user => user.id,
+            };
+            let login = self.login(view, &confirmation.id)?;
+            let policy = self.environment.policies.in_force(view);
+            let owner = owner_of_login(&policy, view, user, &login)?;
+            Ok::<_, LoginError>(Command::ApproveLogin {
+                auth_id: confirmation.id.clone(),
+                user,
+                v4_pools: policy.ip_pools(&owner),
+                owner,
+                method: RegisterMethod::Oidc,
+                policy_version: view.policy_version(),
+                seed,
+                provider_expiry: confirmation.expiry,
+            })
+        };
+        match cluster.write_optimistic(&origin(&confirmation.provider_id, ip), decide).await? {
+            Ok(Done::Node(node)) => Ok((node, before.node(node).is_some())),
+            // The form may have been submitted twice.
+            Err(WriteError::Refused(Refused::LoginDecided)) => {
+                let view = cluster.linearizable().await?;
+                let login = self.login(&view, &confirmation.id)?;
+                match login.verdict {
+                    LoginDecision::Registered(node) if is_owned_by(&view, node, confirmation.user) => {
+                        let renewed = view.node(node).is_some_and(|node| node.created < login.created);
+                        Ok((node, renewed))
+                    }
+                    _ => Err(Refused::LoginDecided.into()),
+                }
+            }
+            Ok(_) => Err(Refused::LoginNotFound.into()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Approves an SSH check if the user owns the source node.
+    async fn approve_session(&self, id: &AuthId, user: &User, ip: IpAddr) -> Result<CallbackOutcome, LoginError> {
+        let cluster = &self.environment.cluster;
+        let view = cluster.linearizable().await?;
+        let check = self.ssh_check(&view, id)?;
+        if view.node(check.source).is_none_or(|node| node.owner != Owner::User(user.id)) {
+            return Err(LoginError::NotYourSession);
+        }
+        if check.verdict != SshVerdict::Waiting {
+            return Ok(CallbackOutcome::Decided(id.clone()));
+        }
+        let by = format!("oidc {}", user.provider_id);
+        let command = Command::DecideSshCheck { auth_id: id.clone(), approve: true, by };
+        cluster.write_once(origin(&user.provider_id, ip), command).await?;
+        Ok(CallbackOutcome::SessionApproved)
+    }
+
+    fn login(&self, view: &State, id: &AuthId) -> Result<Arc<PendingLogin>, LoginError> {
+        view.login(id).filter(|login| login.deadline > self.now()).cloned().ok_or(LoginError::Gone)
+    }
+
+    fn ssh_check(&self, view: &State, id: &AuthId) -> Result<Arc<SshCheck>, LoginError> {
+        view.ssh_check(id).filter(|check| check.deadline > self.now()).cloned().ok_or(LoginError::Gone)
+    }
+
+    /// Returns the time allowed for each of authentication and confirmation, which equals a pending login's lifetime.
+    fn lifetime(&self) -> Duration {
+        self.environment.limits.login_lifetime
+    }
+
+    pub(super) fn now(&self) -> Time {
+        Time::cluster_now().max(self.environment.cluster.view().clock())
+    }
+
+    /// Returns a cookie that binds an attempt to a browser.
+    fn cookie(&self, sealer: &StateSealer, attempt: &LoginAttempt, path: String, strict: bool) -> Cookie {
+        Cookie {
+            name: cookie_name(strict, attempt),
+            value: sealer.secret(attempt, "browser"),
+            path,
+            strict,
+            secure: self.environment.server_url.get().starts_with("https:"),
+            lives: self.lifetime(),
+        }
+    }
+
+    fn check_cookie(&self, sealer: &StateSealer, attempt: &LoginAttempt, cookies: &Cookies) -> Result<(), LoginError> {
+        let strict = std::ptr::eq(sealer, &self.confirmations);
+        let value = cookies.get(&cookie_name(strict, attempt)).ok_or(LoginError::NoCookie)?;
+        if Sensitive::new(value.clone()) == sealer.secret(attempt, "browser") {
+            Ok(())
+        } else {
+            Err(LoginError::OtherBrowser)
+        }
+    }
+}
+
+/// Returns a cookie name that is unique to the attempt, so that logins in several tabs do not conflict.
+fn cookie_name(is_confirmation: bool, attempt: &LoginAttempt) -> String {
+    let kind = if is_confirmation { "quorumscale_register_confirm" } else { "quorumscale_oidc_state" };
+    format!("{kind}_{}", attempt.short())
+}
+
+/// Returns the path that the confirmation form posts to.
+fn confirm_path(id: &AuthId) -> String {
+    format!("/register/confirm/{id}")
+}
+
+fn redirect_uri(server_url: &str) -> String {
+    format!("{server_url}/oidc/callback")
+}
+
+/// Returns the request context for the audit log.
+fn origin(provider_id: &str, ip: IpAddr) -> RequestContext {
+    Origin::new(format!("oidc {provider_id}"), ip.to_string()).into()
+}
+
+fn is_owned_by(view: &State, node: NodeId, user: UserId) -> bool {
+    view.node(node).is_some_and(|node| match node.owner {
+        Owner::User(owner) => owner == user,
+        Owner::Tags(_) => true,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sealed_state_is_compatible_with_0_1_0() {
+        let id = AuthId::generate();
+        for (kind, purpose) in
+            [("r", LoginPurpose::Registration(id.clone())), ("s", LoginPurpose::SshSession(id.clone()))]
+        {
+            let sealed = serde_json::json!({ "p": kind, "i": id, "u": "https://vpn.example.com", "d": 7 });
+            let read: SealedState = serde_json::from_value(sealed.clone()).unwrap();
+            assert_eq!((&read.purpose, read.deadline), (&purpose, Time(7)));
+            assert_eq!(serde_json::to_value(&read).unwrap(), sealed);
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! Operations that more than one entry point performs: the API, the login pages or the client protocol.
+
+#![forbid(unsafe_code)]
+
+pub mod id_token;
+pub mod login;
+pub mod secret;
+pub mod session;

@@ -1,0 +1,55 @@
+//! Decides who owns the node that an interactive login creates or takes over.
+
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_policy::{CompiledPolicies, PolicyView};
+use quorumscale_state::{
+    AuthId, FEATURE_FORMAT, FeatureCommand, Node, Owner, PendingLogin, Refused, Role, State, Tag, TakeoverPermit,
+    UserId,
+};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Writes a permit if the login's user is an admin or owns all of the node's tags. Call this before approving a login,
+/// which otherwise creates a new node. An unknown login or user is left for the approval to report.
+pub async fn permit_takeover(
+    cluster: &Cluster,
+    policies: &CompiledPolicies,
+    id: &AuthId,
+    find_user: impl FnOnce(&State) -> Option<UserId>,
+) -> Result<(), WriteError> {
+    // Most machines have no node yet, which needs no round trip to the leader.
+    let is_new =
+        |view: &State| view.login(id).is_some_and(|login| view.nodes_of_machine(&login.machine_key).next().is_none());
+    let view = cluster.view_for_write(is_new).await?;
+    let (Some(login), Some(user)) = (view.login(id), find_user(&view).and_then(|user| view.user(user))) else {
+        return Ok(());
+    };
+    let is_entitled = |node: &&Arc<Node>| match &node.owner {
+        Owner::Tags(_) if user.access.role == Role::Admin => true,
+        Owner::Tags(tags) => tags.iter().all(|tag| policies.in_force(&view).may_own(&view, user.id, tag)),
+        Owner::User(_) => false,
+    };
+    let node = view.nodes_of_machine(&login.machine_key).find(is_entitled);
+    if let Some(node) = node.filter(|_| cluster.supports(FEATURE_FORMAT)) {
+        let permit = TakeoverPermit::new(&view, node, id, user.id);
+        cluster.write_feature(FeatureCommand::PermitTakeover { node: node.id, permit }).await?;
+    }
+    Ok(())
+}
+
+/// Returns the owner of a new node: the tags that it requested, or else the user. The user must own every requested
+/// tag.
+pub fn owner_of_login(policy: &PolicyView, view: &State, user: UserId, login: &PendingLogin) -> Result<Owner, Refused> {
+    let mut tags = BTreeSet::new();
+    let mut refused = Vec::new();
+    for text in &login.hostinfo.request_tags {
+        match text.parse::<Tag>() {
+            Ok(tag) if policy.may_own(view, user, &tag) => drop(tags.insert(tag)),
+            _ => refused.push(text.as_str()),
+        }
+    }
+    if !refused.is_empty() {
+        return Err(Refused::TagsNotPermitted(format!("[{}]", refused.join(" "))));
+    }
+    if tags.is_empty() { Ok(Owner::User(user)) } else { Ok(Owner::Tags(tags)) }
+}

@@ -1,0 +1,110 @@
+//! Creates the secrets of keys, OAuth clients and console sessions: `hskey-KIND-PREFIX-SECRET`.
+//!
+//! The prefix is always random. For a request with an `Idempotency-Key`, the secret is derived from that prefix, the
+//! key, its principal and the cluster's secret. A retry finds the prefix in the cached outcome and derives the same
+//! secret, which is never stored. Once the cached outcome expires, the same `Idempotency-Key` produces an unrelated
+//! secret.
+
+use quorumscale_cluster::{Cluster, RequestContext, WriteError};
+use quorumscale_state::{Command, Done, FederatedIdentity, Refused, SecretHash, State, Time};
+use quorumscale_util::sensitive::Sensitive;
+
+/// A new credential. Its secret is returned only when it is created.
+pub struct NewKey {
+    /// `hskey-KIND-`.
+    start: &'static str,
+    /// 12 hex digits.
+    pub prefix: String,
+    /// 64 hex digits.
+    secret: Sensitive<String>,
+    /// On a retry, the lifetime from the original request. It must replace any default that depends on the current
+    /// time, or the retry would produce a different command.
+    pub original: Option<Lifetime>,
+}
+
+/// When a key was created and when it expires.
+#[derive(Clone, Copy)]
+pub struct Lifetime {
+    pub created: Time,
+    pub expires: Time,
+}
+
+impl NewKey {
+    /// Creates a key with `command`, and returns it with the command's outcome.
+    pub async fn create(
+        cluster: &Cluster,
+        start: &'static str,
+        ctx: RequestContext,
+        command: impl Fn(&Self) -> Command,
+    ) -> Result<(Self, Done), WriteError> {
+        let prefix = hex::encode(rand::random::<[u8; 6]>());
+        let Some(request) = ctx.idempotency_key.clone() else {
+            let key = Self::new(start, prefix, rand::random());
+            return cluster.write_once(ctx, command(&key)).await.map(|done| (key, done));
+        };
+        let derive = |prefix: String| {
+            let secret = cluster.derive("new key", format!("{start}{prefix} {request}").as_bytes());
+            Self::new(start, prefix, secret)
+        };
+        let replay = |view: &State| {
+            let done = view.remembered_outcome(&request)?;
+            let (prefix, original) = created_key(done)?;
+            let key = Self { original, ..derive(prefix.into()) };
+            view.is_replay(&request, &command(&key)).then(|| (key, done.clone()))
+        };
+        let key = derive(prefix);
+        match cluster.write_once(ctx, command(&key)).await {
+            // A retry differs from the first request in its random prefix.
+            Err(reused @ WriteError::Refused(Refused::IdempotencyKeyReused(_))) => {
+                replay(&cluster.view()).ok_or(reused)
+            }
+            written => written.map(|done| (key, done)),
+        }
+    }
+
+    fn new(start: &'static str, prefix: String, secret: [u8; 32]) -> Self {
+        Self { start, prefix, secret: Sensitive::new(hex::encode(secret)), original: None }
+    }
+
+    /// Returns the hash that is stored instead of the secret.
+    pub fn hash(&self) -> SecretHash {
+        SecretHash::of(&self.secret)
+    }
+
+    /// Returns the requested expiration. Defaults to the original expiration on a retry, and otherwise to `lifetime`
+    /// from now.
+    pub fn expiration(&self, requested: Option<jiff::Timestamp>, lifetime: std::time::Duration) -> Time {
+        let original = self.original.map(|original| original.expires);
+        requested.map(Time::from_jiff).or(original).unwrap_or_else(|| Time::cluster_now() + lifetime)
+    }
+
+    /// Returns the full key.
+    pub fn text(&self) -> String {
+        format!("{}{}-{}", self.start, self.prefix, *self.secret)
+    }
+}
+
+/// Returns the prefix and lifetime of the credential that a command created.
+fn created_key(done: &Done) -> Option<(&str, Option<Lifetime>)> {
+    let lifetime = |created, expires: Option<Time>| expires.map(|expires| Lifetime { created, expires });
+    match done {
+        Done::PreAuthKey(key) => Some((&key.prefix, lifetime(key.created, key.expiration))),
+        Done::ApiKey(key) => Some((&key.prefix, lifetime(key.created, key.expiration))),
+        Done::OauthClient(client) => Some((&client.id, None)),
+        Done::FederatedIdentity(identity) => Some((identity.id.strip_prefix(FederatedIdentity::ID_PREFIX)?, None)),
+        Done::ConsoleSession(session) => Some((&session.id, lifetime(session.created, Some(session.expires)))),
+        _ => None,
+    }
+}
+
+/// Returns a random seed for a command. With an `Idempotency-Key`, the seed is derived from the key, so that a retry
+/// produces the same command.
+pub fn seed(cluster: &Cluster, label: &str, ctx: &RequestContext) -> u64 {
+    match &ctx.idempotency_key {
+        None => rand::random(),
+        Some(key) => {
+            let derived = cluster.derive(label, format!("seed {key}").as_bytes());
+            u64::from_be_bytes(derived[..8].try_into().unwrap_or_default())
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Starts console sessions.
+
+use crate::secret::NewKey;
+use quorumscale_cluster::{Cluster, RequestContext, WriteError};
+use quorumscale_state::{
+    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Role, STRICT_ACCESS_FORMAT, Time, UserId,
+};
+use quorumscale_util::sensitive::Sensitive;
+use std::time::Duration;
+
+/// The prefix of session and link secrets.
+pub const SESSION_PREFIX: &str = "hskey-console-";
+
+/// The name of the session cookie.
+pub const COOKIE: &str = "quorumscale_session";
+
+/// How long a browser stays signed in.
+pub const SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// How long a link can be used.
+pub const LINK_LIFETIME: Duration = Duration::from_secs(5 * 60);
+
+/// A session or link to be started.
+pub struct NewSession {
+    pub kind: ConsoleSessionKind,
+    pub role: Role,
+    pub owner: String,
+    pub issuer: Option<Issuer>,
+}
+
+impl NewSession {
+    /// Starts the session, consuming `link` if given. Returns the session's secret, and its record if the session still
+    /// exists.
+    pub async fn start(
+        self,
+        cluster: &Cluster,
+        ctx: RequestContext,
+        link: Option<String>,
+    ) -> Result<(NewKey, Option<ConsoleSession>), WriteError> {
+        let Self { kind, role, owner, issuer } = self;
+        // Omit the issuer during a rolling upgrade so that users can still sign in. Sessions without an issuer are
+        // invalidated by the first revocation after the upgrade.
+        let issuer = issuer.filter(|_| cluster.supports(STRICT_ACCESS_FORMAT));
+        let lifetime = if kind == ConsoleSessionKind::Link { LINK_LIFETIME } else { SESSION_LIFETIME };
+        let command = |key: &NewKey| {
+            let (id, hash, expires) = (key.prefix.clone(), key.hash(), key.expiration(None, lifetime));
+            let (owner, issuer, created) = (owner.clone(), issuer.clone(), Time::default());
+            let session = ConsoleSession { id, hash, kind, role, owner, created, expires, issuer };
+            Command::StartConsoleSession { session, link: link.clone() }
+        };
+        let (key, done) = NewKey::create(cluster, SESSION_PREFIX, ctx, command).await?;
+        let session = match done {
+            Done::ConsoleSession(session) => Some(session),
+            _ => cluster.view().console_session(&key.prefix).map(|session| ConsoleSession::clone(session)),
+        };
+        Ok((key, session))
+    }
+}
+
+/// Starts a session for a user who logged in through the identity provider, and returns the value for [`COOKIE`].
+pub async fn sign_in_from_provider(
+    cluster: &Cluster,
+    user: UserId,
+    owner: String,
+    ctx: RequestContext,
+) -> Result<Sensitive<String>, WriteError> {
+    // The session always uses the user's current role, so the stored role is ignored. Store the least privileged role
+    // that every release can read.
+    let session = NewSession { kind: ConsoleSessionKind::Member(user), role: Role::Auditor, owner, issuer: None };
+    let (key, _) = session.start(cluster, ctx, None).await?;
+    Ok(Sensitive::new(key.text()))
+}

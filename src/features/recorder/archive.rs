@@ -1,0 +1,96 @@
+//! Lists and reads stored recordings. The recorder itself never serves them, because every recorded node can reach it.
+
+use crate::header::{MAX_HEADER, Summary};
+use crate::name::{RecordingId, RecordingName};
+use crate::store;
+use crate::upload::Bucket;
+use bytes::Bytes;
+use futures::TryStreamExt;
+use jiff::civil::Date;
+use quorumscale_s3::{InvalidS3Location, S3Error, S3Url};
+use std::io;
+use std::path::{Path, PathBuf};
+use tokio::io::AsyncReadExt;
+use tokio::sync::mpsc;
+use tokio_util::io::ReaderStream;
+
+/// A place that holds recordings.
+pub enum Archive {
+    Directory(PathBuf),
+    Bucket(Box<Bucket>),
+}
+
+/// The recordings could not be read.
+#[derive(Debug, thiserror::Error)]
+pub enum ArchiveError {
+    #[error("cannot read {}: {}; run this command as root on the recorder, or set --dir or --s3", .0.display(), .1)]
+    Io(PathBuf, io::Error),
+    #[error(transparent)]
+    S3(#[from] S3Error),
+    #[error("invalid object name: {0}")]
+    Name(#[from] InvalidS3Location),
+    #[error("recording {0} was not found: check --dir or --s3, and the ID in \"recordings list\"")]
+    NotFound(RecordingId),
+}
+
+impl Archive {
+    /// Returns the recordings that started on a day in UTC, oldest first.
+    pub async fn list(&self, day: Date) -> Result<Vec<RecordingName>, ArchiveError> {
+        match self {
+            Self::Directory(directory) => {
+                store::names(directory, day).map_err(|error| ArchiveError::Io(directory.clone(), error))
+            }
+            Self::Bucket(bucket) => {
+                let keys = bucket.client.list(&bucket.prefix, &format!("{day}/")).await?;
+                Ok(keys.iter().filter_map(|key| RecordingName::parse(key)).collect())
+            }
+        }
+    }
+
+    /// Returns the current name of a recording.
+    pub async fn find(&self, id: &RecordingId) -> Result<RecordingName, ArchiveError> {
+        let found = self.list(id.day()).await?.into_iter().find(|name| name.id == *id);
+        found.ok_or_else(|| ArchiveError::NotFound(id.clone()))
+    }
+
+    /// Returns a recording's header. It is empty if the header is malformed, or if the file has just been moved.
+    pub async fn summary(&self, name: &RecordingName) -> Result<Summary, ArchiveError> {
+        let mut start = Vec::new();
+        let read = self.read(name, |part| {
+            start.extend_from_slice(part);
+            // The recorder adds fields to the header that it received.
+            !part.contains(&b'\n') && start.len() < 2 * MAX_HEADER
+        });
+        match read.await {
+            Err(ArchiveError::Io(_, error)) if error.kind() == io::ErrorKind::NotFound => {}
+            other => other?,
+        }
+        let header = start.split(|byte| *byte == b'\n').next().unwrap_or_default();
+        Ok(serde_json::from_slice(header).unwrap_or_default())
+    }
+
+    /// Passes a recording to `consume` in parts, until it returns false.
+    pub async fn read(&self, name: &RecordingName, mut consume: impl FnMut(&[u8]) -> bool) -> Result<(), ArchiveError> {
+        match self {
+            Self::Directory(directory) => {
+                let path = directory.join(name.path());
+                read_file(&path, consume).await.map_err(|error| ArchiveError::Io(path, error))
+            }
+            Self::Bucket(bucket) => {
+                let object: S3Url = format!("{}/{}", bucket.prefix, name.path()).parse()?;
+                let (sender, mut parts) = mpsc::channel::<Bytes>(1);
+                let receive = async move { while parts.recv().await.is_some_and(|part| consume(&part)) {} };
+                Ok(tokio::join!(bucket.client.download(&object, sender, |_| {}), receive).0?)
+            }
+        }
+    }
+}
+
+/// Reads only complete lines, so that an active recording can be played too.
+async fn read_file(path: &Path, mut consume: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
+    let file = std::fs::File::open(path)?;
+    let length = store::end_of_last_line(&file)?;
+    let mut parts = ReaderStream::with_capacity(tokio::fs::File::from_std(file).take(length), 64 << 10);
+    while parts.try_next().await?.is_some_and(|part| consume(&part)) {}
+    Ok(())
+}

@@ -1,0 +1,124 @@
+//! The SSH session recorder: an HTTP server on a tagged node, to which other nodes upload their sessions' output
+//! (docs/contributing/protocol.md, "SSH session recording").
+//!
+//! The recorder is a separate process that never contacts a replica, so it keeps working without a quorum. The packet
+//! filter decides who may connect, and the local `tailscaled` identifies each caller.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | `tailscaled` | Queries the local client for this node's addresses and for callers' names |
+//! | `listen`, `slots` | Accept and limit connections |
+//! | `protocol` | Serves versions 1 and 2 of the upload protocol |
+//! | `session`, `header` | Receive one recording |
+//! | `store`, `name` | Keep recordings in a directory, and recover them after a crash |
+//! | `upload` | Moves finished recordings to S3 |
+//! | `archive` | Lists and reads stored recordings |
+
+#![forbid(unsafe_code)]
+
+mod archive;
+mod header;
+mod listen;
+mod name;
+mod protocol;
+mod session;
+mod slots;
+mod store;
+mod tailscaled;
+#[cfg(test)]
+mod tests;
+mod upload;
+
+pub use archive::{Archive, ArchiveError};
+use futures::future::BoxFuture;
+pub use header::Summary;
+pub use listen::ListenError;
+pub use name::{InvalidId, Progress, RecordingId, RecordingName};
+pub use store::StoreError;
+pub use tailscaled::TailscaledError;
+pub use upload::Bucket;
+
+use slots::Slots;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use store::Store;
+use tailscaled::Tailscaled;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// The settings of a recorder.
+pub struct Options {
+    /// Holds the recordings. With a bucket, it holds them only until they are uploaded.
+    pub directory: PathBuf,
+    pub bucket: Option<Bucket>,
+    /// The path of the local `tailscaled`'s socket.
+    pub socket: PathBuf,
+    pub listen: Listen,
+    pub limits: Limits,
+}
+
+/// The addresses that a recorder listens on.
+#[derive(Clone, Copy, Debug)]
+pub enum Listen {
+    /// This port on the node's tailnet addresses, even if they change.
+    Tailnet(u16),
+    Address(SocketAddr),
+}
+
+/// Limits on the resources that callers can use.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    pub sessions: usize,
+    pub sessions_per_node: usize,
+    pub recording_bytes: u64,
+    /// The space to leave free on the directory's file system.
+    pub free_bytes: u64,
+}
+
+/// The recorder could not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Listen(#[from] ListenError),
+}
+
+/// The state that all connections share.
+struct Recorder {
+    store: Arc<Store>,
+    tailscaled: Tailscaled,
+    slots: Arc<Slots>,
+    tasks: TaskTracker,
+    stop: CancellationToken,
+}
+
+impl Recorder {
+    fn open(options: &Options, stop: CancellationToken) -> Result<Arc<Self>, StoreError> {
+        Ok(Arc::new(Self {
+            store: Arc::new(Store::open(&options.directory, options.limits)?),
+            tailscaled: Tailscaled::new(&options.socket),
+            slots: Slots::new(options.limits),
+            tasks: TaskTracker::new(),
+            stop,
+        }))
+    }
+}
+
+/// Runs a recorder until `stop` is canceled. It needs a multi-threaded runtime, because it writes files in place.
+pub fn run(options: Options, stop: CancellationToken) -> BoxFuture<'static, Result<(), StartError>> {
+    // Boxed, so that it is compiled here and not in the unoptimized CLI.
+    Box::pin(async move {
+        let addresses = options.listen.addresses(&Tailscaled::new(&options.socket)).await?;
+        let recorder = Recorder::open(&options, stop.clone())?;
+        let listeners = listen::Listeners::bind(&recorder, &addresses).await?;
+        if let Some(bucket) = options.bucket {
+            recorder.tasks.spawn(stop.clone().run_until_cancelled_owned(upload::run(recorder.store.clone(), bucket)));
+        }
+        stop.run_until_cancelled(listeners.follow(options.listen)).await;
+        recorder.tasks.close();
+        recorder.tasks.wait().await;
+        Ok(())
+    })
+}

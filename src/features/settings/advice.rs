@@ -1,0 +1,75 @@
+//! Warns about changes that are valid but probably unintended.
+
+use crate::{ProviderCheck, VirtualIpCheck};
+use quorumscale_config::Config;
+use quorumscale_config::duration::display_prometheus;
+use quorumscale_state::{ReplicaId, State};
+use std::time::Duration;
+
+/// The maximum number of new providers to check, because each check sends a request to a caller-supplied address.
+const MAX_PROVIDER_CHECKS: usize = 8;
+
+const SHORT_EXPIRY: Duration = Duration::from_secs(2 * 3600);
+
+/// Returns the warnings about a change from `before` to `after`.
+pub(super) fn of(view: &State, check: VirtualIpCheck, before: &Config, after: &Config) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if after.server_url != before.server_url {
+        warnings.extend(wrong_port(view, after));
+        if view.node_count() > 0 {
+            warnings.push(format!(
+                "existing nodes still use the URL that they logged in with. Keep {} reachable, or log them in again",
+                before.server_url
+            ));
+        }
+    }
+    let expiry = after.node.expiry;
+    if expiry != before.node.expiry && !expiry.is_zero() && expiry < SHORT_EXPIRY {
+        warnings.push(format!(
+            "users will have to log in again every {}: did you mean days (d)?",
+            display_prometheus(expiry)
+        ));
+    }
+    warnings.extend(virtual_ip(check, before, after));
+    let preferred = after.cluster.preferred_leader.filter(|id| Some(*id) != before.cluster.preferred_leader);
+    if let Some(id) = preferred.filter(|id| view.replica(ReplicaId(*id)).is_none()) {
+        warnings.push(format!(
+            "there is no replica {id}, so the preference has no effect: see \"quorumscale cluster status\""
+        ));
+    }
+    warnings
+}
+
+fn wrong_port(view: &State, config: &Config) -> Option<String> {
+    let (url, port) = (&config.server_url, config.listen_addr.port());
+    let host = url.ip()?;
+    let is_ours = config.cluster.client_access.virtual_ip == Some(host)
+        || view.replicas().any(|replica| replica.client_addresses.contains(&host));
+    (is_ours && url.port() != port && config.trusted_proxies.is_empty()).then(|| {
+        format!(
+            "server_url {url} has port {}, but this replica listens on port {port}: use port {port} in server_url",
+            url.port()
+        )
+    })
+}
+
+fn virtual_ip(check: VirtualIpCheck, before: &Config, after: &Config) -> Option<String> {
+    let access = &after.cluster.client_access;
+    let address = access.virtual_ip.filter(|address| Some(*address) != before.cluster.client_access.virtual_ip)?;
+    let obstacle = check(address).filter(|_| access.interface.is_none())?;
+    Some(format!("replica {} cannot hold the virtual IP: {obstacle}", after.cluster.id))
+}
+
+/// Returns a warning for each new provider that is unreachable. The outage may be temporary, so the change is still
+/// accepted.
+pub(super) async fn unreachable_providers(check: ProviderCheck, before: &Config, after: &Config) -> Vec<String> {
+    let new = after.oidc.iter().filter(|rules| before.oidc.iter().all(|known| known.issuer != rules.issuer));
+    let checks = new.take(MAX_PROVIDER_CHECKS).map(async |rules| {
+        let error = check(&rules.issuer).await?;
+        Some(format!(
+            "identity provider {}: {error}. Logins fail until it responds: check the issuer URL",
+            rules.issuer
+        ))
+    });
+    futures::future::join_all(checks.collect::<Vec<_>>()).await.into_iter().flatten().collect()
+}

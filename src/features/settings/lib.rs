@@ -1,0 +1,162 @@
+//! Stores tailnet-wide settings in the cluster, and merges them with this replica's configuration file.
+//!
+//! [`quorumscale_config::settings`] defines the settings. The `change` module validates a change against the resulting
+//! configuration and writes it as a single command. On every replica, the `follow` module then rebuilds the
+//! configuration and publishes it as a [`LiveConfig`](quorumscale_config::LiveConfig).
+
+#![forbid(unsafe_code)]
+
+mod advice;
+mod change;
+mod core_record;
+mod drift;
+mod examples;
+mod follow;
+mod initial;
+#[cfg(test)]
+mod tests;
+
+pub use change::{ChangeError, ChangeProblem, Changes, Imported};
+pub use core_record::core_settings;
+pub use follow::restart_on_change;
+pub use initial::INITIAL_SETTINGS;
+
+use futures::future::BoxFuture;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::Config;
+use quorumscale_config::settings::{Resolved, Setting, SettingValues, ValueSource};
+use quorumscale_state::{State, StoredValue};
+use quorumscale_util::sensitive::Sensitive;
+use serde_json::Value;
+use std::sync::Arc;
+
+/// The command format that introduced stored settings.
+const FORMAT: u32 = 10;
+/// The purpose label used when encrypting secrets.
+const SEALED_FOR: &str = "settings";
+
+/// A handle for reading and changing tailnet-wide settings. Cloning is cheap.
+#[derive(Clone)]
+pub struct TailnetSettings {
+    cluster: Cluster,
+    /// This replica's configuration without the stored settings.
+    file: Arc<Config>,
+    provider_check: Option<ProviderCheck>,
+    virtual_ip_check: VirtualIpCheck,
+    /// Held while a change is validated and written.
+    writing: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// Checks the identity provider at an issuer URL. Returns an error message if it is unreachable.
+pub type ProviderCheck = fn(&str) -> BoxFuture<'_, Option<String>>;
+
+/// Returns the reason why this replica cannot hold a virtual IP, if there is one.
+pub type VirtualIpCheck = fn(std::net::IpAddr) -> Option<String>;
+
+/// The current value of a setting on this replica.
+#[derive(Debug)]
+pub struct CurrentValue {
+    /// `None` if the setting is unset, has a derived default, or comes from another file.
+    pub value: Option<Value>,
+    pub source: ValueSource,
+    /// The value in this replica's file or environment, if the cluster overrides it with a different one.
+    pub overridden: Option<Value>,
+    /// The files that provide the value.
+    pub files: Vec<std::path::PathBuf>,
+}
+
+impl TailnetSettings {
+    /// Creates a handle for a replica whose local configuration is `file`.
+    pub fn new(cluster: Cluster, file: Config) -> Self {
+        Self {
+            cluster,
+            file: Arc::new(file),
+            provider_check: None,
+            virtual_ip_check: |_| None,
+            writing: Arc::default(),
+        }
+    }
+
+    /// Warns when a change adds an identity provider that fails `check`.
+    pub fn with_provider_check(self, check: ProviderCheck) -> Self {
+        Self { provider_check: Some(check), ..self }
+    }
+
+    /// Warns about a new virtual IP that fails `check`.
+    #[doc(hidden)]
+    pub fn with_virtual_ip_check(self, check: VirtualIpCheck) -> Self {
+        Self { virtual_ip_check: check, ..self }
+    }
+
+    /// Returns all settings with their current values.
+    pub fn list(&self, view: &State) -> Vec<(&'static Setting, CurrentValue)> {
+        let mut stored = self.stored(view);
+        Setting::all().map(|setting| (setting, self.current(setting, stored.remove(setting.key)))).collect()
+    }
+
+    /// Returns the current value of one setting.
+    pub fn value(&self, view: &State, key: &str) -> Option<Value> {
+        self.current(Setting::find(key)?, self.stored(view).remove(key)).value
+    }
+
+    fn current(&self, setting: &Setting, stored: Option<Value>) -> CurrentValue {
+        let (configured, files) = (self.file.source.value(setting), self.file.referenced_files(setting));
+        let only = |value, source| CurrentValue { value, source, overridden: None, files: Vec::new() };
+        match (stored, configured) {
+            (Some(stored), configured) => CurrentValue {
+                overridden: configured.map(|(value, _)| value).filter(|value| *value != stored),
+                ..only(Some(stored), ValueSource::Cluster)
+            },
+            (None, _) if !files.is_empty() => CurrentValue { files, ..only(None, ValueSource::File) },
+            (None, Some((value, source))) => only(Some(value), source),
+            (None, None) => only(setting.default_value(), ValueSource::Default),
+        }
+    }
+
+    /// Returns the stored values, with their secrets decrypted.
+    fn stored(&self, view: &State) -> SettingValues {
+        // A newer release may have stored settings that this one does not support.
+        let known = view.stored_settings().filter_map(|(key, value)| Some((Setting::find(key)?, value)));
+        let mut values: SettingValues =
+            known.filter_map(|(setting, value)| Some((setting.key, self.decode(setting, value)?))).collect();
+        values.extend(view.settings().into_iter().flat_map(|record| core_record::values(record)));
+        values
+    }
+
+    fn decode(&self, setting: &Setting, value: &StoredValue) -> Option<Value> {
+        match value {
+            StoredValue::Text(text) => setting.parse(&text.as_str().into()).ok(),
+            StoredValue::Json(json) => serde_json::from_str(json).ok(),
+            StoredValue::Sealed(sealed) => serde_json::from_slice(&self.cluster.unseal(SEALED_FOR, sealed)?).ok(),
+        }
+    }
+
+    /// Encodes a value for storage. Returns `None` if it contains secrets and the cluster's keys are unavailable.
+    fn encode(&self, setting: &Setting, value: &Value) -> Option<StoredValue> {
+        Some(match value {
+            _ if setting.has_secrets() => {
+                StoredValue::Sealed(self.cluster.seal(SEALED_FOR, Sensitive::new(value.to_string()).as_bytes())?)
+            }
+            Value::Array(_) | Value::Object(_) => StoredValue::Json(value.to_string()),
+            Value::String(text) => StoredValue::Text(text.clone()),
+            Value::Null | Value::Bool(_) | Value::Number(_) => StoredValue::Text(value.to_string()),
+        })
+    }
+
+    fn resolve(&self, stored: &SettingValues) -> Resolved {
+        let mut resolved = self.file.source.resolve(stored);
+        // These defaults depend on tailnet-wide settings, but the listeners can't change without a restart.
+        resolved.config.derp.server.clone_from(&self.file.derp.server);
+        resolved.config.cluster.client_addresses.clone_from(&self.file.cluster.client_addresses);
+        resolved.config.limits = self.file.limits;
+        resolved
+    }
+
+    /// Returns the part of this replica's configuration that a joining replica inherits.
+    pub fn for_joining_replica(&self) -> Sensitive<String> {
+        let stored = self.stored(&self.cluster.view());
+        let shared = self.file.source.for_joining_replica(&stored, &self.resolve(&stored).config);
+        let report = |error| tracing::warn!("the joining replica cannot copy this replica's configuration: {error}");
+        Sensitive::new(shared.map_err(report).unwrap_or_default())
+    }
+}

@@ -1,0 +1,49 @@
+//! A minimal HTTP/2 server (RFC 9113) for Noise connections.
+//!
+//! Every node keeps a connection open, and it is almost always idle. The `h2` crate keeps 28 KiB of fixed-size buffers
+//! per connection and needs a second task for the map stream. This implementation uses one task per connection and
+//! allocates buffers only while data is in flight. Only clients that have completed the Noise handshake can reach it.
+//!
+//! Each request is read completely before its handler starts. Server push, priorities and `CONNECT` are not supported.
+//! `tests/h2spec/run` checks conformance.
+
+#![forbid(unsafe_code)]
+
+mod connection;
+mod error;
+mod frame;
+mod head;
+mod hpack;
+mod huffman;
+mod protocol;
+mod stream;
+mod stream_ids;
+#[cfg(test)]
+mod tests;
+
+pub use connection::{Connection, Timeouts};
+
+use axum::response::Response;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use http::Request;
+
+/// Handles the requests of one connection.
+pub trait Handler {
+    /// Called when the client's connection preface has been received.
+    fn begin(&mut self);
+
+    /// Returns the number of bytes by which this request's body may exceed the usual limit. Must be less than 1 GiB.
+    fn extra_body_size(&self, _head: &Request<()>) -> u32 {
+        0
+    }
+
+    /// Handles a request. The future and the response body are dropped if the client resets the stream.
+    fn handle(&mut self, request: Request<Bytes>) -> BoxFuture<'static, Response>;
+
+    /// Returns true to send a ping after the output so far. Called each time the responses have been polled.
+    fn wants_ping(&mut self) -> bool;
+
+    /// Returns false to shut down the connection gracefully. Called each time a stream closes.
+    fn keeps_connection(&self) -> bool;
+}

@@ -1,0 +1,297 @@
+//! Starts the server's components in order, and stops them in reverse.
+
+mod backup_settings;
+mod body_timeout;
+mod client_settings;
+mod cluster_options;
+mod directory_permissions;
+mod former_url;
+mod funnel;
+mod identity;
+mod identity_providers;
+mod listen;
+mod listener_limiter;
+mod log;
+mod metrics_listener;
+mod name_server;
+mod policy_file;
+mod region;
+mod relay;
+mod relay_maps;
+mod routers;
+mod sockets;
+mod startup_files;
+mod stateful_set;
+mod tls_files;
+
+use futures::future::LocalBoxFuture;
+use quorumscale_certificates::acme;
+use quorumscale_cluster::Cluster;
+use quorumscale_cluster::journal::Journal;
+use quorumscale_config::{Config, PolicySource, Tls};
+#[doc(hidden)]
+pub use quorumscale_controllers::leader_tasks;
+use quorumscale_controllers::{delegation_monitor, event_recorder, route_approver, services};
+use quorumscale_diagnostics::gauges;
+use quorumscale_diagnostics::metrics;
+use quorumscale_netmap::{ClientSettings, Environment, Hub};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_settings::TailnetSettings;
+use quorumscale_util::live::Live;
+use quorumscale_util::outbound::Outbound;
+use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
+pub use routers::console as console_router;
+use routers::{Components, Routers};
+pub use startup_files::{check as check_files, wrong_files};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+/// The maximum time over which a stopping replica closes its streams, so that their clients don't all reconnect to the
+/// other replicas at once.
+const DRAIN: Duration = Duration::from_millis(1500);
+/// The drain time allowed per open stream, so that a replica with few streams stops quickly.
+const DRAIN_PER_STREAM: Duration = Duration::from_millis(10);
+/// The shutdown deadline, chosen so that the process exits within five seconds. Unfinished work is safe to abandon,
+/// because every acknowledged write is already on disk.
+const STOP_TIMEOUT: Duration = Duration::from_millis(4800);
+
+/// How long startup waits for the initial settings to be stored.
+const INITIAL_SETTINGS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The error returned when a component fails to start. The message names the component, the cause and the fix.
+#[derive(Debug, thiserror::Error)]
+#[error("{component}: {reason}")]
+pub struct StartError {
+    component: String,
+    reason: String,
+}
+
+impl StartError {
+    fn new(component: impl Into<String>, reason: impl std::fmt::Display) -> Self {
+        Self { component: component.into(), reason: reason.to_string() }
+    }
+}
+
+/// Runs a replica until SIGTERM, SIGINT or SIGQUIT. SIGHUP reloads the policy file and the certificate.
+///
+/// The future is boxed so that it is compiled once, in this crate, rather than in every binary.
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), StartError>> {
+    Box::pin(serve(config))
+}
+
+async fn serve(mut config: Config) -> Result<(), StartError> {
+    log::start(&config.log);
+    config.limits = listener_limiter::within_open_files(config.limits);
+    let recorder = metrics::install().map_err(|e| StartError::new("metrics", e))?;
+    let mut signals = Signals::new().map_err(|e| StartError::new("signals", e))?;
+    directory_permissions::prepare(&config)?;
+    startup_files::check(&config).await.into_result()?;
+    let stop = CancellationToken::new();
+    // Bind the sockets first, so that a port conflict is reported before anything is written.
+    let sockets = sockets::Sockets::open(&config, &stop)?;
+    let name_server = name_server::NameServerSockets::open(&config)?;
+
+    let cluster = if config.cluster.stateful_set.is_some() {
+        let started = stateful_set::start(&config, &sockets, signals.wait(&[])).await?;
+        let Some(cluster) = started else { return Ok(()) };
+        cluster
+    } else {
+        Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?
+    };
+    cluster.install_clock();
+    if config.device_approval {
+        // Device approval only takes effect once this replica's record is written, so block registration until then.
+        cluster.require_record();
+    }
+    if let PolicySource::File(Some(path)) = &config.policy {
+        policy_file::check_first(path, &cluster.view()).await?;
+    }
+    let settings = TailnetSettings::new(cluster.clone(), config.clone())
+        .with_virtual_ip_check(|ip| quorumscale_client_access::check_virtual_ip(ip).err().map(|e| e.to_string()))
+        .with_provider_check(|issuer| Box::pin(quorumscale_oidc::discovery_problem(issuer)));
+    let live = start_settings(&settings, &cluster, &stop).await;
+    let policies = Arc::new(CompiledPolicies::default());
+    let relay = relay::RelayParts::new(&config, &cluster)?;
+    let derp_map = relay_maps::start(&live, &cluster, &stop).await?;
+    let dns = client_settings::dns(&live, &stop);
+    let ClientSettings { domain, taildrop, logtail, auto_update, messages } = client_settings::of(&live.borrow());
+    let hub = Hub::start(Environment {
+        cluster: cluster.clone(),
+        policies: policies.clone(),
+        derp_map: derp_map.clone(),
+        dns: dns.clone(),
+        domain,
+        taildrop,
+        logtail,
+        auto_update,
+        messages,
+        offline_grace: config.offline_grace,
+    });
+    client_settings::follow(&live, &cluster, &hub, &stop);
+
+    // Each task needs its own `Notify`, because a notification wakes only one waiter.
+    let (reload, reload_certificate) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+    let environment = quorumscale_oidc::Environment {
+        cluster: cluster.clone(),
+        policies: policies.clone(),
+        server_url: routers::server_url(&live),
+        limits: config.limits,
+    };
+    let oidc = identity_providers::start(&live, environment, &stop).await?;
+    let acme = match &config.tls {
+        Some(Tls::Acme(rules)) => Some(acme::Acme::new(rules, &cluster)),
+        _ => None,
+    };
+    let from_files = sockets.certificate.as_ref().map(tls_files::TlsReload::served);
+    let certificate_end = Live::new(move || from_files.as_ref()?.end());
+    spawn_cancellable(&stop, quorumscale_webhooks::watch_conditions(cluster.clone(), certificate_end.clone()));
+    let outbound = Outbound::new(Live::derived(&live, |config| config.outbound_allowed_networks.clone()));
+    let journal = Journal::open(&config.data_dir);
+    let components = Components {
+        journal: journal.clone(),
+        config: &config,
+        cluster: &cluster,
+        hub: &hub,
+        policies: &policies,
+        relay: relay.as_ref(),
+        local: quorumscale_api::types::LocalSettings {
+            dns,
+            derp_map,
+            certificate_end: Arc::new(move || certificate_end.get()),
+            messages: Live::derived(&live, |config| config.messages),
+            delegation_problem: delegation_monitor::start(&live, &cluster, &stop),
+        },
+        oidc,
+        settings: &settings,
+        live: &live,
+        outbound: &outbound,
+        acme: acme.as_ref(),
+        stop: &stop,
+    };
+    let routers = components.routers(recorder);
+    let relay_handle = relay.as_ref().map(|parts| parts.relay.clone());
+    if let Some(parts) = &relay {
+        cluster.count_relay_bytes(parts.relay.bytes_sent());
+        spawn_cancellable(&stop, parts.mesh(&cluster));
+        spawn_cancellable(
+            &stop,
+            relay::separation::run(parts.relay.clone(), cluster.clone(), hub.clone(), live.clone()),
+        );
+    }
+    let identity = identity::of(&config, &cluster, relay.as_ref());
+    let proxies = Arc::new(quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()));
+    let certificate = sockets.certificate.clone();
+    let tls = certificate.as_ref().map(tls_files::TlsReload::acceptor).or(acme.as_ref().map(acme::Acme::acceptor));
+    if let Some(certificate) = certificate {
+        spawn_until(&stop, certificate.follow(reload_certificate.clone(), stop.clone()));
+    }
+    if let Some(acme) = acme {
+        spawn_until(&stop, acme.follow(reload_certificate.clone(), stop.clone()));
+    }
+    let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &stop);
+    let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());
+    let former_url = routers.former_url.clone();
+    if tls.is_some() {
+        spawn_cancellable(&stop, former_url.clone().listen(config.clone(), limiter()));
+    }
+    sockets.serve(
+        routers,
+        tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main, former_url }),
+        relay.map(|relay| (relay, shared_ports.relay)),
+        proxies.clone(),
+        limiter,
+        &stop,
+    );
+    if let Some(sockets) = name_server {
+        sockets.serve(&cluster, &policies, &live, &stop);
+    }
+    spawn_until(&stop, gauges::run(cluster.clone(), stop.clone()));
+    spawn_until(&stop, identity::announce(cluster.clone(), identity, settings, live.clone(), stop.clone()));
+    spawn_until(&stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
+    services::start(&cluster, &hub, &policies, &stop);
+    spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
+    spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));
+    spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), live.clone()));
+    spawn_cancellable(&stop, quorumscale_log_stream::run(cluster.clone(), outbound.clone()));
+    spawn_cancellable(&stop, quorumscale_webhooks::run(cluster.clone(), outbound.clone(), routers::server_url(&live)));
+    spawn_cancellable(&stop, event_recorder::run(cluster.clone(), journal));
+    tokio::spawn(supervised(quorumscale_diagnostics::allocator::give_back_after_startup()));
+    let stop_access = stop.child_token();
+    let access = quorumscale_client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
+    let access = tokio::spawn(supervised_until(stop_access.clone(), access));
+    if let PolicySource::File(Some(path)) = &config.policy {
+        let hash_path = config.data_dir.join("policy-proposed");
+        spawn_until(&stop, policy_file::follow(cluster.clone(), path.clone(), hash_path, reload.clone(), stop.clone()));
+    }
+    tracing::info!(
+        replica = %cluster.id(), url = live.borrow().server_url.as_str(), listen = %config.listen_addr,
+        "serving"
+    );
+
+    cluster.restart_requested().run_until_cancelled(signals.wait(&[&reload, &reload_certificate])).await;
+    tracing::info!("stopping");
+    quorumscale_cluster::end_process_after(STOP_TIMEOUT);
+    // Hand over the virtual IP first, because that requires a write.
+    stop_access.cancel();
+    let _ = access.await;
+    cluster.leave().await;
+    let streams = u32::try_from(hub.streams()).unwrap_or(u32::MAX);
+    hub.drain(DRAIN.min(DRAIN_PER_STREAM.saturating_mul(streams))).await;
+    stop.cancel();
+    if let Some(relay) = relay_handle {
+        relay.shutdown().await;
+    }
+    cluster.shutdown().await;
+    tracing::info!("stopped");
+    Ok(())
+}
+
+/// Starts the tasks that manage the cluster's settings, and returns a live configuration that includes those settings.
+async fn start_settings(
+    settings: &TailnetSettings,
+    cluster: &Cluster,
+    stop: &CancellationToken,
+) -> quorumscale_config::LiveConfig {
+    // Wait briefly so that the first clients get the settings from `setup`, but don't make startup depend on a quorum.
+    let initial = tokio::spawn(supervised(settings.clone().store_initial()));
+    let _ = tokio::time::timeout(INITIAL_SETTINGS_TIMEOUT, initial).await;
+    let (live, follow) = settings.follow();
+    spawn_cancellable(stop, follow);
+    spawn_cancellable(stop, settings.clone().report_file());
+    let settings = settings.clone();
+    cluster.share_configuration(Live::new(move || settings.for_joining_replica()));
+    live
+}
+
+struct Signals {
+    stop: [tokio::signal::unix::Signal; 3],
+    reload: tokio::signal::unix::Signal,
+}
+
+impl Signals {
+    fn new() -> std::io::Result<Self> {
+        Ok(Self {
+            stop: [signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?, signal(SignalKind::quit())?],
+            reload: signal(SignalKind::hangup())?,
+        })
+    }
+
+    /// Waits for a shutdown signal, and notifies `reload` on each SIGHUP.
+    async fn wait(&mut self, reload: &[&Notify]) {
+        let [terminate, interrupt, quit] = &mut self.stop;
+        loop {
+            tokio::select! {
+                _ = terminate.recv() => return,
+                _ = interrupt.recv() => return,
+                _ = quit.recv() => return,
+                _ = self.reload.recv() => {
+                    tracing::info!("received SIGHUP, reloading the policy file and the certificate");
+                    reload.iter().for_each(|reload| reload.notify_one());
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,462 @@
+//! The tables: one ordered map per record type.
+//!
+//! A stored key is the table's number followed by an order-preserving encoding of the record's key. A stored value is
+//! the record as JSON.
+
+use super::bookkeeping::{Clock, Counters, Incarnation, RememberedRequest};
+use super::index::{self, Indexes};
+use super::view::{LoadError, Row, State};
+use super::write_set::{self, WriteSet};
+use super::*;
+use imbl::OrdMap;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use quorumscale_util::id_map::IdMap;
+use quorumscale_util::small_map::SmallMap;
+use serde::{Serialize, de::DeserializeOwned};
+use std::borrow::Borrow;
+use std::sync::Arc;
+
+type ByKey<K, R> = OrdMap<K, Arc<R>>;
+/// A map for large tables that are read often.
+type ById<K, R> = IdMap<K, Arc<R>>;
+
+/// A map for tables with a few dozen rows at most.
+type Few<K, R> = SmallMap<K, Arc<R>>;
+
+/// A table with at most one row.
+#[derive(Debug)]
+pub(super) struct Single<K, R>(Option<(K, Arc<R>)>);
+
+impl<R> Single<(), R> {
+    pub fn get(&self, (): &()) -> Option<&Arc<R>> {
+        self.0.as_ref().map(|(_, record)| record)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&(), &Arc<R>)> {
+        self.0.iter().map(|(key, record)| (key, record))
+    }
+
+    fn insert(&mut self, (): (), record: Arc<R>) {
+        self.0 = Some(((), record));
+    }
+
+    fn remove(&mut self, (): &()) {
+        self.0 = None;
+    }
+}
+
+impl<R> Clone for Single<(), R> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<R> Default for Single<(), R> {
+    fn default() -> Self {
+        Self(None)
+    }
+}
+
+/// A kind of record.
+pub(super) trait Table {
+    /// The first byte of the table's stored keys. Must never be changed or reused.
+    const NUMBER: u8;
+    type Key: RowKey;
+    type Record: Serialize + DeserializeOwned + PartialEq + Send + Sync + 'static;
+
+    fn get<'t>(tables: &'t Tables, key: &Self::Key) -> Option<&'t Arc<Self::Record>>;
+    /// Writes or deletes a record without updating the indexes.
+    fn set(tables: &mut Tables, key: Self::Key, record: Option<Arc<Self::Record>>);
+    /// Updates the indexes after a record has changed.
+    fn reindex(indexes: &mut Indexes, key: &Self::Key, old: Option<&Self::Record>, new: Option<&Self::Record>);
+    /// Adds the key to a command's write set.
+    fn touch(touched: &mut WriteSet, key: &Self::Key);
+
+    /// Replaces `old` with `new` in the table and its indexes. `None` means that the record is absent.
+    fn replace(state: &mut State, key: Self::Key, old: Option<&Self::Record>, new: Option<Arc<Self::Record>>) {
+        Self::reindex(&mut state.indexes, &key, old, new.as_deref());
+        Self::set(&mut state.tables, key, new);
+    }
+}
+
+macro_rules! tables {
+    ($($number:literal $Table:ident $field:ident: $Map:ident<$Key:ty, $Record:ty>, $reindex:path, $touch:path;)*) => {
+        /// All records.
+        #[derive(Clone, Debug, Default)]
+        pub(super) struct Tables {
+            $(pub $field: $Map<$Key, $Record>,)*
+        }
+
+        $(
+            pub(super) struct $Table;
+
+            impl Table for $Table {
+                const NUMBER: u8 = $number;
+                type Key = $Key;
+                type Record = $Record;
+
+                fn get<'t>(tables: &'t Tables, key: &$Key) -> Option<&'t Arc<$Record>> {
+                    tables.$field.get(key)
+                }
+                fn set(tables: &mut Tables, key: $Key, record: Option<Arc<$Record>>) {
+                    match record {
+                        Some(record) => _ = tables.$field.insert(key, record),
+                        None => _ = tables.$field.remove(&key),
+                    }
+                }
+                fn reindex(indexes: &mut Indexes, key: &$Key, old: Option<&$Record>, new: Option<&$Record>) {
+                    $reindex(indexes, key, old, new)
+                }
+                fn touch(touched: &mut WriteSet, key: &$Key) {
+                    $touch(touched, key)
+                }
+            }
+        )*
+
+        impl Tables {
+            /// Returns all records, sorted by stored key.
+            pub fn rows(&self) -> impl Iterator<Item = Row> + '_ {
+                // Chaining this many iterators would exceed the compiler's limit on the depth of a type.
+                let tables: Vec<Box<dyn Iterator<Item = Row> + Send + '_>> =
+                    vec![$(Box::new(self.$field.iter().map(|(key, record)| row::<$Table>(key, record))),)*];
+                tables.into_iter().flatten()
+            }
+        }
+
+        /// Returns the name of the table that a stored key belongs to.
+        pub(super) fn kind(key: &[u8]) -> &'static str {
+            match key.first() {
+                $(Some($number) => stringify!($field),)*
+                _ => "unknown",
+            }
+        }
+
+        /// Reads one stored record into `state`.
+        pub(super) fn load_row(state: &mut State, key: &[u8], value: &[u8]) -> Result<(), LoadError> {
+            match key.first() {
+                $(Some($number) => load_into::<$Table>(state, stringify!($field), key, value),)*
+                number => Err(LoadError {
+                    table: number.map_or("(none)".into(), u8::to_string),
+                    key: hex::encode(key),
+                    reason: "unknown table; the record was written by a newer release".into(),
+                }),
+            }
+        }
+    };
+}
+
+// Rows are sorted by number, so the tables are listed in that order.
+tables! {
+    1 ClockTable clock: Single<(), Clock>, index::none, write_set::none;
+    2 CountersTable counters: Single<(), Counters>, index::none, write_set::none;
+    3 SettingsTable settings: Single<(), Settings>, index::settings, write_set::settings;
+    4 ServerKeysTable server_keys: Single<(), ServerKeys>, index::none, write_set::settings;
+    5 PolicyTable policy: Single<(), PolicyText>, index::none, write_set::policy;
+    6 Replicas replicas: Few<ReplicaId, Replica>, index::none, write_set::replica;
+    7 Users users: ById<UserId, User>, index::users, write_set::user;
+    8 PreAuthKeys pre_auth_keys: ById<AuthKeyId, PreAuthKey>, index::pre_auth_keys, write_set::none;
+    9 ApiKeys api_keys: ByKey<ApiKeyId, ApiKey>, index::api_keys, write_set::none;
+    10 Nodes nodes: ById<NodeId, Node>, index::nodes, write_set::node;
+    11 Sessions sessions: ByKey<SessionId, Time>, index::sessions, write_set::session;
+    12 Logins logins: ByKey<AuthId, PendingLogin>, index::logins, write_set::login;
+    13 Primaries primaries: ByKey<IpNet, NodeId>, index::primaries, write_set::primary;
+    14 Incarnations incarnations: ByKey<u64, Incarnation>, index::incarnations, write_set::none;
+    15 Requests requests: ByKey<(u64, u64), Outcome>, index::none, write_set::none;
+    16 RememberedRequests remembered_requests: ByKey<String, RememberedRequest>, index::remembered_requests, write_set::none;
+    17 PolicyHistory policy_history: ByKey<u64, PolicyText>, index::none, write_set::none;
+    18 SshChecks ssh_checks: ByKey<AuthId, SshCheck>, index::ssh_checks, write_set::ssh_check;
+    19 SshApprovals ssh_approvals: ByKey<(NodeId, NodeId), SshApproval>, index::ssh_approvals, write_set::none;
+    20 AuditTable audit: ByKey<(u64, u64), AuditRecord>, audit::reindex, write_set::none;
+    21 Imports imports: Single<(), Imported>, index::none, write_set::none;
+    22 Certificates certificates: Few<CertificateId, Certificate>, index::none, write_set::none;
+    23 OauthClients oauth_clients: ByKey<String, OauthClient>, index::none, write_set::none;
+    24 Invitations invitations: ByKey<String, Invitation>, index::none, write_set::none;
+    30 ConsoleSessions console_sessions: ByKey<String, ConsoleSession>, index::console_sessions, write_set::none;
+    31 AcmeChallengeTable acme_challenges: ByKey<NodeId, AcmeChallenges>, index::acme_challenges, write_set::none;
+    32 DnsTable dns: Single<(), ManagedDns>, index::dns, write_set::dns;
+    33 Reservations reservations: ByKey<IpNet, Reservation>, index::none, write_set::none;
+    34 RefreshTokens refresh_tokens: ByKey<UserId, RefreshToken>, index::none, write_set::none;
+    35 DnsRecords dns_records: ByKey<String, DnsRecord>, index::dns_records, write_set::dns;
+    36 ConfiguredDnsNames configured_dns_names: ByKey<(ReplicaId, String), ()>, index::configured_dns_names, write_set::none;
+    37 VirtualIpTable virtual_ip: Single<(), VirtualIpLease>, index::none, write_set::none;
+    38 ReplicaAccessTable replica_access: Few<ReplicaId, ReplicaAccess>, index::none, write_set::none;
+    39 ClusterEvents cluster_events: ByKey<u64, ClusterEvent>, index::none, write_set::none;
+    40 StoredSettings stored_settings: ByKey<String, settings::StoredSetting>, index::none, write_set::none;
+    41 SettingsVersion settings_version: Single<(), u64>, index::none, write_set::stored_settings;
+    42 FileSettingsTable file_settings: Few<ReplicaId, settings_drift::FileReport>, index::none, write_set::none;
+    43 LoginRetryDeadlines login_retry_deadlines: ById<NodeId, Time>, index::none, write_set::none;
+    48 Webhooks webhooks: Few<u64, Webhook>, index::none, write_set::none;
+    49 WebhookQueues webhook_queues: Few<u64, WebhookQueue>, index::none, write_set::none;
+    50 WebhookEvents webhook_events: ByKey<(u64, u64), WebhookEvent>, index::none, write_set::none;
+    51 WebhookAttempts webhook_attempts: Few<u64, Vec<WebhookAttempt>>, index::none, write_set::none;
+    52 ForwardingReportTable forwarding_reports: ById<NodeId, webhook::ForwardingReports>, index::none, write_set::none;
+    53 LogStreamTable log_stream: Single<(), LogStream>, index::none, write_set::none;
+    54 LogObjectTime log_object_time: Single<(), Time>, index::none, write_set::none;
+    56 FederatedIdentities federated_identities: ByKey<String, FederatedIdentity>, index::none, write_set::none;
+    57 OauthClientUpdates oauth_client_updates: ByKey<String, Time>, index::none, write_set::none;
+    58 IdTokenKeyTable id_token_key: Single<(), IdTokenKey>, index::none, write_set::none;
+    60 PostureAttributeTable posture_attributes: ById<NodeId, posture::PostureAttributes>, index::posture_attributes, write_set::posture;
+    61 Services services: ByKey<ServiceName, Service>, service::index::services, write_set::service;
+    62 ServiceApprovals service_approvals: ByKey<ServiceName, service::Approvals>, service::index::approvals, write_set::service_approvals;
+    63 ServiceRoutings service_routings: ByKey<ServiceName, ServiceRouting>, index::none, write_set::service_routing;
+    64 Advertisements advertisements: ByKey<NodeId, Advertisement>, service::index::advertisements, write_set::advertisement;
+    65 OnlineSince online_since: ById<NodeId, u64>, service::index::online_since, write_set::none;
+    66 ClientUpdateTable client_updates: ById<NodeId, client_update::ClientUpdate>, index::none, write_set::none;
+    67 PodReplicas pod_replicas: Few<u64, PodReplica>, index::none, write_set::none;
+    68 AuthKeyUses auth_key_uses: ById<AuthKeyId, u64>, index::none, write_set::none;
+    69 LockConsentTable lock_consent: Single<(), LockConsent>, index::none, write_set::lock;
+    70 LockActivationTable lock_activation: Single<(), LockActivation>, index::none, write_set::lock;
+    71 LockEntries lock_entries: ByKey<u64, tka::Aum>, lock::index::entries, write_set::lock;
+    72 LockKeys lock_keys: ById<NodeId, tka::LockKey>, index::none, write_set::none;
+    73 NodeSignatures node_signatures: ById<NodeId, tka::NodeKeySignature>, lock::index::signatures, write_set::signature;
+    74 FormerLocks former_locks: ByKey<u64, FormerLock>, index::none, write_set::lock;
+    75 FormerLockEntries former_lock_entries: ByKey<tka::AumHash, u64>, index::none, write_set::none;
+    79 FunnelTable funnel: Single<(), FunnelActivation>, index::none, write_set::funnel;
+    80 IngressNodes ingress_nodes: Few<ReplicaId, NodeId>, index::none, write_set::funnel;
+    81 IngressReports ingress_reports: Few<ReplicaId, IngressReport>, index::none, write_set::funnel;
+    82 ClockHistoryTable clock_history: Single<(), clock_history::ClockHistory>, index::none, write_set::none;
+    83 Withdrawals withdrawals: Few<ReplicaId, Withdrawal>, index::none, write_set::replica;
+    84 WebhookAlerts webhook_alerts: ByKey<(u64, u64), Alert>, index::none, write_set::none;
+    85 AttemptedAlerts attempted_alerts: Few<u64, Vec<(u64, AlertKind)>>, index::none, write_set::none;
+    86 Conditions conditions: ByKey<(ReplicaId, String), ()>, index::none, write_set::none;
+    87 DuplicateSessions duplicate_sessions: ByKey<SessionId, ()>, index::none, write_set::none;
+    88 FormerUrls former_urls: Few<String, ()>, index::none, write_set::none;
+    89 FormerUrlNodes former_url_nodes: ByKey<NodeId, quorumscale_tailcfg::NodeKey>, index::none, write_set::none;
+    90 TakeoverPermits takeover_permits: ById<NodeId, TakeoverPermit>, index::none, write_set::none;
+}
+
+fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {
+    Row { key: stored_key::<T>(key.borrow()), value: Some(stored_value(record)) }
+}
+
+fn load_into<T: Table>(state: &mut State, name: &str, key: &[u8], value: &[u8]) -> Result<(), LoadError> {
+    let error = |reason: String| LoadError { table: name.into(), key: hex::encode(key), reason };
+    let row_key = T::Key::read(&key[1..]).ok_or_else(|| error("malformed key".into()))?;
+    let record: T::Record = serde_json::from_slice(value).map_err(|e| error(e.to_string()))?;
+    // Hash this release's encoding, because an older release may have encoded the record differently.
+    state.state_hash.add(key, &stored_value(&record));
+    T::replace(state, row_key, None, Some(Arc::new(record)));
+    Ok(())
+}
+
+/// Encodes a record's key for storage.
+pub(super) fn stored_key<T: Table>(key: &T::Key) -> Vec<u8> {
+    let mut bytes = vec![T::NUMBER];
+    key.write(&mut bytes);
+    bytes
+}
+
+/// Encodes a record for storage.
+pub(super) fn stored_value<R: Serialize + ?Sized>(record: &R) -> Vec<u8> {
+    serde_json::to_vec(record).expect("records should serialize to JSON")
+}
+
+/// A key with an order-preserving encoding.
+pub(super) trait RowKey: Ord + Clone + 'static {
+    fn write(&self, bytes: &mut Vec<u8>);
+    /// Decodes the output of [`RowKey::write`]. Returns `None` if the bytes are malformed.
+    fn read(bytes: &[u8]) -> Option<Self>;
+}
+
+impl RowKey for () {
+    fn write(&self, _: &mut Vec<u8>) {}
+    fn read(bytes: &[u8]) -> Option<Self> {
+        bytes.is_empty().then_some(())
+    }
+}
+
+impl RowKey for u64 {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        bytes.extend(self.to_be_bytes());
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        bytes.try_into().ok().map(u64::from_be_bytes)
+    }
+}
+
+impl RowKey for (u64, u64) {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        self.0.write(bytes);
+        self.1.write(bytes);
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        let (a, b) = bytes.split_at_checked(8)?;
+        Some((u64::read(a)?, u64::read(b)?))
+    }
+}
+
+impl RowKey for (NodeId, NodeId) {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        (self.0.0, self.1.0).write(bytes);
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        let (a, b) = RowKey::read(bytes)?;
+        Some((NodeId(a), NodeId(b)))
+    }
+}
+
+macro_rules! id_row_key {
+    ($($Id:ident)*) => {$(
+        impl RowKey for $Id {
+            fn write(&self, bytes: &mut Vec<u8>) {
+                self.0.write(bytes);
+            }
+            fn read(bytes: &[u8]) -> Option<Self> {
+                u64::read(bytes).map(Self)
+            }
+        }
+    )*};
+}
+id_row_key!(UserId NodeId AuthKeyId ApiKeyId ReplicaId);
+
+impl RowKey for SessionId {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        self.node.write(bytes);
+        self.replica.write(bytes);
+        (self.incarnation, self.number).write(bytes);
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        let (node, rest) = bytes.split_at_checked(8)?;
+        let (replica, rest) = rest.split_at_checked(8)?;
+        let (incarnation, number) = RowKey::read(rest)?;
+        Some(Self { node: NodeId::read(node)?, replica: ReplicaId::read(replica)?, incarnation, number })
+    }
+}
+
+impl RowKey for String {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        bytes.extend(self.as_bytes());
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        String::from_utf8(bytes.to_vec()).ok()
+    }
+}
+
+impl RowKey for (ReplicaId, String) {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        self.0.write(bytes);
+        self.1.write(bytes);
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        let (replica, text) = bytes.split_at_checked(8)?;
+        Some((ReplicaId::read(replica)?, String::read(text)?))
+    }
+}
+
+/// A zero byte separates the two fields, because it cannot occur in a URL.
+impl RowKey for CertificateId {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        bytes.extend([self.directory.as_bytes(), &[0], self.host_name.as_bytes()].concat());
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        let (directory, host_name) = std::str::from_utf8(bytes).ok()?.split_once('\0')?;
+        Some(Self { directory: directory.into(), host_name: host_name.into() })
+    }
+}
+
+impl RowKey for AuthId {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        bytes.extend(self.as_str().as_bytes());
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        std::str::from_utf8(bytes).ok()?.parse().ok()
+    }
+}
+
+impl RowKey for IpNet {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        match self {
+            IpNet::V4(net) => {
+                bytes.push(4);
+                bytes.extend(net.addr().octets());
+            }
+            IpNet::V6(net) => {
+                bytes.push(6);
+                bytes.extend(net.addr().octets());
+            }
+        }
+        bytes.push(self.prefix_len());
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        let (&family, rest) = bytes.split_first()?;
+        let (&length, address) = rest.split_last()?;
+        match family {
+            4 => Some(IpNet::V4(Ipv4Net::new(<[u8; 4]>::try_from(address).ok()?.into(), length).ok()?)),
+            6 => Some(IpNet::V6(Ipv6Net::new(<[u8; 16]>::try_from(address).ok()?.into(), length).ok()?)),
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn round_trip<K: RowKey + std::fmt::Debug>(keys: &[K]) {
+        let stored: Vec<Vec<u8>> = keys
+            .iter()
+            .map(|key| {
+                let mut bytes = Vec::new();
+                key.write(&mut bytes);
+                assert_eq!(K::read(&bytes).as_ref(), Some(key));
+                bytes
+            })
+            .collect();
+        assert!(keys.is_sorted(), "the input keys should be sorted: {keys:?}");
+        assert!(stored.is_sorted(), "the encoding should preserve the order: {keys:?}");
+    }
+
+    /// A record as defined by an older release. `After` adds a newer release's fields.
+    #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+    struct Before {
+        id: u64,
+        name: Option<String>,
+    }
+    #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+    struct After {
+        id: u64,
+        name: Option<String>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        new_field: Option<u64>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        more: Vec<String>,
+    }
+
+    #[test]
+    fn unset_new_field_keeps_encoding() {
+        let (before, after) =
+            (Before { id: 7, name: None }, After { id: 7, name: None, new_field: None, more: Vec::new() });
+        assert_eq!(stored_value(&before), stored_value(&after));
+        // Each release can read the other's record and writes back identical bytes.
+        let read: After = serde_json::from_slice(&stored_value(&before)).expect("the record should parse");
+        assert_eq!((&read, stored_value(&read)), (&after, stored_value(&before)));
+        let read: Before = serde_json::from_slice(&stored_value(&after)).expect("the record should parse");
+        assert_eq!((&read, stored_value(&read)), (&before, stored_value(&after)));
+        let set = After { new_field: Some(0), ..after };
+        assert_ne!(stored_value(&before), stored_value(&set), "setting a new field should change the encoding");
+    }
+
+    #[test]
+    fn row_keys_round_trip_in_order() {
+        round_trip(&[NodeId(0), NodeId(1), NodeId(255), NodeId(256), NodeId(u64::MAX)]);
+        round_trip(&[(1, 9), (2, 3), (256, 0)]);
+        round_trip(&["".to_owned(), "a".into(), "ab".into(), "b".into()]);
+        round_trip(&[(ReplicaId(1), "b".to_owned()), (ReplicaId(2), "a".into()), (ReplicaId(256), String::new())]);
+        let certificate =
+            |directory: &str, name: &str| CertificateId { directory: directory.into(), host_name: name.into() };
+        round_trip(&[certificate("https://ca", "b"), certificate("https://ca", "c"), certificate("https://ca/x", "a")]);
+        let session = |node, replica, number| SessionId {
+            node: NodeId(node),
+            replica: ReplicaId(replica),
+            incarnation: 7,
+            number,
+        };
+        round_trip(&[session(1, 2, 300), session(1, 3, 2), session(2, 1, 1)]);
+        let nets = ["0.0.0.0/0", "10.0.0.0/8", "10.0.0.0/24", "192.168.0.0/16", "::/0", "fd00::/8"];
+        round_trip::<IpNet>(&nets.map(|net| net.parse().expect("a prefix")));
+    }
+}
