@@ -407,6 +407,10 @@ policy:
   # The URL of the policy's source, which that warning links to. Default: none.
   # external_link: https://git.example.com/infra/tailnet
 
+id_tokens:
+  # The subject of a node's ID tokens: its DNS name, or an ID that no other node ever gets.
+  subject: name
+
 devices:
   # Requires an admin to approve each new node before it has access.
   approval: false

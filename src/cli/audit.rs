@@ -83,9 +83,17 @@ struct Filter {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Response {
-    records: Vec<AuditRecord>,
+    records: Vec<Entry>,
     q: Option<String>,
     resource: Option<String>,
+}
+
+#[derive(Deserialize, serde::Serialize)]
+struct Entry {
+    #[serde(flatten)]
+    record: AuditRecord,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    changes: Vec<serde_json::Value>,
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
@@ -104,7 +112,7 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
         return Err(Error::needs_upgrade("--node or --user"));
     }
     let mut table = FittedTable::new(COLUMNS);
-    for record in &response.records {
+    for Entry { record, .. } in &response.records {
         table.row(vec![
             record.id.as_str().into(),
             go_format::table_time(&record.time).into(),

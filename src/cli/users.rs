@@ -175,7 +175,7 @@ async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), E
         client.post("disabling user", &format!("/api/v1/user/{id}/disable"), &json!({})).await?;
     let program = context.invocation();
     let mut text = format!("User {name} is disabled. To undo this, run \"{program} users enable --identifier {id}\".");
-    // These keys are linked to the user only by their label, and scripts may depend on them.
+    // Scripts may depend on these keys. Until all replicas run 0.4.0, they also stay valid.
     let is_labeled =
         |key: &ApiKey| key.user.is_none() && !key.owner.is_empty() && [&name, &email].contains(&&key.owner);
     let is_valid = |key: &ApiKey| {
@@ -185,7 +185,8 @@ async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), E
     for key in super::apikeys::keys(&client).await?.iter().filter(|key| is_labeled(key) && is_valid(key)) {
         let (prefix, id) = (&key.prefix, &key.id);
         text += &format!(
-            "\nTheir API key {prefix} is still valid. To revoke it, run \"{program} apikeys expire --id {id}\"."
+            "\nTheir API key {prefix} stops working too, if all replicas run 0.4.0 or later. To revoke it \
+             permanently, run \"{program} apikeys expire --id {id}\"."
         );
     }
     context.show(text, &response.user)

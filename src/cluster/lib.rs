@@ -71,6 +71,7 @@ pub use status::{
 };
 pub use status::{PodStatus, Rejoin};
 pub use store::{StoreError, has_data};
+pub use write::credential::with_credential;
 pub use write::request_context::RequestContext;
 
 use futures::future::BoxFuture;
@@ -99,6 +100,8 @@ struct RunningReplica {
     replica: Opaque<Arc<Replica>>,
     /// Set if this replica must not accept clients until its record is in the state.
     requires_record: OnceLock<()>,
+    /// Clients are not accepted until this is canceled.
+    startup_hold: OnceLock<CancellationToken>,
     /// Deleted after the replica has stopped.
     #[cfg(any(test, feature = "testing"))]
     _data_dir: Option<tempfile::TempDir>,
@@ -109,6 +112,7 @@ impl RunningReplica {
         Self {
             replica: Opaque::new(replica),
             requires_record: OnceLock::new(),
+            startup_hold: OnceLock::new(),
             #[cfg(any(test, feature = "testing"))]
             _data_dir: None,
         }
@@ -267,6 +271,7 @@ impl Cluster {
     /// that this run opened would count as sessions of the earlier one. See also [`Self::require_record`].
     pub fn knows_this_run(&self) -> bool {
         match self.view().replica(self.id()) {
+            _ if self.replica.startup_hold.get().is_some_and(|hold| !hold.is_cancelled()) => false,
             Some(replica) => replica.incarnation == self.incarnation(),
             None => self.replica.requires_record.get().is_none(),
         }
@@ -275,6 +280,12 @@ impl Cluster {
     /// Makes [`Self::knows_this_run`] wait for this replica's first record, which a new or restored cluster lacks.
     pub fn require_record(&self) {
         let _ = self.replica.requires_record.set(());
+    }
+
+    /// Makes [`Self::knows_this_run`] wait until the returned token is canceled.
+    #[doc(hidden)]
+    pub fn hold_clients(&self) -> CancellationToken {
+        self.replica.startup_hold.get_or_init(CancellationToken::new).clone()
     }
 
     /// Returns the server's Noise key, or `None` before bootstrap.

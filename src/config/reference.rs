@@ -119,6 +119,7 @@ fn is_own(path: &str) -> bool {
         || path.starts_with("derp.server.advertise_")
         || path.starts_with("cluster.")
         || path.starts_with("console.")
+        || path.starts_with("id_tokens.")
         || path.starts_with("devices.")
         || ["oidc.roles.", "oidc.refresh_", "oidc.providers"].iter().any(|start| path.starts_with(start))
         || path.starts_with("funnel.")

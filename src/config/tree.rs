@@ -41,6 +41,8 @@ impl Value {
             leading_zero_numbers_as_strings: true,
             strict_booleans: true,
             with_snippet: false,
+            // Aliases count each time that they are used, so a small document cannot expand to a large one.
+            budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
         };
         // The default messages are aimed at programmers and suggest parser options.
         serde_saphyr::from_str_with_options(text, options)

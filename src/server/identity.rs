@@ -37,11 +37,13 @@ pub async fn announce(
     replica: Replica,
     settings: TailnetSettings,
     config: LiveConfig,
+    names_reserved: CancellationToken,
     stop: CancellationToken,
 ) {
     let records = |config: &Config| (config.dns.extra_records.clone(), config.dns.extra_records_path.clone());
-    let replicate =
-        |(records, path): (Vec<_>, _)| dns_names::replicate(cluster.clone(), ExtraRecordNames::new(&records, path));
+    let replicate = |(records, path): (Vec<_>, _)| {
+        dns_names::replicate(cluster.clone(), ExtraRecordNames::new(&records, path), names_reserved.clone())
+    };
     let names = stop.run_until_cancelled(restart_on_change(config, records, replicate));
     tokio::join!(announce_record(cluster.clone(), replica, settings, stop.clone()), names);
 }

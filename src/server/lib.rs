@@ -106,6 +106,8 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         // Device approval only takes effect once this replica's record is written, so block registration until then.
         cluster.require_record();
     }
+    // No node may join before the names of the extra DNS records are reserved.
+    let names_reserved = cluster.hold_clients();
     if let PolicySource::File(Some(path)) = &config.policy {
         policy_file::check_first(path, &cluster.view()).await?;
     }
@@ -208,8 +210,12 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     if let Some(sockets) = name_server {
         sockets.serve(&cluster, &policies, &live, &stop);
     }
+    spawn_cancellable(&stop, quorumscale_oidc::report_providers(cluster.clone(), live.clone()));
     spawn_until(&stop, gauges::run(cluster.clone(), stop.clone()));
-    spawn_until(&stop, identity::announce(cluster.clone(), identity, settings, live.clone(), stop.clone()));
+    spawn_until(
+        &stop,
+        identity::announce(cluster.clone(), identity, settings, live.clone(), names_reserved, stop.clone()),
+    );
     spawn_until(&stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
     services::start(&cluster, &hub, &policies, &stop);
     spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));

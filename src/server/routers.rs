@@ -12,6 +12,7 @@ use quorumscale_diagnostics::debug;
 use quorumscale_diagnostics::metrics;
 use quorumscale_netmap::Hub;
 use quorumscale_oidc::Oidc;
+use quorumscale_operations::id_token::Subject;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::live::Live;
@@ -78,16 +79,19 @@ impl Components<'_> {
             oidc,
         };
         let mut public = quorumscale_pages::router(pages)
-            .merge(quorumscale_control::router(quorumscale_control::Options {
-                cluster: cluster.clone(),
-                hub: hub.clone(),
-                policies: policies.clone(),
-                server_url: server_url.clone(),
-                limits: config.limits,
-                by_provider: has_provider,
-                journal,
-                stop: stop.clone(),
-            }))
+            .merge(quorumscale_control::router_with(
+                quorumscale_control::Options {
+                    cluster: cluster.clone(),
+                    hub: hub.clone(),
+                    policies: policies.clone(),
+                    server_url: server_url.clone(),
+                    limits: config.limits,
+                    by_provider: has_provider,
+                    journal,
+                    stop: stop.clone(),
+                },
+                id_token_subject(settings.clone(), cluster.clone()),
+            ))
             .merge(quorumscale_derp::verify_router(quorumscale_derp::verify_against(cluster)))
             .merge(quorumscale_web::no_foreign_origin(
                 quorumscale_api::limited(quorumscale_api::authenticated(api.clone()), cluster.clone(), config.limits)
@@ -126,6 +130,13 @@ impl Components<'_> {
                 .layer(from_fn(request_id::assign)),
         }
     }
+}
+
+fn id_token_subject(settings: TailnetSettings, cluster: Cluster) -> Live<Subject> {
+    Live::new(move || match settings.value(&cluster.view(), "id_tokens.subject") {
+        Some(value) if value == "unique_id" => Subject::UniqueId,
+        _ => Subject::Name,
+    })
 }
 
 /// Returns the hostnames at which browsers reach this replica. Other replicas' names come from the state.

@@ -11,6 +11,7 @@ pub mod opaque;
 pub mod outbound;
 pub mod process;
 pub mod processor;
+pub mod redact;
 pub mod request_id;
 pub mod sensitive;
 pub mod small_map;

@@ -66,7 +66,7 @@ async fn go_pprof_reads_cpu_profile() {
     }
     let output = tool.await.expect("the task does not panic").expect("go runs");
     let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && text.contains("quorumscale::"), "{output:?}");
+    assert!(output.status.success() && text.contains("quorumscale_server::"), "{output:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

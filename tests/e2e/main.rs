@@ -6,6 +6,7 @@
 #[allow(dead_code, unused_imports)]
 mod support;
 
+mod access_rules;
 mod acme;
 mod addresses;
 mod api_v2_upgrade;

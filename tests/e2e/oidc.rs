@@ -306,3 +306,20 @@ async fn console_sign_in_survives_failover() {
         assert!(audit.contains(expected), "{expected}: {audit}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removed_provider_adds_no_more_nodes() {
+    let provider = Provider::start().await;
+    let mut cluster = cluster(&provider, "").await;
+    let fleet = Fleet::start(&[]);
+    let laptop = fleet.up("laptop", Up::at(cluster.url(1))).await;
+    log_in(&cluster, &provider, &mut Browser::default(), &path_of(&laptop.auth_url().await), "carol", [1, 1, 1]).await;
+    laptop.running().await;
+    let key = cluster.cli(1, "preauthkeys create --user 1 --reusable");
+    cluster.stop(3).await;
+    cluster.ok(1, &["settings", "set", "oidc.issuer", ""]);
+    let phone = crate::support::Tailscaled::start().await;
+    let error = phone.up(&cluster.url(2), &["--authkey", &key]).unwrap_err();
+    assert!(error.contains("identity provider of user"), "{error}");
+    laptop.running().await;
+}

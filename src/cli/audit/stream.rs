@@ -185,7 +185,7 @@ async fn delete(context: &mut Context<'_>) -> Result<(), Error> {
 fn destination(config: &Value) -> String {
     let (bucket, prefix) = (text(config, "s3Bucket"), text(config, "s3KeyPrefix"));
     match (bucket, text(config, "url")) {
-        ("", url) => url.to_owned(),
+        ("", url) => quorumscale_util::redact::endpoint(url),
         (_, "") => format!("s3://{bucket}/{prefix} in {}", text(config, "s3Region")),
         (_, endpoint) => format!("s3://{bucket}/{prefix} at {endpoint}"),
     }

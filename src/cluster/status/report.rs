@@ -171,7 +171,7 @@ impl StatusReporter {
         warnings.extend(crate::backup::status(responses, self.clocks.now()).and_then(|backup| backup.warning()));
         warnings.extend(self.node.feed().view().settings_warnings());
         warnings.extend(self.node.feed().view().node_warnings());
-        warnings
+        warnings.iter().map(|warning| quorumscale_util::redact::text(warning).into()).collect()
     }
 
     /// Returns a warning if a member's pod responds, but not as that member.

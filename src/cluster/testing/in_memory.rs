@@ -27,6 +27,7 @@ impl Cluster {
         Self {
             replica: Arc::new(RunningReplica {
                 replica: crate::Opaque::new(replica),
+                startup_hold: Default::default(),
                 requires_record: Default::default(),
                 _data_dir: Some(data_dir),
             }),

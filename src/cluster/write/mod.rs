@@ -2,6 +2,7 @@
 
 pub mod attempt;
 pub mod compat;
+pub mod credential;
 mod forward;
 pub mod optimistic;
 pub mod request_context;
@@ -99,7 +100,9 @@ impl Writer {
 
     /// Applies a command. The write continues if the caller is canceled.
     pub async fn write(self: &Arc<Self>, ctx: RequestContext, command: Command) -> Result<Done, WriteError> {
-        self.write_any(ctx, command.into()).await
+        let is_supported = || ctx.origin.is_some() && self.release_gate.supports(quorumscale_state::FEATURE_FORMAT);
+        let command = credential::attach(command, is_supported);
+        self.write_any(ctx, command).await
     }
 
     /// Applies any command, like [`Self::write`].

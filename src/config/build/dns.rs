@@ -73,10 +73,11 @@ fn base_domain(reader: &mut Reader, server_url: &ServerUrl, magic_dns: bool) -> 
     let is_within = host.strip_suffix(&domain).is_some_and(|rest| rest.ends_with('.'));
     if is_within && server_url.as_str().ends_with(&format!(":{}", server_url.port())) {
         // Headscale skips this check if server_url has a port, so existing tailnets may be configured this way.
-        reader.warn(format!(
+        let warning = format!(
             "{KEY} {domain:?}: contains the host of server_url, {host:?}, so clients may fail to resolve the \
              server's name"
-        ));
+        );
+        reader.ignore_with_warning(format!("{warning}: choose a domain such as net.{domain}"), warning);
     } else if host == domain || is_within {
         let reason = format!(
             "contains the host of server_url, {host:?}, so clients could not resolve the server's name: choose \

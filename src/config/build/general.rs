@@ -250,6 +250,15 @@ pub(super) fn offline_grace(reader: &mut Reader) -> Duration {
     grace
 }
 
+/// Validates `id_tokens.subject`, which the server reads through the settings.
+pub(super) fn check_id_token_subject(reader: &mut Reader) {
+    const KEY: &str = "id_tokens.subject";
+    let subject = reader.text_or_default(KEY);
+    if !["name", "unique_id"].contains(&subject.as_str()) {
+        reader.problem(KEY, &subject, "must be name or unique_id");
+    }
+}
+
 /// Validates the settings for an externally managed policy. Only the API and the console use their values.
 pub(super) fn check_external_policy(reader: &mut Reader) {
     const LINK: &str = "policy.external_link";

@@ -153,6 +153,10 @@ pub const SECTIONS: &[Section] = &[
             "The loopback and link-local networks that webhooks, log streams and federated identities may send \
              requests to, such as 127.0.0.1/32. Public and private addresses are always allowed."),
     ] },
+    Section { title: "ID tokens", access: Access::Admin, settings: &[
+        Setting::new("id_tokens.subject", Choice(&["name", "unique_id"]), Value("name"),
+            "The subject of a node's ID tokens: its DNS name, or an ID that no other node ever gets."),
+    ] },
     Section { title: "Backups", access: Access::Admin, settings: &[
         Setting::new("cluster.backup.enabled", Boolean, Derived("true if a directory or bucket is set"),
             "Saves backups on a schedule. Without a directory or bucket, they go to the backups directory in data_dir."),

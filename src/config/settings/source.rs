@@ -95,8 +95,9 @@ impl Source {
             Config { file: self.0.file.clone(), ..build::config(&mut reader, self.clone(), self.0.environment.root) };
         let ignored = reader.ignored().to_vec();
         let (notes, problems) = reader.finish();
+        let about_ignored: std::collections::HashSet<_> = ignored.iter().map(|value| &value.warning).collect();
         let warnings = notes.into_iter().filter_map(|note| match note {
-            Notice::Warning(text) if !ignored.iter().any(|value| value.warning == text) => Some(text),
+            Notice::Warning(text) if !about_ignored.contains(&text) => Some(text),
             Notice::Warning(_) | Notice::Info(_) => None,
         });
         let warnings = warnings.collect();

@@ -3,11 +3,13 @@
 use super::{Kind, Setting};
 use crate::duration;
 use crate::tree::{SyntaxError, Value as Tree};
+use quorumscale_util::redact;
 use serde_json::Value;
+use std::collections::HashMap;
 use std::time::Duration;
 
 /// The placeholder for a secret. Submitting it leaves the secret unchanged.
-pub const REDACTED: &str = "(redacted)";
+pub const REDACTED: &str = redact::REDACTED;
 /// The size limit of a value. Every replica keeps it in memory, and clients receive some values with every full map.
 const MAX_BYTES: usize = 256 << 10;
 /// The maximum number of characters of a value to quote in an error.
@@ -70,7 +72,7 @@ impl Setting {
                 _ if self.has_secrets() => Some(REDACTED.into()),
                 // These are often read from a file, which may be the wrong one and contain a secret.
                 Kind::Structure | Kind::List | Kind::RelayMap => None,
-                _ => Some(one_line(value).chars().take(MAX_SHOWN).collect()),
+                _ => Some(self.display(value).chars().take(MAX_SHOWN).collect()),
             };
             InvalidValue { key: self.key, shown, reason }
         })
@@ -94,6 +96,10 @@ impl Setting {
             Kind::Providers => providers(value)?,
             Kind::RelayMap => return Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned).into()),
         };
+        // YAML aliases make a value larger than its text.
+        if converted.to_string().len() > MAX_BYTES {
+            return Err(Reason::TooLarge);
+        }
         if has_control_characters(&converted) {
             return Err(Reason::ControlCharacters);
         }
@@ -122,6 +128,7 @@ impl Setting {
             Kind::Providers => client_secrets(&mut value).for_each(|(_, secret)| *secret = REDACTED.into()),
             _ => {}
         }
+        redact::json(&mut value);
         value
     }
 
@@ -138,7 +145,16 @@ impl Setting {
             }
             _ => {}
         }
-        Ok(value)
+        let mut originals = HashMap::new();
+        redact::for_each_string(&mut current.cloned().unwrap_or_default(), &mut |text| {
+            originals.insert(redact::text(text).into_owned(), text.clone());
+        });
+        let mut is_complete = true;
+        redact::for_each_string(&mut value, &mut |text| match originals.get(text) {
+            Some(original) => text.clone_from(original),
+            None => is_complete &= !text.contains(REDACTED),
+        });
+        if is_complete { Ok(value) } else { Err(missing()) }
     }
 
     /// Formats a value on one line, without its secrets.

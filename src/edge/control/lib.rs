@@ -29,6 +29,7 @@ use axum::routing::get;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::Limits;
 use quorumscale_netmap::Hub;
+use quorumscale_operations::id_token;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
 use std::sync::Arc;
@@ -65,7 +66,12 @@ pub struct Options {
 ///
 /// Must be called from a Tokio runtime, because it spawns a task that watches the cluster until the router is dropped.
 pub fn router(options: Options) -> Router {
-    let issuer = quorumscale_operations::id_token::Issuer::new(options.cluster.clone(), options.server_url.clone());
+    router_with(options, Live::default())
+}
+
+/// Like [`router`], with a choice of the subject of ID tokens.
+pub fn router_with(options: Options, subject: Live<id_token::Subject>) -> Router {
+    let issuer = id_token::Issuer::new(options.cluster.clone(), options.server_url.clone(), subject);
     let shared = Arc::new(Shared {
         machine: machine::router(&options, issuer.clone()),
         quorum: options.cluster.quorum(),
@@ -74,7 +80,7 @@ pub fn router(options: Options) -> Router {
         connections: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
         admission: Admission::new(options.limits, options.hub.round_gate()),
     });
-    routes(shared).merge(quorumscale_operations::id_token::router(issuer))
+    routes(shared).merge(id_token::router(issuer))
 }
 
 fn routes(shared: Arc<Shared>) -> Router {

@@ -3,7 +3,7 @@
 //!
 //! The leader checks a node when its advertised routes or its owner change, and checks all nodes after a policy change
 //! or an election. If an administrator revokes an approval, it stays revoked until the node is next checked. A rejected
-//! route is never approved automatically.
+//! route is never approved automatically, and neither is one that overlaps it.
 
 use ipnet::IpNet;
 use quorumscale_cluster::{Cluster, FeedEvent, RequestContext, Unavailable, WriteError};
@@ -118,7 +118,9 @@ fn missing(policies: &CompiledPolicies, view: &State, node: &Node) -> BTreeSet<I
         return BTreeSet::new();
     }
     let policy = policies.in_force(view);
-    node.pending_routes().filter(|route| policy.approves(node, *route)).collect()
+    node.pending_routes()
+        .filter(|route| policy.approves(node, *route) && !node.overlaps_rejected_route(route))
+        .collect()
 }
 
 #[cfg(test)]

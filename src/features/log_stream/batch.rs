@@ -28,7 +28,7 @@ impl Batch {
         }
         let (mut through, mut entries) = (progress.position, 0);
         for record in view.pending_log_entries().take(MAX_ENTRIES) {
-            append(&mut text, &config.destination, record.time, LogEvent::of(record));
+            append(&mut text, &config.destination, record.time, LogEvent::with_details(view, record));
             (through, entries) = (record.id, entries + 1);
             if text.len() >= MAX_SIZE {
                 break;

@@ -9,9 +9,10 @@ mod tests;
 
 use crate::TAILNET_ID;
 use event_kind::EventKind;
-use quorumscale_state::{Actor, AuditRecord, Time};
+use quorumscale_state::{Actor, AuditChange, AuditRecord, State, Time};
 use schemars::JsonSchema;
 use serde::Serialize;
+use serde_json::Value;
 
 /// How the names of principals that use OAuth tokens start.
 const CLIENTS: [&str; 2] = ["OAuth client ", "federated identity "];
@@ -94,6 +95,27 @@ pub struct LogSource {
     pub action: String,
     /// The origin of the request: an IP address or a socket.
     pub from: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<FieldChange>,
+}
+
+/// The values of a field before and after a change. `null` means that the field was unset.
+#[derive(Debug, JsonSchema, Serialize)]
+pub struct FieldChange {
+    /// `node:ID`, `user:ID`, `client:ID` or `settings`.
+    pub target: String,
+    pub field: String,
+    pub before: Value,
+    pub after: Value,
+}
+
+impl FieldChange {
+    /// Returns the changes of an entry.
+    pub fn list(view: &State, id: u64) -> Vec<Self> {
+        let convert =
+            |AuditChange { target, field, before, after }| Self { target: target.to_string(), field, before, after };
+        view.audit_changes(id).into_iter().map(convert).collect()
+    }
 }
 
 impl LogEntry {
@@ -103,8 +125,24 @@ impl LogEntry {
 }
 
 impl LogEvent {
-    /// Converts a stored entry.
-    pub fn of(record: &AuditRecord) -> Self {
+    /// Converts a stored entry. The details are omitted if they would make a batch too large for a collector.
+    pub fn with_details(view: &State, record: &AuditRecord) -> Self {
+        const MAX_SIZE: usize = 256 << 10;
+        let mut event = Self::of(&view.audit_entry(record));
+        event.quorumscale.changes = FieldChange::list(view, record.id);
+        if serde_json::to_vec(&event).is_ok_and(|json| json.len() <= MAX_SIZE) {
+            return event;
+        }
+        let mut entry = view.audit_entry(record).into_owned();
+        for (text, stored) in [(&mut entry.subject, &record.subject), (&mut entry.detail, &record.detail)] {
+            if text.len() > stored.len() {
+                text.replace_range(text.floor_char_boundary(stored.len()).., "…");
+            }
+        }
+        Self::of(&entry)
+    }
+
+    fn of(record: &AuditRecord) -> Self {
         let kind = EventKind::of(record);
         let target = target(record, kind);
         let (old, new) = values(record, &target);
@@ -120,7 +158,7 @@ impl LogEvent {
             new,
             action_details: Some(record.detail.clone()).filter(|detail| !detail.is_empty()),
             error: None,
-            quorumscale: LogSource { action: record.action.clone(), from: record.from.clone() },
+            quorumscale: LogSource { action: record.action.clone(), from: record.from.clone(), changes: Vec::new() },
         }
     }
 
@@ -138,7 +176,7 @@ impl LogEvent {
             new: None,
             action_details: None,
             error: Some(format!("audit log entries evicted before they were streamed: {count}")),
-            quorumscale: LogSource { action: "logstream.evicted".into(), from: String::new() },
+            quorumscale: LogSource { action: "logstream.evicted".into(), from: String::new(), changes: Vec::new() },
         }
     }
 

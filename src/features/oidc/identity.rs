@@ -21,9 +21,14 @@ pub(super) fn provider_id(issuer: &str, subject: &str) -> String {
 
 /// Returns true if `id` is the identity of a user of this issuer.
 pub(super) fn is_from(id: &str, issuer: &str) -> bool {
-    let has_prefix = |issuer| id.strip_prefix(&provider_id(issuer, "")).is_some_and(|rest| rest.starts_with('/'));
+    id_prefixes(issuer).any(|prefix| id.starts_with(&prefix))
+}
+
+/// Returns the prefixes of the identities of this issuer's users.
+pub(super) fn id_prefixes(issuer: &str) -> impl Iterator<Item = String> {
     // Google's tokens may name the issuer without its scheme.
-    has_prefix(issuer) || (issuer == "https://accounts.google.com" && has_prefix("accounts.google.com"))
+    let bare = (issuer == "https://accounts.google.com").then_some("accounts.google.com");
+    [issuer].into_iter().chain(bare).map(|issuer| provider_id(issuer, "") + "/")
 }
 
 /// Escapes a path segment like Go's `net/url`. The characters `!'()*[]` are escaped only if another character in the

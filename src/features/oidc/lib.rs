@@ -46,6 +46,7 @@ mod grant_error;
 mod identity;
 mod login;
 mod provider;
+mod provider_report;
 mod refresh;
 mod refresh_health;
 mod refusals;
@@ -60,6 +61,7 @@ mod user_access;
 pub use access_rules::AccessDenied;
 pub use error::LoginError;
 pub use login::{CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, LoginRedirect, RegisteredMachine};
+pub use provider_report::report_providers;
 pub use role_review::{are_roles_stored, revoke_unlisted_roles};
 
 use addresses::Addresses;

@@ -4,16 +4,20 @@ use super::examples::first_few;
 use super::{TailnetSettings, advice, core_record, core_settings};
 use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
 use quorumscale_config::settings::{
-    ImportNote, Importable, InvalidValue, Resolved, Setting, SettingValues, SkipReason, UnknownSetting,
+    ImportNote, Importable, InvalidValue, Kind, Resolved, Setting, SettingValues, SkipReason, UnknownSetting,
 };
 use quorumscale_config::{Config, LoadError};
-use quorumscale_state::{Command, CoreChange, Nameserver, Refused, SettingsEdit, State};
+use quorumscale_state::{AdminAction, Command, CoreChange, Nameserver, Refused, SettingsEdit, State};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The maximum number of attempts to apply a change. An attempt fails only because another change succeeded, and tools
 /// such as Terraform send dozens of changes in a row.
 const MAX_ATTEMPTS: usize = 200;
+/// The maximum number of name servers. Every full map includes them and the search domains.
+pub const MAX_NAMESERVERS: usize = 500;
+/// The maximum number of search domains.
+pub const MAX_SEARCH_DOMAINS: usize = 100;
 
 /// A set of changes that is applied atomically.
 #[derive(Clone, Debug, Default)]
@@ -104,6 +108,20 @@ impl Changes {
         Self { removed_nameservers, ..self }
     }
 
+    /// Adds `other`, except for the settings that are already being changed.
+    #[doc(hidden)]
+    pub fn or(self, mut other: Self) -> Self {
+        other.values.extend(self.values);
+        other.removed_nameservers.extend(self.removed_nameservers);
+        other
+    }
+
+    /// Returns the new value of a setting that is being set.
+    #[doc(hidden)]
+    pub fn value(&self, key: &str) -> Option<&Value> {
+        self.values.get(key)?.1.as_ref()
+    }
+
     /// Returns the settings being changed.
     pub fn settings(&self) -> impl Iterator<Item = &'static Setting> {
         self.values.values().map(|(setting, _)| *setting)
@@ -134,11 +152,37 @@ impl TailnetSettings {
                     Err(WriteError::Refused(Refused::Stale)) => continue,
                     written => drop(written?),
                 }
+                self.audit_providers(context, &view, &changes).await;
             }
             drop(turn);
             return Ok(self.warnings(&changes, &before, &after).await);
         }
         Err(ChangeError::Invalid(vec![ChangeProblem::Contention]))
+    }
+
+    /// Records a change to `oidc.providers`, which grants roles. The state machine cannot, because it is encrypted.
+    async fn audit_providers(&self, context: &RequestContext, before: &State, changes: &Changes) {
+        let Some(setting) = changes.settings().find(|setting| setting.kind == Kind::Providers) else { return };
+        let shown =
+            |view: &State| self.value(view, setting.key).map_or("unset".into(), |value| setting.display(&value));
+        let (before, now) = (shown(before), shown(&self.cluster.view()));
+        let note = AdminAction {
+            action: "settings.set".into(),
+            subject: setting.key.into(),
+            detail: format!("now {now}; before {before}"),
+        };
+        let context = RequestContext { idempotency_key: None, ..context.clone() };
+        if before != now
+            && let Err(error) = self.cluster.write_once(context, Command::Note(note)).await
+        {
+            tracing::warn!(%error, "cannot add the new value of {} to the audit log", setting.key);
+        }
+    }
+
+    /// Checks changes without applying them, for commands that change the same settings.
+    #[doc(hidden)]
+    pub fn validate(&self, view: &State, changes: &Changes) -> Result<(), ChangeError> {
+        self.plan(view, changes).map(drop)
     }
 
     /// Returns the configuration of this replica with the settings of `view` applied.
@@ -214,9 +258,12 @@ impl TailnetSettings {
         Ok(Plan { edit: has_effect.then_some(edit), before, after })
     }
 
-    /// Returns the unredacted value from the configuration file if the setting contains secrets.
+    /// Returns the unredacted value from the configuration file.
     fn importable_value(&self, setting: &Setting) -> Option<Value> {
-        setting.has_secrets().then(|| self.file.importable_settings().values.remove(setting.key)).flatten()
+        match setting.has_secrets() {
+            true => self.file.importable_settings().values.remove(setting.key),
+            false => self.file.source.value(setting).map(|(value, _)| value),
+        }
     }
 
     /// Rereads this replica's file and stores its tailnet-wide values. Values that are already stored are kept.
@@ -262,6 +309,19 @@ fn new_problems(before: &Resolved, after: &Resolved) -> Vec<ChangeProblem> {
     if after.config.dns.base_domain.is_empty() && !before.config.dns.base_domain.is_empty() {
         problems.push(ChangeProblem::BaseDomainRemoved);
     }
+    let nameservers =
+        |config: &Config| config.dns.split.iter().fold(config.dns.nameservers.len(), |sum, (_, list)| sum + list.len());
+    let domains = |config: &Config| config.dns.search_domains.len();
+    for (items, before, after, limit) in [
+        ("name servers", nameservers(&before.config), nameservers(&after.config), MAX_NAMESERVERS),
+        ("search domains", domains(&before.config), domains(&after.config), MAX_SEARCH_DOMAINS),
+    ] {
+        if after > before.max(limit) {
+            problems.push(ChangeProblem::Configuration(format!(
+                "{after} {items} exceed the limit of {limit}: remove some"
+            )));
+        }
+    }
     let has_relay = |config: &Config| {
         let derp = &config.derp;
         derp.server.is_some() || !derp.urls.is_empty() || !derp.paths.is_empty() || derp.map.is_some()
@@ -273,5 +333,6 @@ fn new_problems(before: &Resolved, after: &Resolved) -> Vec<ChangeProblem> {
 }
 
 fn new_items(before: &[String], after: &[String]) -> Vec<String> {
+    let before: std::collections::HashSet<_> = before.iter().collect();
     after.iter().filter(|item| !before.contains(item)).cloned().collect()
 }

@@ -16,7 +16,7 @@ mod initial;
 #[cfg(test)]
 mod tests;
 
-pub use change::{ChangeError, ChangeProblem, Changes, Imported};
+pub use change::{ChangeError, ChangeProblem, Changes, Imported, MAX_NAMESERVERS, MAX_SEARCH_DOMAINS};
 pub use core_record::core_settings;
 pub use follow::restart_on_change;
 pub use initial::INITIAL_SETTINGS;

@@ -95,7 +95,12 @@ pub fn json(bytes: &[u8]) -> Result<ParsedMap, ParseError> {
 pub fn yaml(text: &str) -> Result<ParsedMap, ParseError> {
     // Without this, the region code "no" (Norway) and the name "n" would be read as booleans. A snippet could
     // contain a secret if the wrong file was given.
-    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
+    let options = serde_saphyr::options! {
+        strict_booleans: true,
+        with_snippet: false,
+        // Aliases count each time that they are used.
+        budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
+    };
     let value = serde_saphyr::from_str_with_options(text, options);
     match value.map_err(|error| ParseError::Yaml(Box::new(error)))? {
         // The file is empty or has only comments.

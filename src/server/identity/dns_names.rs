@@ -5,6 +5,7 @@ use quorumscale_dns::ExtraRecordNames;
 use quorumscale_state::{Command, DnsEdit, DnsName, ReplicaId, STRICT_ACCESS_FORMAT, State};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio_util::sync::CancellationToken;
 
 /// How often the configured record names are compared with the names in the cluster state.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -12,21 +13,30 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const BATCH: usize = 1000;
 
 /// Keeps the names of this replica's extra DNS records up to date in the cluster state. The leader also releases the
-/// names that were reserved by removed replicas. Never returns.
-pub(super) async fn replicate(cluster: Cluster, mut source: ExtraRecordNames) {
+/// names that were reserved by removed replicas. Cancels `reserved` once nodes cannot take these names. Never returns.
+pub(super) async fn replicate(cluster: Cluster, mut source: ExtraRecordNames, reserved: CancellationToken) {
+    let mut applied = cluster.applied();
     loop {
-        if cluster.supports(STRICT_ACCESS_FORMAT) {
-            let view = cluster.view();
-            let names = source.read().await.filter(|_| view.replica(cluster.id()).is_some());
-            let own = names.and_then(|names| next_edit(&view, cluster.id(), names));
-            if let Some(edit) = own.or_else(|| cluster.is_leader().then(|| release_removed(&view)).flatten()) {
-                match cluster.write(Command::EditDns { edit }).await {
-                    Ok(_) => continue,
-                    Err(error) => tracing::debug!(%error, "failed to replicate the names of the extra DNS records"),
-                }
+        let view = cluster.view();
+        let own = source.read().await.and_then(|names| next_edit(&view, cluster.id(), names));
+        // Older releases cannot reserve names, and an upgrade must not keep clients waiting.
+        let is_mixed =
+            view.replicas().any(|other| other.id != cluster.id() && other.command_format < STRICT_ACCESS_FORMAT);
+        if own.is_none() || is_mixed {
+            reserved.cancel();
+        }
+        let own = own.filter(|_| view.replica(cluster.id()).is_some());
+        let edit = own.or_else(|| cluster.is_leader().then(|| release_removed(&view)).flatten());
+        if let Some(edit) = edit.filter(|_| !is_mixed) {
+            match cluster.write(Command::EditDns { edit }).await {
+                Ok(_) => continue,
+                Err(error) => tracing::debug!(%error, "failed to replicate the names of the extra DNS records"),
             }
         }
-        tokio::time::sleep(INTERVAL).await;
+        tokio::select! {
+            Ok(()) = applied.changed(), if !reserved.is_cancelled() => {}
+            () = tokio::time::sleep(INTERVAL) => {}
+        }
     }
 }
 

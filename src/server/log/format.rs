@@ -1,6 +1,7 @@
-//! Keeps each log event on one line of bounded length, regardless of the contents of its fields.
+//! Keeps each log event on one line of bounded length and without secrets, regardless of the contents of its fields.
 
 use quorumscale_tailcfg::one_line;
+use quorumscale_util::redact;
 use serde_json::Value;
 use std::fmt;
 use tracing::field::{Field, Visit};
@@ -36,7 +37,7 @@ impl Visit for BoundedVisitor<'_> {
 
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         let line = one_line(format_args!("{value:?}"), MAX_FIELD);
-        self.0.record_debug(field, &format_args!("{line}"));
+        self.0.record_debug(field, &format_args!("{}", redact::text(&line)));
     }
 }
 
@@ -52,6 +53,7 @@ where
     fn format_event(&self, context: &FmtContext<'_, S, N>, mut writer: Writer<'_>, event: &Event<'_>) -> fmt::Result {
         let mut line = String::new();
         self.0.format_event(context, Writer::new(&mut line), event)?;
+        let line = redact::text(&line);
         let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'\\';
         if line.len() <= MAX_FIELD && line.trim_end().bytes().all(is_plain) {
             return writer.write_str(&line);

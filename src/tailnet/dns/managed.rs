@@ -66,7 +66,7 @@ impl DnsSettings {
         state
             .node_by_name(label)
             .into_iter()
-            .filter(|node| state.applied_node_access(node).is_granted())
+            .filter(|node| state.authorize_applied(node).is_ok())
             .flat_map(|node| node.addresses())
             .collect()
     }

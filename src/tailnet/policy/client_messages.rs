@@ -86,7 +86,9 @@ fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayM
 fn unapproved_routes(policy: &PolicyView, node: &Node) -> Option<DisplayMessage> {
     // Skip auto-approved routes, which the leader is about to approve.
     let is_unapproved = |route: &IpNet| {
-        node.rejected_routes.contains(route) || !node.approved_routes.contains(route) && !policy.approves(node, *route)
+        node.rejected_routes.contains(route)
+            || !node.approved_routes.contains(route)
+                && (!policy.approves(node, *route) || node.overlaps_rejected_route(route))
     };
     let name = |route: IpNet| if route.prefix_len() == 0 { "exit node".into() } else { route.to_string() };
     let unapproved = node.hostinfo.routable_ips.iter().map(IpNet::trunc).filter(is_unapproved);

@@ -128,7 +128,7 @@ impl Recording {
 /// Returns the tags of the nodes that have access to the tailnet.
 pub(super) fn active_tags(state: &State) -> BTreeSet<&Tag> {
     let mut active = BTreeSet::new();
-    for node in state.nodes().filter(|node| state.applied_node_access(node).is_granted()) {
+    for node in state.nodes().filter(|node| state.authorize_applied(node).is_ok()) {
         if let Owner::Tags(tags) = &node.owner {
             active.extend(tags);
         }

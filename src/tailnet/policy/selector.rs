@@ -65,6 +65,14 @@ pub(super) struct Selectors {
 const LOOKUP_STEPS: usize = 50;
 
 impl Selectors {
+    /// Returns the address ranges that select nodes.
+    pub fn ranges(&self) -> impl Iterator<Item = Range> {
+        self.dynamic.iter().filter_map(|(_, selector)| match selector {
+            Selector::In(range) => Some(*range),
+            _ => None,
+        })
+    }
+
     /// Returns the number of a list of postures. Each list is evaluated once per node.
     pub fn posture_list(&mut self, postures: &Postures) -> usize {
         self.steps += posture::weight(postures);

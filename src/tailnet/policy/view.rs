@@ -81,6 +81,18 @@ impl PolicyView {
         })
     }
 
+    /// Returns true if an address would make a node part of a host, IP set or range that doesn't include it yet.
+    #[doc(hidden)]
+    pub fn would_select(&self, node: &Node, address: std::net::IpAddr) -> bool {
+        let is_gained = |contains: &dyn Fn(_) -> bool| contains(address) && !node.addresses().any(contains);
+        let (names, program) = (&self.policy.names, &self.classes.program);
+        let of_sources = program.sources.iter().flat_map(|source| source.ranges.iter().copied());
+        let mut ranges =
+            names.hosts.values().map(|net| (*net).into()).chain(of_sources).chain(program.selectors.ranges());
+        ranges.any(|range: super::ranges::Range| is_gained(&|ip| range.contains(ip)))
+            || names.ipsets.values().any(|set| is_gained(&|ip| set.plain.contains(ip)))
+    }
+
     /// Returns whether `tagOwners` defines the tag.
     pub fn defines_tag(&self, tag: &Tag) -> bool {
         self.policy.defines_tag(tag)

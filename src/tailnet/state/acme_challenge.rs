@@ -1,7 +1,7 @@
 //! ACME DNS challenge responses, which prove to a CA that a node controls its name or the name of a service.
 
 use super::dns::ClaimKind;
-use super::{Node, NodeAccess, Service, ServiceName, State, Time, names};
+use super::{Denied, DnsName, Node, Service, ServiceName, State, StoredValue, Time, names};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -135,19 +135,34 @@ impl State {
     }
 
     fn check_access_for_certificate(&self, node: &Node, now: Time) -> Result<(), CertificateDenied> {
-        match self.node_access(node, now) {
-            NodeAccess::Granted => Ok(()),
-            NodeAccess::Expired => Err(CertificateDenied::Expired),
-            NodeAccess::AwaitingApproval | NodeAccess::UserDisabled => Err(CertificateDenied::NoAccess),
+        match self.authorize_write(node, now) {
+            Ok(_) => Ok(()),
+            Err(Denied::Expired) => Err(CertificateDenied::Expired),
+            Err(Denied::AwaitingApproval | Denied::UserDisabled | Denied::LockedOut) => {
+                Err(CertificateDenied::NoAccess)
+            }
         }
     }
 
-    /// Returns true if a DNS record has this name or the name of its challenge record.
+    /// Returns the host names in the replicas' `server_url`.
+    pub(crate) fn server_names(&self) -> Vec<DnsName> {
+        let host = |url: &str| url.split_once("://")?.1.split([':', '/']).next()?.parse().ok();
+        match self.stored_setting("server_url") {
+            Some(StoredValue::Text(url)) => host(url).into_iter().collect(),
+            _ => self.tables.replica_access.values().filter_map(|access| host(&access.server_url)).collect(),
+        }
+    }
+
+    /// Returns true if a DNS record has this name or the name of its challenge record, or if a certificate for this
+    /// name could cover the server's.
     fn has_record_for(&self, name: &str) -> bool {
         let has_record = |name: &str| {
             [ClaimKind::Record, ClaimKind::Configured].iter().any(|kind| self.indexes.dns.has(*kind, name))
         };
-        has_record(name) || has_record(&format!("_acme-challenge.{name}"))
+        let covers_server = || self.server_names().iter().any(|host| host.within(name).is_some());
+        self.has_feature_format() && covers_server()
+            || has_record(name)
+            || has_record(&format!("_acme-challenge.{name}"))
     }
 }
 

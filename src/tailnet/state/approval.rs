@@ -27,6 +27,13 @@ pub(super) struct NodeRequests {
 }
 
 impl Node {
+    /// Returns true if a subnet route contains a rejected one, or is part of one. Only an admin can approve it.
+    #[doc(hidden)]
+    pub fn overlaps_rejected_route(&self, route: &IpNet) -> bool {
+        let mut subnets = self.rejected_routes.iter().filter(|rejected| rejected.prefix_len() > 0);
+        route.prefix_len() > 0 && subnets.any(|rejected| rejected.contains(route) || route.contains(rejected))
+    }
+
     /// Returns the advertised routes that are neither approved nor rejected, including exit routes.
     pub fn pending_routes(&self) -> impl Iterator<Item = IpNet> + '_ {
         self.unapproved_routes(Unapproved::Pending)

@@ -5,7 +5,7 @@ use super::{Time, UserId};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-/// The author and source of a write. Used only for the audit log, and never affects a command's outcome.
+/// The author and source of a write. Before format 11, it was used only for the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     /// The prefix of an API key or auth key, an OS user on a replica, or a machine key.

@@ -37,7 +37,7 @@ impl State {
             None => key.role,
             Some(user) => key.role.min(self.active_role(user)?),
         };
-        let is_valid = role != Role::Member && key.expiration.is_none_or(|end| now < end);
+        let is_valid = role != Role::Member && !self.has_lost_owner(key) && key.expiration.is_none_or(|end| now < end);
         let root = Root::ApiKey(key.id);
         is_valid.then_some(Authority { role, root, user: key.user, expires: key.expiration, depth: 0 })
     }
@@ -68,8 +68,10 @@ impl State {
         })
     }
 
-    /// Returns the role of a user who exists and is not disabled.
+    /// Returns the role of a user who exists, is not disabled, and whose identity provider has not been removed.
     fn active_role(&self, user: UserId) -> Option<Role> {
-        self.user(user).filter(|user| !user.is_disabled()).map(|user| user.access.role)
+        self.user(user)
+            .filter(|user| !user.is_disabled() && self.provider_removal(user).is_none())
+            .map(|user| user.access.role)
     }
 }

@@ -70,6 +70,31 @@ pub(super) struct Indexes {
     pub incarnation: OrdSet<(Time, u64)>,
     pub remembered_request: OrdSet<(Time, String)>,
     pub audit: audit::AuditIndex,
+    pub audit_details: audit_detail::DetailIndex,
+    /// Former node names, in the order in which they are forgotten.
+    pub former_name_age: OrdSet<(bool, u64, String)>,
+    /// The number of queued events about each owner's nodes, by webhook.
+    pub queued_node_events: OrdMap<(u64, String), u64>,
+}
+
+pub(super) fn webhook_events(
+    ix: &mut Indexes,
+    key: &(u64, u64),
+    old: Option<&WebhookEvent>,
+    new: Option<&WebhookEvent>,
+) {
+    let owner = |event: Option<&WebhookEvent>| match &event?.subject {
+        WebhookSubject::Node { owner, .. } => Some((key.0, owner.clone())),
+        _ => None,
+    };
+    if let Some(owner) = owner(old)
+        && let Some(count @ 2..) = ix.queued_node_events.remove(&owner)
+    {
+        ix.queued_node_events.insert(owner, count - 1);
+    }
+    if let Some(owner) = owner(new) {
+        *ix.queued_node_events.entry(owner).or_default() += 1;
+    }
 }
 
 /// A no-op for tables without indexes.

@@ -20,11 +20,13 @@
 
 #![forbid(unsafe_code)]
 
+pub mod access_token;
 mod acme_challenge;
 mod addresses;
 mod apply;
 mod approval;
 mod audit;
+mod audit_detail;
 mod audit_range;
 mod authority;
 mod bookkeeping;
@@ -36,8 +38,10 @@ mod clock_history;
 mod cluster_event;
 mod command;
 mod console;
+mod credential;
 mod dns;
 mod federation;
+mod former_names;
 mod funnel;
 mod id;
 mod id_token;
@@ -46,6 +50,7 @@ mod index;
 mod invitation;
 mod key_expiry;
 mod key_hash;
+mod key_owners;
 mod lock;
 mod log_stream;
 mod names;
@@ -56,6 +61,7 @@ mod old_roles;
 mod outcome;
 mod posture;
 mod provider;
+mod provider_registry;
 mod record;
 mod role;
 mod scope;
@@ -86,6 +92,7 @@ pub use apply::{
 };
 pub use approval::Unapproved;
 pub use audit::{Actor, AdminAction, AuditRecord, Origin};
+pub use audit_detail::{AuditChange, AuditTarget};
 pub use authority::{Authority, Root};
 pub use bookkeeping::LEADER_TICK_INTERVAL;
 pub use certificate::{
@@ -102,6 +109,7 @@ pub use command::{
     STRICT_ACCESS_FORMAT, login_source,
 };
 pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
+pub use credential::Credential;
 pub use dns::{DnsEdit, DnsName, DnsProfile, DnsRecord, ManagedDns, Nameserver, RecordData};
 pub use federation::{FederatedIdentity, FederationEdit, TrustRules};
 pub use funnel::{FUNNEL_PORTS, FunnelActivation, FunnelEdit, IngressHealth, IngressReport};
@@ -119,6 +127,7 @@ pub use lock::{
 };
 pub use log_stream::*;
 pub use node_access::NodeAccess;
+pub use node_access::{Authorized, Denied};
 pub use oauth::{KeyNote, OauthClient, OauthSettings};
 pub use old_roles::{ApiKeyRole, ConsoleRole};
 pub use outcome::{Done, Outcome, Refused, tagged_devices};
@@ -127,6 +136,7 @@ pub use posture::{
     PostureValue,
 };
 pub use provider::ProviderUser;
+pub use provider_registry::ProviderReport;
 pub use quorumscale_tka as tka;
 pub use quorumscale_util::time::Time;
 pub use record::{

@@ -125,7 +125,7 @@ impl FreeSuffixes {
     }
 }
 
-fn numbered(base: &str, number: u64) -> String {
+pub(super) fn numbered(base: &str, number: u64) -> String {
     let suffix = format!("-{number}");
     let kept = base.len().min(MAX_LABEL - suffix.len());
     format!("{}{suffix}", base[..kept].trim_end_matches('-'))

@@ -2,8 +2,8 @@
 //!
 //! [`State::node_access`] is the only function that makes this decision. For device approval it reads
 //! `Node::awaits_approval`, which registration sets (`state/apply/register.rs`) and an admin changes with
-//! [`Command::SetNodeApproval`](super::Command::SetNodeApproval). These callers enforce the result (paths are relative
-//! to `src/`):
+//! [`Command::SetNodeApproval`](super::Command::SetNodeApproval). These callers enforce the result (paths start
+//! with the crate):
 //!
 //! | A node that awaits approval | Enforced in |
 //! |---|---|
@@ -16,6 +16,10 @@
 //! | is not a host of any service | `state/service/host.rs` |
 //! | is not resolved as the target of a CNAME record | `dns/managed.rs` |
 //! | cannot get a TLS certificate | `state/acme_challenge.rs` |
+//!
+//! Code that grants a node anything else, or selects it for a role, calls [`State::authorize`], which also applies
+//! tailnet lock. An unsigned node only keeps its map, its relay and the lock's own endpoints, which it needs to get
+//! signed.
 
 use super::{Node, Owner, State, Time};
 
@@ -38,7 +42,58 @@ impl NodeAccess {
     }
 }
 
+/// A node that has access to the tailnet and is not locked out. Only [`State::authorize`] creates one.
+#[derive(Clone, Copy, Debug)]
+pub struct Authorized<'n>(&'n Node);
+
+impl std::ops::Deref for Authorized<'_> {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        self.0
+    }
+}
+
+/// The reason that a node is not [`Authorized`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Denied {
+    #[error("this node's key has expired: log in again")]
+    Expired,
+    #[error("this node has not been approved: ask an admin to approve it")]
+    AwaitingApproval,
+    #[error("this node's user is disabled: ask an admin")]
+    UserDisabled,
+    #[error("this node is locked out by tailnet lock: run \"tailscale lock status\" to see how to sign it")]
+    LockedOut,
+}
+
 impl State {
+    /// Checks that a node has access at `now`, and is signed if tailnet lock is on.
+    #[doc(hidden)]
+    pub fn authorize<'n>(&self, node: &'n Node, now: Time) -> Result<Authorized<'n>, Denied> {
+        match self.node_access(node, now) {
+            NodeAccess::Granted if self.is_locked_out(node.id) => Err(Denied::LockedOut),
+            NodeAccess::Granted => Ok(Authorized(node)),
+            NodeAccess::Expired => Err(Denied::Expired),
+            NodeAccess::AwaitingApproval => Err(Denied::AwaitingApproval),
+            NodeAccess::UserDisabled => Err(Denied::UserDisabled),
+        }
+    }
+
+    /// Like [`Self::authorize`], counting only expiries that have been applied.
+    #[doc(hidden)]
+    pub fn authorize_applied<'n>(&self, node: &'n Node) -> Result<Authorized<'n>, Denied> {
+        self.authorize(node, Time(i64::MIN))
+    }
+
+    /// Like [`Self::authorize`], for the commands that ignored tailnet lock before format 11.
+    pub(crate) fn authorize_write<'n>(&self, node: &'n Node, now: Time) -> Result<Authorized<'n>, Denied> {
+        match self.authorize(node, now) {
+            Err(Denied::LockedOut) if !self.has_feature_format() => Ok(Authorized(node)),
+            result => result,
+        }
+    }
+
     /// Returns whether a node has access at `now`. Maps, relays, DNS, routes, SSH and certificates all rely on this
     /// check.
     pub fn node_access(&self, node: &Node, now: Time) -> NodeAccess {

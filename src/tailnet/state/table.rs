@@ -191,7 +191,7 @@ tables! {
     43 LoginRetryDeadlines login_retry_deadlines: ById<NodeId, Time>, index::none, write_set::none;
     48 Webhooks webhooks: Few<u64, Webhook>, index::none, write_set::none;
     49 WebhookQueues webhook_queues: Few<u64, WebhookQueue>, index::none, write_set::none;
-    50 WebhookEvents webhook_events: ByKey<(u64, u64), WebhookEvent>, index::none, write_set::none;
+    50 WebhookEvents webhook_events: ByKey<(u64, u64), WebhookEvent>, index::webhook_events, write_set::none;
     51 WebhookAttempts webhook_attempts: Few<u64, Vec<WebhookAttempt>>, index::none, write_set::none;
     52 ForwardingReportTable forwarding_reports: ById<NodeId, webhook::ForwardingReports>, index::none, write_set::none;
     53 LogStreamTable log_stream: Single<(), LogStream>, index::none, write_set::none;
@@ -227,6 +227,11 @@ tables! {
     88 FormerUrls former_urls: Few<String, ()>, index::none, write_set::none;
     89 FormerUrlNodes former_url_nodes: ByKey<NodeId, quorumscale_tailcfg::NodeKey>, index::none, write_set::none;
     90 TakeoverPermits takeover_permits: ById<NodeId, TakeoverPermit>, index::none, write_set::none;
+    91 ApiKeyOwners api_key_owners: ByKey<u64, UserId>, index::none, write_set::none;
+    92 ProviderTable providers: Single<(), provider_registry::ProviderRegistry>, index::none, write_set::none;
+    93 RetiredTags retired_tags: ByKey<String, AuthKeyId>, index::none, write_set::none;
+    94 FormerNames former_names: ByKey<String, former_names::FormerName>, former_names::reindex, write_set::none;
+    95 AuditDetails audit_details: ByKey<u64, audit_detail::AuditDetail>, audit_detail::reindex, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

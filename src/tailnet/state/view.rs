@@ -407,7 +407,7 @@ impl State {
     #[doc(hidden)]
     pub fn unavailable_routes(&self) -> BTreeSet<IpNet> {
         let works = |id| {
-            let has_access = |node: &&Arc<Node>| self.applied_node_access(node).is_granted() && !self.is_locked_out(id);
+            let has_access = |node: &&Arc<Node>| self.authorize_applied(node).is_ok();
             self.node(id).filter(has_access).is_some_and(|node| node.wireguard.is_some() || self.is_reached(id))
         };
         let mut routes: BTreeSet<_> = self.indexes.router.iter().map(|(route, _)| *route).collect();

@@ -3,8 +3,9 @@
 
 use super::*;
 use quorumscale_state::{
-    Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, FEATURE_FORMAT,
-    FeatureCommand, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit, WebhookProvider, WebhookUrl, Withdrawal,
+    Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, Credential, FEATURE_FORMAT,
+    FeatureCommand, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit, WebhookProvider, WebhookUrl,
+    Withdrawal,
 };
 
 /// A proposal, and the rows that it writes.
@@ -29,7 +30,16 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
     let begun = vec![("new".into(), Alert::data(&[("replica", &replica)]))];
     let login = "hskey-authreq-0123456789abcdef01234567".parse().unwrap();
     let permit = TakeoverPermit::new(state, state.node(session.node).unwrap(), &login, UserId(1));
+    let providers = |providers: &[&str]| {
+        let providers = providers.iter().map(ToString::to_string).collect();
+        FeatureCommand::ReportProviders(ProviderReport { replica, providers, removed_everywhere: Default::default() })
+    };
+    let key = state.api_keys().find_map(|key| Some((key.id, state.key_authority(key, state.clock())?.role))).unwrap();
+    let rename = Box::new(Command::RenameNode { id: session.node, given_name: "renamed-by-key".into() });
     let commands: [AnyCommand; _] = [
+        providers(&["https://id.example.com/"]).into(),
+        providers(&[]).into(),
+        FeatureCommand::AsCaller { credential: Credential::ApiKey(key.0, key.1), command: rename }.into(),
         Command::EditWebhooks { edit }.into(),
         url("http://192.0.2.1:8080").into(),
         url("https://example.net").into(),
@@ -47,7 +57,7 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
         deadline: state.clock() + DAY,
         time: state.clock() + if command == Command::Tick.into() { DAY } else { Duration::ZERO },
         idempotency_key: None,
-        origin: None,
+        origin: Some(quorumscale_state::Origin::new("admin", "192.0.2.1")),
         command,
     };
     (1..).zip(commands).map(proposal).collect()

@@ -10,6 +10,7 @@ use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::request::{RFC_3339, ReadState, id, invalid_param};
 use crate::types;
 use axum::Json;
+use quorumscale_log_stream::entry::FieldChange;
 use quorumscale_state::{AdminAction, AuditRecord, Time, shown_part};
 use resource::Resource;
 use schemars::JsonSchema;
@@ -58,7 +59,7 @@ struct AuditQuery {
 #[derive(JsonSchema, Serialize)]
 #[schemars(rename = "AuditList")]
 struct AuditPage {
-    records: Vec<types::AuditRecord>,
+    records: Vec<AuditEntry>,
     /// The `q` parameter, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     q: Option<String>,
@@ -67,10 +68,25 @@ struct AuditPage {
     resource: Option<String>,
 }
 
+#[derive(JsonSchema, Serialize)]
+struct AuditEntry {
+    #[serde(flatten)]
+    record: types::AuditRecord,
+    /// The fields of nodes, users, OAuth clients and settings that changed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    changes: Vec<FieldChange>,
+}
+
 async fn list(ReadState(view): ReadState, Query(query): Query<AuditQuery>) -> Result<Json<AuditPage>, ApiError> {
     let filter = Filter::of(&query)?;
-    let records =
-        view.audit().filter(|record| filter.matches(record)).take(filter.limit).map(|record| render_record(record));
+    let records = view
+        .audit()
+        // The cheap comparisons come first, because each page of an export skips all earlier pages.
+        .filter(|record| filter.includes_position(record))
+        .map(|record| view.audit_entry(record))
+        .filter(|record| filter.matches(record))
+        .take(filter.limit)
+        .map(|record| AuditEntry { record: render_record(&record), changes: FieldChange::list(&view, record.id) });
     let [q, resource] = [query.q, query.resource].map(|text| Some(text).filter(|text| !text.is_empty()));
     Ok(Json(AuditPage { records: records.collect(), q, resource }))
 }
@@ -105,14 +121,16 @@ impl Filter {
         })
     }
 
-    fn matches(&self, record: &AuditRecord) -> bool {
-        let has = |field: &str, text: &str| text.is_empty() || field.to_lowercase().contains(text);
-        let AuditRecord { by, from, action, subject, detail, .. } = record;
-        // The cheap comparisons come first, because each page of an export skips all earlier pages.
+    fn includes_position(&self, record: &AuditRecord) -> bool {
         self.before.is_none_or(|before| record.id < before)
             && self.since.is_none_or(|since| record.time >= since)
             && self.until.is_none_or(|until| record.time < until)
-            && has(by, &self.by)
+    }
+
+    fn matches(&self, record: &AuditRecord) -> bool {
+        let has = |field: &str, text: &str| text.is_empty() || field.to_lowercase().contains(text);
+        let AuditRecord { by, from, action, subject, detail, .. } = record;
+        has(by, &self.by)
             && has(from, &self.from)
             && has(action, &self.action)
             && has(subject, &self.subject)

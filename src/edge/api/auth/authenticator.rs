@@ -6,7 +6,7 @@
 
 use super::credentials::{ClientSecret, PresentedKey};
 use super::key_usage::KeyUsage;
-use super::token::{Grant, Token};
+use super::token::{self, Grant, Token};
 use crate::console::SESSION_PREFIX;
 use crate::rest::problem::ApiError;
 use axum::http::StatusCode;
@@ -119,7 +119,7 @@ impl Authenticator {
     /// Validates an OAuth token, and returns it with its current permissions and the state that they come from.
     pub async fn token(&self, text: &str) -> Result<(Token, Grant, Arc<State>), ApiError> {
         let now = now(&self.cluster, &self.cluster.view());
-        let token = Token::read(&self.cluster, text).filter(|token| token.is_valid_at(now)).ok_or_else(unauthorized)?;
+        let token = token::read(&self.cluster, text).filter(|token| token.is_valid_at(now)).ok_or_else(unauthorized)?;
         let (view, grant) = self.find(|view| token.grant(view)).await?;
         Ok((token, grant, view))
     }

@@ -2,20 +2,20 @@
 
 use super::authenticator::{Authenticator, unauthorized};
 use super::credentials::{ClientSecret, PresentedKey, key_in_cookie, presented};
-use super::lease::Credential;
+use super::lease::Proof;
 use super::outage::OutageSessions;
 use super::principal::{Operator, Principal};
 use super::token::{self, Grant, Token};
 use crate::rest::problem::ApiError;
 use axum::http::request::Parts;
 use axum::http::{Method, header};
-use quorumscale_state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State, Time};
+use quorumscale_state::{Actor, ApiKey, Authority, ConsoleSession, Credential, Issuer, Role, Root, State, Time};
 use std::sync::Arc;
 
 /// An authenticated caller on the network.
 pub struct Caller {
     pub principal: Principal,
-    pub credential: Credential,
+    pub credential: Proof,
     /// The name in the audit log, which includes the API key or user that a session derives from.
     pub name: String,
     pub actor: Actor,
@@ -37,6 +37,9 @@ impl Caller {
         };
         if text.starts_with(token::PREFIX) {
             let (token, grant, view) = authenticator.token(&text).await?;
+            if let Some(workload) = &token.workload {
+                request.extensions.insert(workload.clone());
+            }
             return Self::with_token(&view, token, grant).ok_or_else(unauthorized);
         }
         if ClientSecret::parse(&text).is_some() {
@@ -91,7 +94,7 @@ impl Caller {
         let grant = Arc::new(grant);
         Some(Self {
             principal: Principal::OauthClient(grant.clone()),
-            credential: Credential::Token(Arc::new(token), grant),
+            credential: Proof::Replicated(Credential::Token(Arc::new(token), grant)),
             name,
             actor: Actor::Operator(actor),
         })
@@ -103,7 +106,7 @@ impl Caller {
         let operator = Operator { role, owner: owner.clone(), credential: Issuer::ApiKey(*id), user: *user };
         Self {
             principal: Principal::Operator(operator),
-            credential: Credential::ApiKey(*id, role),
+            credential: Proof::Replicated(Credential::ApiKey(*id, role)),
             name: if owner.is_empty() { format!("API key {prefix}") } else { format!("API key {prefix} ({owner})") },
             actor: actor(authority),
         }
@@ -115,7 +118,7 @@ impl Caller {
             Operator { role: *role, owner: owner.clone(), credential: Issuer::Session(id.clone()), user: None };
         Self {
             principal: Principal::Operator(operator),
-            credential: Credential::Outage(sessions.clone(), id.clone()),
+            credential: Proof::Outage(sessions.clone(), id.clone()),
             name: format!("{owner} (outage session {id})"),
             actor: Actor::Operator(format!("outage session {id}")),
         }
@@ -142,7 +145,7 @@ impl Caller {
         };
         Self {
             principal,
-            credential: Credential::Session(id.clone(), role),
+            credential: Proof::Replicated(Credential::Session(id.clone(), role)),
             name: format!("{owner} (console session {id}{})", source.unwrap_or_default()),
             actor: actor(authority),
         }

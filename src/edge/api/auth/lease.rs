@@ -2,13 +2,11 @@
 
 use super::authenticator::now;
 use super::outage::OutageSessions;
-use super::token::{Grant, Token};
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{ApiKeyId, Role, Time};
+use quorumscale_state::{Credential, Time};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval};
@@ -16,12 +14,10 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 /// How often an idle body checks its credential.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A credential, with the role or scopes that it had when its request was authenticated.
+/// The credential of a request.
 #[derive(Clone)]
-pub enum Credential {
-    ApiKey(ApiKeyId, Role),
-    Session(String, Role),
-    Token(Arc<Token>, Arc<Grant>),
+pub enum Proof {
+    Replicated(Credential),
     Outage(OutageSessions, String),
 }
 
@@ -29,7 +25,7 @@ pub enum Credential {
 #[derive(Clone)]
 pub struct Lease {
     cluster: Cluster,
-    credential: Credential,
+    credential: Proof,
 }
 
 /// How a body is terminated when its lease becomes invalid.
@@ -42,25 +38,26 @@ pub enum EndMode {
 }
 
 impl Lease {
-    pub fn new(cluster: Cluster, credential: Credential) -> Self {
+    pub fn new(cluster: Cluster, credential: Proof) -> Self {
         Self { cluster, credential }
     }
 
     /// Returns true if the credential is still valid and still has the same permissions.
     pub fn is_valid(&self) -> bool {
         let view = self.cluster.view();
-        let now = now(&self.cluster, &view);
-        let (authority, role) = match &self.credential {
-            Credential::Token(token, grant) => {
-                return token.is_valid_at(now) && token.grant(&view).as_ref() == Some(&**grant);
-            }
-            Credential::Outage(sessions, id) => return sessions.contains(id, Time::cluster_now()),
-            Credential::ApiKey(id, role) => (view.api_key(*id).and_then(|key| view.key_authority(key, now)), role),
-            Credential::Session(id, role) => {
-                (view.console_session(id).and_then(|session| view.session_authority(session, now)), role)
-            }
-        };
-        authority.is_some_and(|authority| authority.role == *role)
+        match &self.credential {
+            Proof::Replicated(credential) => credential.is_valid(&view, now(&self.cluster, &view)),
+            Proof::Outage(sessions, id) => sessions.contains(id, Time::cluster_now()),
+        }
+    }
+
+    /// Runs a request, whose writes are applied only while the lease is valid.
+    pub async fn run<T>(&self, request: impl Future<Output = T>) -> T {
+        match &self.credential {
+            Proof::Replicated(credential) => quorumscale_cluster::with_credential(credential.clone(), request).await,
+            // An outage session has no permission to write.
+            Proof::Outage(..) => request.await,
+        }
     }
 
     /// Returns a body that yields no more data once the lease is invalid.

@@ -1,7 +1,6 @@
 //! Rate-limits invalid credentials per client address.
 
 use super::credentials::{PresentedKey, presented};
-use super::token::Token;
 use crate::console;
 use crate::rest::problem::ApiError;
 use crate::v2::{oauth, token_exchange};
@@ -74,7 +73,7 @@ fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
         return console::is_known(&cluster.view(), headers);
     }
     let Some(key) = presented(headers) else { return Some(false) };
-    if let Some(token) = Token::read(cluster, &key) {
+    if let Some(token) = super::token::read(cluster, &key) {
         return Some(token.grant(&cluster.view()).is_some());
     }
     let Some(key) = PresentedKey::parse(&key) else { return Some(false) };

@@ -39,11 +39,12 @@ use crate::rest::problem::ApiError;
 use crate::rest::request::{AllowStale, RequestAuthor, SocketUser, peer_address};
 use crate::tailnet::events;
 use crate::{Options, ROOT, v2};
+use axum::body::HttpBody;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{Extensions, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
-use lease::{Credential, EndMode, Lease};
+use lease::{EndMode, Lease, Proof};
 use members::MemberGuard;
 use principal::Operator;
 use quorumscale_cluster::journal::Journal;
@@ -91,7 +92,7 @@ pub async fn authorize(
     let (mut parts, body) = request.into_parts();
     let Caller { principal, credential, name, actor } =
         Caller::of(&mut parts, &authorizer.authenticator, &authorizer.outage_sessions).await?;
-    let is_outage_session = matches!(credential, Credential::Outage(..));
+    let is_outage_session = matches!(credential, Proof::Outage(..));
     // Without a matching path, the router responds with 404.
     let path = parts.extensions.get::<MatchedPath>().cloned();
     let needed = path.as_ref().map(|path| permissions(&parts.method, path.as_str())).unwrap_or_default();
@@ -110,7 +111,7 @@ pub async fn authorize(
     }
 
     let lease = Lease::new(authorizer.authenticator.cluster().clone(), credential);
-    let mut response = next.run(Request::from_parts(parts, lease.guard(body, EndMode::Abort))).await;
+    let mut response = lease.run(next.run(Request::from_parts(parts, lease.guard(body, EndMode::Abort)))).await;
     if let Some(age) = stale_age {
         response.headers_mut().insert(STALE_AGE_HEADER, age.as_secs().into());
     }
@@ -122,7 +123,10 @@ pub async fn authorize(
         Some(path) if path.as_str().strip_prefix(ROOT) == Some(events::PATH) => {
             response.map(|body| lease.guard(body, EndMode::Close))
         }
-        _ if needed == [Permission::TakeBackups] => response.map(|body| lease.guard(body, EndMode::Abort)),
+        // Any response that is still being produced, such as a backup, ends with its credential.
+        _ if needed == [Permission::TakeBackups] || response.body().size_hint().exact().is_none() => {
+            response.map(|body| lease.guard(body, EndMode::Abort))
+        }
         _ => response,
     })
 }

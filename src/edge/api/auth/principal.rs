@@ -114,6 +114,28 @@ impl Principal {
         Ok(())
     }
 
+    /// Prevents a token from changing or deleting an OAuth client or federated identity that has more access than it
+    /// could grant.
+    pub fn check_control(
+        &self,
+        policy: &PolicyView,
+        scopes: &BTreeSet<Scope>,
+        tags: &BTreeSet<Tag>,
+    ) -> Result<(), ApiError> {
+        let Self::OauthClient(grant) = self else { return Ok(()) };
+        let scope = scopes
+            .iter()
+            .find(|scope| self.check_scope_grant(scope).is_err())
+            .map(|scope| format!("the scope {scope}"));
+        let tag = || tags.iter().find(|tag| !grant.has_all_tags && !policy.may_tags_own(&grant.tags, tag));
+        match scope.or_else(|| tag().map(ToString::to_string)) {
+            Some(access) => Err(ApiError::forbidden(format!(
+                "this token cannot change a client with {access}, which it cannot grant: use an admin's API key"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Checks that the caller may assign these tags. An OAuth client may assign its token's tags, and any tags that
     /// they own according to `tagOwners`. With the `all` scope, it may assign any defined tag.
     pub fn check_tag_assignment(&self, policy: &PolicyView, tags: &BTreeSet<Tag>) -> Result<(), ApiError> {

@@ -60,7 +60,7 @@ struct CreateKey {
     /// `admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.
     #[schemars(with = "formats::Role")]
     role: String,
-    /// The owner of the key, as shown in the audit log.
+    /// The owner of the key, as shown in the audit log. If it names a user, the key ends with that user's access.
     #[schemars(with = "formats::KeyOwner")]
     owner: String,
 }
@@ -126,6 +126,12 @@ async fn create(
 ) -> Result<Json<ApiKeyAnswer>, ApiError> {
     const ACTION: &str = "creating api key";
     let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
+    // A user must not be able to outlast their offboarding with a key that has no owner.
+    let creator = &principal.operator()?.owner;
+    let inherits = owner.is_empty()
+        && principal.operator()?.user.is_none()
+        && options.cluster.view().user_by_name(creator).is_some();
+    let owner = if inherits { creator.clone() } else { owner };
     let user = principal.operator()?.user.filter(|_| options.cluster.supports(STRICT_ACCESS_FORMAT));
     let command = |key: &NewKey| {
         let expiration = Some(key.expiration(body.expiration, DEFAULT_LIFETIME));

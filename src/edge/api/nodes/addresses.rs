@@ -62,6 +62,7 @@ struct ReservationQuery {
 
 async fn assign(
     State(options): State<Arc<Options>>,
+    principal: crate::auth::Principal,
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<Addresses>,
@@ -78,7 +79,8 @@ async fn assign(
             |_| ApiError::conflict(format!("{:?} is not an IPv6 address, such as fd7a:115c:a1e0::7", body.ipv6));
         addresses.push(IpAddr::V6(body.ipv6.parse().map_err(invalid)?));
     }
-    nodes::write(&options, ctx, "setting addresses", id, Command::SetNodeAddresses { id, addresses }).await
+    nodes::edit::set_addresses(&options, &principal, ctx, id, addresses).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }
 
 async fn list(ReadState(view): ReadState) -> Json<types::Reservations> {

@@ -5,6 +5,7 @@ pub mod attributes;
 pub mod client_update;
 mod connection;
 pub mod defaults;
+pub mod edit;
 pub mod health;
 pub mod listing;
 pub mod logins;
@@ -17,7 +18,6 @@ pub mod wireguard;
 
 use crate::auth::{self, Permission, Principal, members};
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::error_text::few;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
@@ -31,7 +31,6 @@ use quorumscale_cluster::WriteError;
 use quorumscale_state::{Command, Done, Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Returns the operations on nodes.
@@ -178,7 +177,7 @@ pub struct SetTags {
 pub struct SetRoutes {
     /// The routes that replace the node's currently approved routes.
     #[schemars(with = "Vec<formats::Prefix>")]
-    routes: Vec<String>,
+    pub routes: Vec<String>,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -226,16 +225,12 @@ async fn show(Path(node): Path<String>, ReadState(view): ReadState) -> Result<Js
     NodeAnswer::of(&view, node_id(&node)?)
 }
 
-pub async fn destroy(
+async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(node): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let id = node_id(&node)?;
-    match options.cluster.write_once(ctx.0, Command::DeleteNode { id }).await {
-        Ok(_) => Ok(Json(types::Empty {})),
-        Err(error) => Err(without_action("deleting node", error)),
-    }
+    edit::delete(&options, ctx, node_id(&node)?).await.map(|()| Json(types::Empty {}))
 }
 
 /// Sets a node's key expiry, which defaults to now. Also accepts the fields as query parameters, as Headscale 0.29
@@ -286,64 +281,39 @@ async fn approve(
     write(&options, ctx, "approving node", id, Command::SetNodeApproval { id, approved: !body.revoke }).await
 }
 
-pub async fn rename(
+async fn rename(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path((node, given_name)): Path<(String, String)>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    let command = Command::RenameNode { id, given_name };
-    write(&options, ctx, "renaming node", id, command).await
+    edit::rename(&options, ctx, id, given_name).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }
 
-/// Replaces a node's tags. An administrator may assign any tag that the policy defines.
-pub async fn set_tags(
+async fn set_tags(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<SetTags>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    const ACTION: &str = "setting tags";
     let id = node_id(&node)?;
-    if body.tags.is_empty() {
-        return Err(ApiError::refused(ACTION, &Refused::NoTags));
-    }
-    let mut tags = BTreeSet::new();
-    for text in &body.tags {
-        let tag: Tag = text.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
-        tags.insert(tag);
-    }
-    let decide = |view: &Arc<View>| {
-        if view.node(id).is_none() {
-            return Err(ApiError::not_found("node not found"));
-        }
-        let policy = options.policies.in_force(view);
-        let unknown: Vec<&str> = tags.iter().filter(|tag| !policy.defines_tag(tag)).map(Tag::as_str).collect();
-        if !unknown.is_empty() {
-            let refused = Refused::TagsNotPermitted(format!("[{}]", few(unknown, " ")));
-            return Err(ApiError::refused(ACTION, &refused));
-        }
-        Ok(Command::SetTags { id, tags: tags.clone(), policy_version: view.policy_version() })
-    };
-    let outcome = options.cluster.write_optimistic(&ctx.0, decide).await?;
-    outcome.map_err(|error| without_action(ACTION, error))?;
+    let tags = body.tags.iter().map(|text| text.parse::<Tag>()).collect::<Result<_, _>>();
+    let tags = tags.map_err(|error| ApiError::bad_request("setting tags").because(error))?;
+    edit::set_tags(&options, &principal, ctx, id, tags).await?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
 
-/// Replaces a node's approved routes. Approving an exit route for one address family approves both.
-pub async fn approve_routes(
+async fn approve_routes(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<SetRoutes>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    const ACTION: &str = "setting approved routes";
     let id = node_id(&node)?;
-    if options.cluster.view_for_write(|view| view.node(id).is_some()).await?.node(id).is_none() {
-        return Err(ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()));
-    }
-    let routes = routes::parse(&body.routes).map_err(|error| ApiError::bad_request("parsing route").because(error))?;
-    write(&options, ctx, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
+    edit::set_routes(&options, ctx, id, &body.routes).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }
 
 async fn backfill(
@@ -371,8 +341,7 @@ pub async fn write(
     id: NodeId,
     command: Command,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    let written = options.cluster.write_once(ctx.0, command).await;
-    written.map_err(|error| ApiError::write_node(action, id, error))?;
+    edit::apply(options, ctx, action, id, command).await?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
 

@@ -29,8 +29,6 @@ const SECRET_NAMES: [&str; 11] = [
     "hmackey",
     "accesskey",
 ];
-/// The prefix of each kind of credential, and the length at which the text after it includes the secret part.
-const CREDENTIALS: [(&str, usize); 4] = [("privkey:", 16), ("qsjoin-", 16), ("hskey-", 42), ("tskey-", 30)];
 
 /// Joins the first few items, and counts the rest.
 pub fn few(items: impl IntoIterator<Item = impl Display>, separator: &str) -> String {
@@ -124,28 +122,8 @@ fn is_secret_name(name: &str) -> bool {
 
 /// Redacts the secrets that can be recognized anywhere: prefixed credentials, keys in base64 and passwords in URLs.
 fn without_credentials(text: &str) -> String {
-    let mut text = redact_runs(text, is_base64, |_, run, after| run.len() >= 43 && after.starts_with('='));
-    for (prefix, length) in CREDENTIALS {
-        let mut parts = text.split(prefix);
-        let first = parts.next().unwrap_or_default().to_owned();
-        text = parts.fold(first, |done, part| {
-            let after = part.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_');
-            match part.len() - after.len() >= length {
-                true => done + prefix + REDACTED + after,
-                false => done + prefix + part,
-            }
-        });
-    }
-    let without_password = |part: &str| {
-        let authority = part.split(['/', '"', ' ', '\n']).next().unwrap_or_default();
-        match (authority.find(':'), authority.rfind('@')) {
-            (Some(colon), Some(at)) if colon < at => format!("{}{REDACTED}{}", &part[..=colon], &part[at..]),
-            _ => part.to_owned(),
-        }
-    };
-    let mut parts = text.split("://");
-    let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |done, part| done + "://" + &without_password(part))
+    let text = redact_runs(text, is_base64, |_, run, after| run.len() >= 43 && after.starts_with('='));
+    quorumscale_util::redact::text(&text).into()
 }
 
 /// Redacts cluster secrets and backup keys. Public keys have a prefix, such as `nodekey:`.

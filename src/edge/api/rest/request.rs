@@ -77,6 +77,11 @@ impl<S: Send + Sync> FromRequestParts<S> for WriteContext {
             Some(actor) => format!("{text} of {actor}"),
             None => text.to_owned(),
         };
+        // The jobs of one federated identity don't trust each other either.
+        let key = match parts.extensions.get::<crate::auth::token::Workload>() {
+            Some(workload) => format!("{key} as {}, job {:x}", workload.subject, workload.job),
+            None => key,
+        };
         Ok(Self(RequestContext { idempotency_key: Some(key), origin }))
     }
 }

@@ -1,5 +1,8 @@
 //! DNS records, name servers and the base domain.
 
+use super::nameservers;
+use super::settings::{BASE_DOMAIN, check_domain_change, refusal};
+use crate::auth::Principal;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -10,6 +13,7 @@ use crate::{Options, types};
 use axum::extract::State;
 use axum::{Extension, Json};
 use quorumscale_dns::{Certificates, DnsSettings, doh_fault, is_nameserver};
+use quorumscale_settings::Changes;
 use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -211,10 +215,22 @@ async fn remove_nameservers(
     if domain.is_none() && address.is_none() {
         return Err(ApiError::conflict("specify the address or the domain of the name servers to remove"));
     }
+    let removal = |view: &View| {
+        nameservers::removal(&options.settings, view, domain.as_ref().map(DnsName::as_str), address.as_deref())
+    };
+    if removal(&*options.cluster.linearizable().await?).is_some() {
+        let changes = |view: &View| removal(view).unwrap_or_default().changes(&options.settings, view);
+        return options.settings.update(&ctx.0, &changes).await.map(|_| Json(types::Empty {})).map_err(refusal);
+    }
     write(&options, ctx, "removing name servers", DnsEdit::RemoveNameservers { domain, address }).await
 }
 
-async fn set_domain(State(options): State<Arc<Options>>, ctx: WriteContext, Body(body): Body<NewDomain>) -> Changed {
+async fn set_domain(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Body(body): Body<NewDomain>,
+) -> Changed {
     let domain: DnsName = body.domain.parse().map_err(ApiError::conflict)?;
     let host = options.server_url.get().parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
     if let Some(host) = host.filter(|host| host.within(domain.as_str()).is_some()) {
@@ -223,6 +239,8 @@ async fn set_domain(State(options): State<Arc<Options>>, ctx: WriteContext, Body
              such as net.{domain}"
         )));
     }
+    let changes = Changes::parse([(BASE_DOMAIN.into(), domain.as_str().into())]).map_err(refusal)?;
+    check_domain_change(&options, &principal, &*options.cluster.linearizable().await?, &changes)?;
     write(&options, ctx, "changing the domain", DnsEdit::SetDomain(domain)).await
 }
 

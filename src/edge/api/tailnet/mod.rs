@@ -3,4 +3,5 @@
 pub mod dns;
 pub mod events;
 pub mod import;
+pub mod nameservers;
 pub mod settings;

@@ -1,5 +1,6 @@
 //! Tailnet-wide settings.
 
+use super::nameservers;
 use crate::Options;
 use crate::auth::{Permission, Principal};
 use crate::rest::body::{Body, OptionalBody};
@@ -9,12 +10,15 @@ use crate::rest::request::{ReadState, WriteContext};
 use axum::Json;
 use axum::extract::State;
 use quorumscale_config::settings::{Access, DefaultValue, Kind, SECTIONS, Setting, ValueSource};
+use quorumscale_dns::Certificates;
 use quorumscale_settings::{ChangeError, Changes, CurrentValue};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::sync::Arc;
+
+pub(crate) const BASE_DOMAIN: &str = "dns.base_domain";
 
 /// All settings, as applied by the responding replica.
 #[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
@@ -109,7 +113,11 @@ async fn change(
 ) -> Result<Json<SettingList>, ApiError> {
     let changes = Changes::parse(body.values).map_err(refusal)?;
     changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
-    let warnings = options.settings.change(&ctx.0, &changes).await.map_err(refusal)?;
+    if changes.settings().any(|setting| setting.key == BASE_DOMAIN) {
+        check_domain_change(&options, &principal, &*options.cluster.linearizable().await?, &changes)?;
+    }
+    let complete = |view: &View| nameservers::replacing_added(&options.settings, view, &changes);
+    let warnings = options.settings.update(&ctx.0, &complete).await.map_err(refusal)?;
     Ok(Json(describe_all(&options, &principal, &options.cluster.view(), warnings)))
 }
 
@@ -128,6 +136,24 @@ async fn import(
     }))
 }
 
+/// Restricts a change of the base domain to admins while nodes can get certificates for names in it.
+pub(crate) fn check_domain_change(
+    options: &Options,
+    principal: &Principal,
+    view: &View,
+    changes: &Changes,
+) -> Result<(), ApiError> {
+    options.settings.validate(view, changes).map_err(refusal)?;
+    let is_same = changes.value(BASE_DOMAIN).is_some_and(|domain| domain == view.base_domain());
+    let has_certificates = options.settings.config(view).dns.settings().certificates != Certificates::Nowhere;
+    if has_certificates && !is_same && !principal.has(Permission::Administer) {
+        return Err(ApiError::forbidden(format!(
+            "nodes can get HTTPS certificates for names in {BASE_DOMAIN}, so only an admin can change it"
+        )));
+    }
+    Ok(())
+}
+
 fn permission(setting: &Setting) -> Permission {
     match setting.access() {
         Access::Features => Permission::ManageSettings,
@@ -136,7 +162,7 @@ fn permission(setting: &Setting) -> Permission {
     }
 }
 
-fn refusal(error: ChangeError) -> ApiError {
+pub(crate) fn refusal(error: ChangeError) -> ApiError {
     match error {
         ChangeError::Write(error) => ApiError::write("changing settings", error),
         ChangeError::Invalid(_) | ChangeError::File(_) => ApiError::conflict(error.to_string()),
@@ -146,7 +172,12 @@ fn refusal(error: ChangeError) -> ApiError {
 fn describe_all(options: &Options, principal: &Principal, view: &View, warnings: Vec<String>) -> SettingList {
     let titles = SECTIONS.iter().flat_map(|section| section.settings.iter().map(|_| section.title));
     let entries = options.settings.list(view).into_iter().zip(titles);
-    let settings = entries.map(|((setting, current), title)| describe(setting, title, current, principal)).collect();
+    let settings = entries
+        .map(|((setting, current), title)| {
+            describe(setting, title, nameservers::complete(&options.settings, view, setting.key, current), principal)
+        })
+        .collect();
+    let warnings = warnings.iter().map(|warning| quorumscale_util::redact::text(warning).into()).collect();
     SettingList { version: view.settings_version(), settings, warnings }
 }
 

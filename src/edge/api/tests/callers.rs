@@ -58,6 +58,15 @@ pub fn text(value: &Value, pointer: &str) -> String {
 }
 
 impl World {
+    /// Creates an API key.
+    pub async fn api_key(&self, body: Value) -> Secret {
+        Secret::Bearer(text(&self.ok("POST", "/apikey", body).await, "/apiKey"))
+    }
+
+    pub async fn set_policy(&self, policy: Value) {
+        self.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
+    }
+
     /// Stores a user's access as reported by the identity provider.
     pub async fn set_access(&self, user: UserId, role: Role, disabled: bool) {
         let access = UserAccess { role, disabled, ..UserAccess::default() };

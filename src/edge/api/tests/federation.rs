@@ -236,3 +236,20 @@ async fn signing_key_rotation_is_idempotent() {
     let records = world.ok("GET", "/audit", Value::Null).await["records"].clone();
     assert_eq!(records[0]["detail"], format!("replaces key {first}"));
 }
+
+#[tokio::test]
+async fn jobs_do_not_share_idempotency_keys() {
+    let setup = Setup::new().await;
+    let body = json!({"capabilities": {"devices": {"create": {"tags": ["tag:k8s"]}}}});
+    let mut keys = Vec::new();
+    for _job in 0..2 {
+        let token = exchange(&setup.client.api, setup.id(), &setup.jwt(&json!({}))).await.json();
+        let token = callers::Secret::Bearer(callers::text(&token, "/access_token"));
+        for _attempt in 0..2 {
+            let request = token.request("POST", &format!("/api/v2{KEYS}")).header("idempotency-key", "join");
+            let response = send(&setup.client.api, request.body(body.to_string().into()).unwrap()).await;
+            keys.push(callers::text(&response.json(), "/key"));
+        }
+    }
+    assert!(keys[0] == keys[1] && keys[1] != keys[2] && keys[2] == keys[3]);
+}

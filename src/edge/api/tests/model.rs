@@ -3,6 +3,8 @@
 //! The model shares no code with `api::auth`. The test keeps using revoked credentials to check that they no longer
 //! work. It also checks that no sequence of allowed operations escalates privileges. Set `MODEL_SEED` to run one seed.
 
+mod operations;
+
 use super::callers::{Secret, sign_in, text, token};
 use super::*;
 use quorumscale_state::{NodeAccess, Role};
@@ -174,7 +176,7 @@ impl Model {
         let caller = self.pick(|_| true).unwrap_or_default();
         let user = self.rng.random_range(0..USERS);
         let role = *[Role::Admin, Role::Admin, Role::NetworkAdmin, Role::Auditor].choose(&mut self.rng).unwrap();
-        match self.rng.random_range(0..20) {
+        match self.rng.random_range(0..22) {
             0..=1 => self.log_in_at_provider(user).await,
             2 => self.change_user_at_provider(user).await,
             3 => self.disable_or_enable(caller, user).await,
@@ -186,6 +188,7 @@ impl Model {
             13..=14 => self.create_or_expire_auth_key(caller, user).await,
             15..=16 => self.log_in_with_auth_key().await,
             17..=18 => self.decide_about_node(caller, user).await,
+            19..=20 => self.change_feature(caller).await,
             _ => self.probe(caller).await,
         }
         self.settle();
@@ -270,7 +273,11 @@ impl Model {
             Kind::Token(client) => (format!("DELETE {KEYS}/{client}"), Value::Null),
         };
         let is_client = matches!(kind, Kind::Token(_));
-        let allows = |rights| is_admin(rights) || (is_client && matches!(rights, Rights::Scope("all" | "oauth_keys")));
+        let is_peer = self.credentials[target].granted == Rights::Scope("oauth_keys");
+        let allows = |rights| {
+            is_admin(rights)
+                || is_client && (rights == Rights::Scope("all") || is_peer && rights == Rights::Scope("oauth_keys"))
+        };
         self.credentials[target].revoked = self.call(("revoke", caller), allows, &request, body).await.is_some();
     }
 
@@ -320,6 +327,47 @@ impl Model {
                 let node = self.nodes.entry(user).or_default();
                 (node.expired, node.expired_by_admin) = (true, node.expired_by_admin || !is_owner);
             }
+        }
+    }
+
+    /// Changes a setting or the lock's consent, or creates and deletes a feature's resource.
+    async fn change_feature(&mut self, caller: usize) {
+        let webhook = json!({"endpointUrl": "http://127.0.0.1:9/", "subscriptions": ["userCreated"]});
+        let identity =
+            json!({"keyType": "federated", "scopes": ["dns"], "issuer": "https://ci.example.org", "subject": "a"});
+        let changes = [
+            ("setting", Role::Admin, "PATCH /api/v2/tailnet/-/settings", json!({"devicesAutoUpdatesOn": true}), None),
+            (
+                "name server",
+                Role::NetworkAdmin,
+                "PATCH /settings",
+                json!({"values": {"dns.nameservers.global": "1.1.1.1"}}),
+                None,
+            ),
+            ("lock", Role::Admin, "POST /lock/consent", json!({}), None),
+            (
+                "webhook",
+                Role::Admin,
+                "POST /api/v2/tailnet/-/webhooks",
+                webhook,
+                Some(("/api/v2/webhooks", "/endpointId")),
+            ),
+            (
+                "service",
+                Role::NetworkAdmin,
+                "PUT /api/v2/tailnet/-/services/svc:a",
+                json!({"name": "svc:a", "ports": ["tcp:80"]}),
+                Some(("/api/v2/tailnet/-/services", "/name")),
+            ),
+            ("federation", Role::Admin, "POST /api/v2/tailnet/-/keys", identity, Some((KEYS, "/id"))),
+        ];
+        let (name, least, request, body, resource) = changes.choose(&mut self.rng).unwrap().clone();
+        let allows = |rights| match rights {
+            Rights::Role(role) => role >= least,
+            Rights::Scope(scope) => scope == "all" && request.contains("/v2/"),
+        };
+        if let Some((created, (path, id))) = self.call((name, caller), allows, request, body).await.zip(resource) {
+            self.call((name, caller), allows, &format!("DELETE {path}/{}", text(&created, id)), Value::Null).await;
         }
     }
 
@@ -376,8 +424,23 @@ async fn access_matches_the_model() {
         }
         seen.append(&mut model.seen);
     }
-    let operations =
-        ["disable", "API key", "link", "OAuth client", "revoke", "auth key", "approve", "expire", "policy"];
+    let operations = [
+        "disable",
+        "API key",
+        "link",
+        "OAuth client",
+        "revoke",
+        "auth key",
+        "approve",
+        "expire",
+        "policy",
+        "setting",
+        "name server",
+        "lock",
+        "webhook",
+        "service",
+        "federation",
+    ];
     let outcomes = operations.into_iter().flat_map(|name| [200, 401, 403].map(|status| (name, status)));
     for wanted in outcomes.chain([("barred login", 403), ("pre-approved login", 200)]).filter(|_| chosen.is_none()) {
         assert!(seen.contains(&wanted), "no seed reached {wanted:?}");

@@ -33,7 +33,7 @@ pub fn operations() -> Vec<Operation> {
         Operation::post("/user/{id}/disable", "disableUser", "Disables a user", disable)
             .description(
                 "The user's untagged nodes, auth keys and console sessions lose access, as do the API keys that they \
-             created in the console.",
+             own or created in the console.",
             )
             .needs(Permission::ManageUsers),
         Operation::post("/user/{id}/enable", "enableUser", "Enables a user", enable)

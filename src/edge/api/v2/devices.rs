@@ -5,7 +5,7 @@ use super::device_filter::DeviceFilter;
 use super::tags;
 use crate::auth::{self, Permission, Principal};
 use crate::nodes::client_update::{self, ErrorStyle, StartUpdate};
-use crate::nodes::{self, SetRoutes, SetTags};
+use crate::nodes::{SetRoutes, edit};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -120,8 +120,8 @@ async fn destroy(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    device(&*options.cluster.linearizable().await?, &id)?;
-    nodes::destroy(State(options), ctx, Path(id)).await
+    let id = device(&*options.cluster.linearizable().await?, &id)?.id;
+    edit::delete(&options, ctx, id).await.map(|()| Json(types::Empty {}))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -141,7 +141,7 @@ async fn authorize(
     // Rejecting a node that has never been approved also prevents a pre-approved key from approving it later.
     if node.awaits_approval == body.authorized || node.never_approved {
         let command = Command::SetNodeApproval { id: node.id, approved: body.authorized };
-        let _ = nodes::write(&options, ctx, "authorizing the device", node.id, command).await?;
+        edit::apply(&options, ctx, "authorizing the device", node.id, command).await?;
     }
     Ok(Json(types::Empty {}))
 }
@@ -162,10 +162,8 @@ async fn set_name(
     let node = device(&view, &id)?;
     match body.name.as_str() {
         "" if !node.renamed => {}
-        "" => drop(
-            nodes::write(&options, ctx, "resetting the name", node.id, Command::ResetNodeName { id: node.id }).await?,
-        ),
-        name => drop(nodes::rename(State(options), ctx, Path((id, without_domain(name, &view).into()))).await?),
+        "" => edit::apply(&options, ctx, "resetting the name", node.id, Command::ResetNodeName { id: node.id }).await?,
+        name => edit::rename(&options, ctx, node.id, without_domain(name, &view).into()).await?,
     }
     Ok(Json(types::Empty {}))
 }
@@ -195,14 +193,11 @@ async fn set_tags(
     Path(id): Path<String>,
     Body(body): Body<Tags>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let view = options.cluster.linearizable().await?;
-    device(&view, &id)?;
-    if body.tags.is_empty() {
-        return Ok(Json(types::Empty {}));
+    let id = device(&*options.cluster.linearizable().await?, &id)?.id;
+    if !body.tags.is_empty() {
+        edit::set_tags(&options, &principal, ctx, id, tags(&body.tags)?).await?;
     }
-    principal.check_tag_assignment(&options.policies.in_force(&view), &tags(&body.tags)?)?;
-    let tags = SetTags { tags: body.tags };
-    nodes::set_tags(State(options), ctx, Path(id), Body(tags)).await.map(|_| Json(types::Empty {}))
+    Ok(Json(types::Empty {}))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -226,7 +221,7 @@ async fn set_key(
         false if node.expiry.is_some() => return Ok(Json(types::Empty {})),
         false => Command::EnableNodeExpiry { id: node.id },
     };
-    nodes::write(&options, ctx, "setting device key expiry", node.id, command).await.map(|_| Json(types::Empty {}))
+    edit::apply(&options, ctx, "setting device key expiry", node.id, command).await.map(|_| Json(types::Empty {}))
 }
 
 async fn expire(
@@ -237,7 +232,7 @@ async fn expire(
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
     let command = Command::SetNodeExpiry { id, expiry: Expiry::Now };
-    nodes::write(&options, ctx, "expiring the device's key", id, command).await.map(|_| Json(types::Empty {}))
+    edit::apply(&options, ctx, "expiring the device's key", id, command).await.map(|_| Json(types::Empty {}))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -251,12 +246,13 @@ async fn set_ip(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
+    principal: Principal,
     Body(Address { ipv4 }): Body<Address>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
     let invalid = |_| ApiError::bad_request(format!("{ipv4:?} is not an IPv4 address, such as 100.64.0.7"));
-    let command = Command::SetNodeAddresses { id, addresses: vec![IpAddr::V4(ipv4.parse().map_err(invalid)?)] };
-    nodes::write(&options, ctx, "setting the address", id, command).await.map(|_| Json(types::Empty {}))
+    let addresses = vec![IpAddr::V4(ipv4.parse().map_err(invalid)?)];
+    edit::set_addresses(&options, &principal, ctx, id, addresses).await.map(|()| Json(types::Empty {}))
 }
 
 async fn update_client(
@@ -295,9 +291,9 @@ async fn set_routes(
     Path(id): Path<String>,
     Body(body): Body<SetRoutes>,
 ) -> Result<Json<Routes>, ApiError> {
-    device(&*options.cluster.linearizable().await?, &id)?;
-    drop(nodes::approve_routes(State(options.clone()), ctx, Path(id.clone()), Body(body)).await?);
-    show_routes(Path(id), ReadState(options.cluster.view())).await
+    let node = device(&*options.cluster.linearizable().await?, &id)?.id;
+    edit::set_routes(&options, ctx, node, &body.routes).await?;
+    Ok(Json(Routes::of(device(&options.cluster.view(), &id)?)))
 }
 
 fn device<'v>(view: &'v View, id: &str) -> Result<&'v Arc<Node>, ApiError> {

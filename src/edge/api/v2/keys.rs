@@ -234,6 +234,7 @@ async fn update(
     Body(params): Body<KeyRequest>,
 ) -> Result<Json<Key>, ApiError> {
     const ACTION: &str = "updating oauth client";
+    check_control(&options, &principal, &id).await?;
     if federated::is_id(&id) {
         return federated::update(&options, ctx, &principal, id, &params).await.map(Json);
     }
@@ -266,6 +267,7 @@ async fn destroy(
     principal: Principal,
     Path((_, id)): Path<(String, String)>,
 ) -> Result<Json<Empty>, ApiError> {
+    check_control(&options, &principal, &id).await?;
     if federated::is_id(&id) {
         return federated::delete(&options, ctx, &principal, id).await.map(|()| Json(Empty {}));
     }
@@ -289,6 +291,17 @@ async fn destroy(
     let written = options.cluster.write_once(ctx.0, command).await;
     written.map_err(|error| ApiError::write("revoking auth key", error))?;
     Ok(Json(Empty {}))
+}
+
+/// Checks that the caller may change the OAuth client or federated identity with this ID, if there is one.
+async fn check_control(options: &Options, principal: &Principal, id: &str) -> Result<(), ApiError> {
+    let view = options.cluster.linearizable().await?;
+    let client = view.oauth_client(id).filter(|_| principal.has(ManageOauthClients)).map(|it| (&it.scopes, &it.tags));
+    let identity = view.federated_identity(id).filter(|_| principal.has(ManageFederation));
+    match client.or(identity.map(|it| (&it.settings.scopes, &it.settings.tags))) {
+        Some((scopes, tags)) => principal.check_control(&options.policies.in_force(&view), scopes, tags),
+        None => Ok(()),
+    }
 }
 
 fn visible_api_key<'v>(view: &'v View, principal: &Principal, id: &str) -> Option<&'v Arc<ApiKey>> {

@@ -178,7 +178,7 @@ impl TokenRequest {
             workload,
         };
         let scope = token.scopes.as_ref().unwrap_or(scopes).iter().map(Scope::as_str).collect::<Vec<_>>().join(" ");
-        let text = token.write(cluster);
+        let text = crate::auth::token::write(&token, cluster);
         let body =
             json!({"access_token": *text, "token_type": "Bearer", "expires_in": LIFETIME.as_secs(), "scope": scope});
         Ok((NO_STORE, Json(body)).into_response())

@@ -65,7 +65,7 @@ impl Exchanger {
                 _ => TokenError::invalid_client(&error.to_string()),
             }
         })?;
-        let workload = Workload { subject: subject.clone(), trust_version: *trust_version };
+        let workload = Workload { subject: subject.clone(), trust_version: *trust_version, job: rand::random() };
         let response =
             form.issue(self.authenticator.cluster(), id, &settings.scopes, &settings.tags, Some(workload))?;
         tracing::info!(identity = id, subject, "exchanged workload token");

@@ -15,8 +15,8 @@ use http::{StatusCode, Uri, header};
 use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_limits::{FailureLimiter, Limits};
 use quorumscale_netmap::profile;
-use quorumscale_operations::id_token::{Issuer, KeyError, Signer};
-use quorumscale_state::{Node, NodeAccess, Owner, State as View, Time};
+use quorumscale_operations::id_token::{Issuer, KeyError, Signer, Subject};
+use quorumscale_state::{Authorized, Denied, Owner, State as View, Time};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -72,14 +72,10 @@ enum IdTokenError {
     /// The node key is unknown or belongs to another machine.
     #[error("node not found")]
     NodeNotFound,
-    #[error("this node's key has expired: log in again")]
-    Expired,
+    #[error(transparent)]
+    Denied(#[from] Denied),
     #[error("a Funnel ingress cannot get ID tokens")]
     Ingress,
-    #[error("this node has not been approved: ask an admin to approve it")]
-    AwaitingApproval,
-    #[error("this node's user is disabled: ask an admin")]
-    UserDisabled,
     #[error(transparent)]
     TooManyLookups(#[from] RetryLater),
     #[error("this node requested more than {REQUESTS_PER_MINUTE} ID tokens in a minute: try again in {0} seconds")]
@@ -119,15 +115,15 @@ impl TokenHandler {
         let view = self.cluster.linearizable().await?;
         let node = view.node_by_key(&node_key).filter(|node| node.machine_key == peer.machine_key);
         let (node, now) = (node.ok_or(IdTokenError::NodeNotFound)?, now(&view));
-        match view.node_access(node, now) {
-            _ if node.ingress => return Err(IdTokenError::Ingress),
-            NodeAccess::Granted => {}
-            NodeAccess::Expired => return Err(IdTokenError::Expired),
-            NodeAccess::AwaitingApproval => return Err(IdTokenError::AwaitingApproval),
-            NodeAccess::UserDisabled => return Err(IdTokenError::UserDisabled),
+        if node.ingress {
+            return Err(IdTokenError::Ingress);
         }
+        let node = view.authorize(node, now)?;
         let Signer { url, key } = self.issuer.signer().await?;
-        let claims = claims(&view, node, &url, &audience, now);
+        let mut claims = claims(&view, node, &url, &audience, now);
+        if self.issuer.subject.get() == Subject::UniqueId {
+            claims["sub"] = claims["unique_id"].clone();
+        }
         let token = key.sign(&claims).map_err(KeyError::from)?;
         tracing::info!(node = %node.id, audience, jti = claims["jti"].as_str(), "issued ID token");
         Ok(token)
@@ -135,14 +131,14 @@ impl TokenHandler {
 }
 
 /// Returns the claims that `tailcfg.TokenResponse` documents.
-fn claims(view: &View, node: &Node, issuer: &str, audience: &str, now: Time) -> Value {
+fn claims(view: &View, node: Authorized, issuer: &str, audience: &str, now: Time) -> Value {
     let seconds = |time: Time| time.0.div_euclid(1000);
     let expiry = node.expiry.map_or(now + LIFETIME, |end| end.min(now + LIFETIME));
     let url = issuer.parse::<Uri>().unwrap_or_default();
     let domain = url.host().unwrap_or_default();
     let mut claims = json!({
         "iss": issuer,
-        "sub": view.domain_name(node).unwrap_or_else(|| node.given_name.clone()),
+        "sub": view.domain_name(&node).unwrap_or_else(|| node.given_name.clone()),
         "aud": audience,
         "iat": seconds(now),
         "nbf": seconds(now),
@@ -151,6 +147,8 @@ fn claims(view: &View, node: &Node, issuer: &str, audience: &str, now: Time) -> 
         "key": node.node_key,
         "addresses": node.addresses().collect::<Vec<_>>(),
         "nid": node.id.0,
+        // Another machine can get the same node ID after a restore.
+        "unique_id": format!("node:{}:{}", node.id, hex::encode(&node.machine_key.0[..16])),
         "node": node.given_name,
         "domain": domain,
     });
@@ -170,7 +168,7 @@ impl IntoResponse for IdTokenError {
         let status = match self {
             Self::Malformed(_) | Self::Audience => StatusCode::BAD_REQUEST,
             Self::NodeNotFound => StatusCode::NOT_FOUND,
-            Self::Expired | Self::AwaitingApproval | Self::UserDisabled | Self::Ingress => StatusCode::FORBIDDEN,
+            Self::Denied(_) | Self::Ingress => StatusCode::FORBIDDEN,
             Self::TooManyLookups(RetryLater(seconds)) | Self::TooManyTokens(seconds) => {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
                 return (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response();

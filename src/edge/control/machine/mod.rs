@@ -23,6 +23,7 @@ mod publish_limiter;
 mod register;
 mod register_error;
 mod report_order;
+mod request_limiter;
 mod set_device_attr;
 mod set_dns;
 mod ssh;
@@ -78,11 +79,12 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         limits: options.limits,
         failed_keys: FailureLimiter::new(options.limits.failed_keys_per_minute),
         lookups: LookupLimiter::new(cluster, options.limits, "registrations"),
+        renewals: FailureLimiter::new(register::RENEWALS_PER_MINUTE),
         tailnet_lock: tka::LockRegistrar::new(cluster),
         time_limit: FOLLOWUP_TIMEOUT,
     };
     let hub = options.hub.clone();
-    registrations(registrar)
+    let routes = registrations(registrar)
         .merge(ssh_actions(sessions))
         .merge(ssh_recording::router(cluster, options.policies.clone(), options.journal.clone()))
         .merge(maps(cluster, &options.hub, options.limits, options.server_url.clone()))
@@ -90,8 +92,10 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         .merge(set_device_attr::router(cluster, options.policies.clone(), options.limits))
         .merge(certificates(cluster, options.policies.clone(), Live::new(move || hub.certificates()), options.limits))
         .merge(id_token::router(cluster, issuer, options.limits))
+        .merge(stateless_routes());
+    request_limiter::limit(routes, cluster)
+        // Removing a lock key makes one machine sign every affected node again.
         .merge(tka::router(cluster, options.limits))
-        .merge(stateless_routes())
         .layer(map_response(error_text::bound))
 }
 

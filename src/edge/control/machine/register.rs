@@ -35,6 +35,9 @@ const MAX_WAITING_HOSTINFO: usize = 64 * 1024;
 /// How long a followup request is held before the same login URL is returned. This is below typical proxy timeouts, but
 /// still long because Tailscale's Rust client retries immediately.
 pub(super) const FOLLOWUP_TIMEOUT: Duration = Duration::from_secs(75);
+/// How many logins, logouts and expiry changes a registered machine can send to one replica.
+pub(super) const RENEWALS_PER_MINUTE: u32 = 30;
+
 /// The state of the endpoint.
 pub(super) struct Registrar {
     pub cluster: Cluster,
@@ -46,6 +49,8 @@ pub(super) struct Registrar {
     /// Rate-limits invalid auth keys per client address.
     pub failed_keys: FailureLimiter,
     pub lookups: LookupLimiter,
+    /// Rate-limits registered machines, whose requests can each cost a write, an audit entry and webhook events.
+    pub renewals: FailureLimiter<quorumscale_tailcfg::MachineKey>,
     pub tailnet_lock: LockRegistrar,
     /// [`FOLLOWUP_TIMEOUT`], except in tests.
     pub time_limit: Duration,
@@ -95,6 +100,9 @@ impl Registrar {
         if self.needs_leader_lookup(&request, is_logout) {
             self.lookups.record(peer)?;
         }
+        if requested_expiry.is_some() || request.auth_key.is_some() {
+            self.count_renewal(peer)?;
+        }
         if is_logout {
             return self.log_out(peer, &request.node_key).await;
         }
@@ -106,6 +114,18 @@ impl Registrar {
             response.node_key_signature = self.tailnet_lock.signature_of_expired(peer, &node_key, nl_key);
         }
         Ok(response)
+    }
+
+    fn count_renewal(&self, peer: &ClientMachine) -> Result<(), RegisterError> {
+        if self.cluster.view().nodes_of_machine(&peer.machine_key).next().is_none() {
+            return Ok(());
+        }
+        self.renewals.try_spend(peer.machine_key).map_err(|wait| {
+            metrics::counter!("quorumscale_limited_total", "what" => "renewals").increment(1);
+            let seconds = wait.as_secs() + 1;
+            let text = format!("too many logins or expiry changes from this machine: try again in {seconds} seconds");
+            RegisterError::Busy { text, seconds }
+        })
     }
 
     /// Processes any request other than a logout.

@@ -66,8 +66,8 @@ enum SetAttributesError {
     /// The node key is unknown or belongs to another machine.
     #[error("node not found")]
     NodeNotFound,
-    #[error("this node has no access to the tailnet: log in again, or ask an admin to approve it")]
-    NoAccess,
+    #[error("this node has no access to the tailnet, because {0}")]
+    NoAccess(#[from] quorumscale_state::Denied),
     #[error(transparent)]
     Denied(#[from] AttributeDenied),
     #[error("a node can send {REQUESTS_PER_MINUTE} attribute updates per minute: try again in {0} seconds")]
@@ -85,7 +85,7 @@ impl IntoResponse for SetAttributesError {
         let text = self.to_string();
         let status = match self {
             Self::Invalid(_) | Self::Denied(AttributeDenied::WrongType { .. }) => StatusCode::BAD_REQUEST,
-            Self::NoAccess | Self::Denied(AttributeDenied::NotByNode(_)) => StatusCode::FORBIDDEN,
+            Self::NoAccess(_) | Self::Denied(AttributeDenied::NotByNode(_)) => StatusCode::FORBIDDEN,
             Self::NodeNotFound => StatusCode::NOT_FOUND,
             Self::TooFrequent(seconds) | Self::TooManyLookups(RetryLater(seconds)) => {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
@@ -127,9 +127,7 @@ impl AttributeSetter {
         let view = self.cluster.linearizable().await?;
         let node = view.node_by_key(&request.node_key).filter(|node| node.machine_key == peer.machine_key);
         let node = node.ok_or(SetAttributesError::NodeNotFound)?;
-        if !view.node_access(node, now(&view)).is_granted() {
-            return Err(SetAttributesError::NoAccess);
-        }
+        let node = &view.authorize(node, now(&view))?;
         self.policies.in_force(&view).check_attribute_update_by_node(&update)?;
         if is_unchanged(&view, node, &update) {
             return Ok(());

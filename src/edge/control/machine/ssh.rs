@@ -261,7 +261,7 @@ impl SshSession<'_> {
 
     /// Returns a rejection if either end has no access, regardless of the policy and of earlier approvals.
     fn refuse_without_access(&self, view: &State) -> Option<SshAction> {
-        let lacks_access = |id| view.node(id).is_some_and(|node| !view.node_access(node, now(view)).is_granted());
+        let lacks_access = |id| view.node(id).is_some_and(|node| view.authorize(node, now(view)).is_err());
         let ends = [("source", self.source), ("destination", self.destination)];
         let (end, _) = ends.into_iter().find(|(_, id)| lacks_access(*id))?;
         Some(refuse(&format!("The {end} node has no access to the tailnet.")))

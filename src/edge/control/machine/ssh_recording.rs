@@ -183,7 +183,7 @@ impl FailureLog {
         let node = view
             .nodes_of_machine(&peer.machine_key)
             .filter(|node| failure.node_key.is_none_or(|key| key == node.node_key))
-            .find(|node| view.node_access(node, now(&view)).is_granted() && policy.records_sessions_to(node.id))
+            .find(|node| view.authorize(node, now(&view)).is_ok() && policy.records_sessions_to(node.id))
             .ok_or(ReportError::NotRecorded)?;
         let entry = AdminAction {
             action: failure.action.into(),

@@ -45,6 +45,7 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
         limits,
         failed_keys: FailureLimiter::new(limits.failed_keys_per_minute),
         lookups: LookupLimiter::new(cluster, limits, "registrations"),
+        renewals: FailureLimiter::new(super::register::RENEWALS_PER_MINUTE),
         tailnet_lock: super::tka::LockRegistrar::new(cluster),
         time_limit,
     };

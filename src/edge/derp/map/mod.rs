@@ -45,7 +45,7 @@ pub enum MapSource {
 impl fmt::Display for MapSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MapSource::Url(url) => f.write_str(url),
+            MapSource::Url(url) => f.write_str(&quorumscale_util::redact::text(url)),
             MapSource::Path(path) => path.display().fmt(f),
             MapSource::Setting(_) => f.write_str("derp.map"),
         }

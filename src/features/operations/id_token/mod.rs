@@ -21,12 +21,21 @@ const KEY_FORMAT: u32 = 10;
 
 /// This replica's access to the signing key.
 pub struct Issuer {
+    pub subject: Live<Subject>,
     cluster: Cluster,
     server_url: Live<String>,
     /// The decrypted key, which is replaced when the state has another one.
     loaded: Mutex<Option<Arc<SigningKey>>>,
     /// Held while creating the first key, so that unauthenticated requests cannot generate many at once.
     creating: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// The value of a token's `sub` claim (`id_tokens.subject`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Subject {
+    #[default]
+    Name,
+    UniqueId,
 }
 
 /// The current issuer URL and signing key.
@@ -51,8 +60,8 @@ pub enum KeyError {
 }
 
 impl Issuer {
-    pub fn new(cluster: Cluster, server_url: Live<String>) -> Arc<Self> {
-        Arc::new(Self { cluster, server_url, loaded: Mutex::default(), creating: Arc::default() })
+    pub fn new(cluster: Cluster, server_url: Live<String>, subject: Live<Subject>) -> Arc<Self> {
+        Arc::new(Self { subject, cluster, server_url, loaded: Mutex::default(), creating: Arc::default() })
     }
 
     /// Returns the signing key in this replica's view. Needs a quorum only if the key has yet to be created.

@@ -24,7 +24,9 @@ pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done) {
         detail: sanitize(&detail),
         actor: None,
     };
-    super::audit_quota::append(txn, proposal, done, record);
+    let is_truncated = [&subject, &detail].iter().any(|text| text.chars().nth(MAX_TEXT).is_some());
+    let text = is_truncated.then(|| (printable(&subject).collect(), printable(&detail).collect()));
+    super::audit_quota::append(txn, proposal, done, record, text);
 }
 
 /// The command-specific fields of an entry.
@@ -359,9 +361,13 @@ pub(super) fn joined<T: ToString>(set: &BTreeSet<T>) -> String {
     set.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
+fn printable(text: &str) -> impl Iterator<Item = char> {
+    text.chars().map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c })
+}
+
 /// Truncates a field and replaces control characters, so that it is safe to print on a terminal.
 fn sanitize(text: &str) -> String {
-    let shown = text.chars().map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c });
+    let shown = printable(text);
     match text.chars().count() {
         0..=MAX_TEXT => shown.collect(),
         _ => shown.take(MAX_TEXT - 1).chain(['…']).collect(),

@@ -10,7 +10,13 @@ use super::super::*;
 use super::transaction::Transaction;
 
 /// Stores an entry, evicting an older entry if a limit is exceeded.
-pub(super) fn append(txn: &mut Transaction, proposal: &Proposal, done: &Done, record: AuditRecord) {
+pub(super) fn append(
+    txn: &mut Transaction,
+    proposal: &Proposal,
+    done: &Done,
+    record: AuditRecord,
+    whole_text: Option<(String, String)>,
+) {
     if !txn.has_strict_access() {
         return append_shared(txn, shared_list(txn, &proposal.command), record);
     }
@@ -20,7 +26,15 @@ pub(super) fn append(txn: &mut Transaction, proposal: &Proposal, done: &Done, re
     let list = AuditList::of(&actor);
     let number = numbers(txn, list).next_back().map_or(1, |last| last + 1);
     txn.put::<AuditTable>((list as u64, number), AuditRecord { actor: Some(actor.clone()), ..record });
+    if txn.has_feature_format() {
+        // Members and nodes must not be able to store long text.
+        let text = whole_text.filter(|_| list == AuditList::Administration);
+        super::audit_detail::store(txn, &proposal.command, actor.clone(), text);
+    }
     if let Some(evicted) = txn.indexes.audit.excess(list, actor) {
+        if let Some(id) = txn.tables.audit.get(&(list as u64, evicted)).map(|record| record.id) {
+            txn.delete::<table::AuditDetails>(&id);
+        }
         super::log_stream::count_eviction(txn, &(list as u64, evicted));
         txn.delete::<AuditTable>(&(list as u64, evicted));
     }

@@ -89,6 +89,11 @@ pub(super) fn end_revoked(txn: &mut Transaction, command: &Command) {
             session.issuer.is_none() && !matches!(session.kind, ConsoleSessionKind::Member(_))
         });
     }
+    end_invalid(txn);
+}
+
+/// Deletes the sessions and links that no longer work.
+pub(super) fn end_invalid(txn: &mut Transaction) {
     let invalid = txn.console_sessions().filter(|session| txn.session_authority(session, txn.now()).is_none());
     for id in invalid.map(|session| session.id.clone()).collect::<Vec<_>>() {
         txn.delete::<ConsoleSessions>(&id);

@@ -4,7 +4,7 @@ use super::super::dns::{ClaimKind, DnsValueError};
 use super::super::table::{ConfiguredDnsNames, DnsRecords, DnsTable, SettingsTable};
 use super::super::*;
 use super::audit::{AuditEvent, event};
-use super::transaction::Transaction;
+use super::transaction::{Caller, Transaction};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -293,7 +293,8 @@ fn claim_after_move<'a>(state: &'a State, name: &str, domain: &DnsName) -> Optio
 }
 
 /// Checks that a name is valid and available to `owner` (or to a new node). A node can always keep its current name.
-pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Result<(), Refused> {
+pub(super) fn check_name(txn: &Transaction, name: &str, owner: Option<NodeId>) -> Result<(), Refused> {
+    let state: &State = txn;
     names::validate(name, state.base_domain()).map_err(|error| Refused::InvalidName(error.to_string()))?;
     let holder = state.node_by_name(name).map(|node| node.id);
     if holder.is_some() && holder != owner {
@@ -318,7 +319,16 @@ pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Re
             "the name {name:?} is reserved, because software on other nodes trusts it: choose another name"
         )));
     }
+    let owner = owner.and_then(|id| state.node(id)).map(|node| &node.owner);
+    let is_entitled = state.has_feature_format() && txn.caller == Caller::Admin
+        || owner.is_some_and(|owner| state.is_former_holder(name, owner));
+    if !is_entitled && owner.is_some_and(|owner| state.is_name_withheld(name, owner)) {
+        return Err(Refused::Conflict(format!(
+            "the name {name:?} belonged to a tagged node: choose another name, or ask an admin to assign it"
+        )));
+    }
     match claim_on_label(state, name) {
+        Some(_) if is_entitled && is_only_target(state, name) => Ok(()),
         Some((kind, used)) => Err(Refused::Conflict(format!(
             "a node cannot be named {name:?}, because {}: choose another name, or remove the record",
             describe_claim(kind, used)
@@ -332,6 +342,42 @@ pub(super) fn is_unavailable(state: &State, label: &str) -> bool {
     is_record_name(state, label)
         || state.service_by_label(label).is_some()
         || state.has_strict_access() && (names::is_reserved(label) || claim_on_label(state, label).is_some())
+}
+
+/// Returns true if CNAME records point to this label, and nothing else makes it [unavailable](is_unavailable).
+pub(super) fn is_only_target(state: &State, label: &str) -> bool {
+    let claims = || state.indexes.dns.claims_on(&format!("{label}.{}", state.base_domain()));
+    claim_on_label(state, label).is_some()
+        && claims().all(|(kind, _)| kind == ClaimKind::Target)
+        && state.service_by_label(label).is_none()
+        && !names::is_reserved(label)
+}
+
+/// Rejects a new base domain that contains the server's name. Clients could not resolve that name anymore, and a node
+/// could get a certificate for it.
+pub(super) fn check_new_domain(txn: &Transaction) -> Result<(), Refused> {
+    let domain = txn.base_domain();
+    if txn.record_before::<SettingsTable>(&()).is_none_or(|before| before.base_domain == domain) {
+        return Ok(());
+    }
+    match txn.server_names().into_iter().find(|host| host.within(domain).is_some()) {
+        Some(host) => Err(Refused::Conflict(format!(
+            "{domain} contains the server's name {host}, which clients could then no longer resolve: choose a domain \
+             such as net.{domain}"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Reserves the names in a new value of `dns.extra_records`, without waiting for the replicas to report them.
+pub(super) fn reserve_names(txn: &mut Transaction, json: &str) {
+    let records: Vec<serde_json::Map<_, _>> = serde_json::from_str(json).unwrap_or_default();
+    let names = records.iter().flatten().filter(|(field, _)| field.eq_ignore_ascii_case("name"));
+    let replicas: Vec<_> = txn.replicas().map(|replica| replica.id).collect();
+    for name in names.filter_map(|(_, name)| name.as_str()?.parse::<DnsName>().ok()) {
+        replicas.iter().for_each(|replica| txn.put::<ConfiguredDnsNames>((*replica, name.to_string()), ()));
+    }
+    txn.touch_funnel();
 }
 
 /// Returns a record that uses or points to a name in the tailnet's domain.
@@ -364,6 +410,7 @@ pub(super) fn depends_on(state: &State, change: &Change, record: impl Fn(NodeId)
             let name = state.service_domain_name(service);
             return name.is_some_and(|name| state.indexes.dns.has(ClaimKind::Target, &name));
         }
+        Change::LockChanged => return state.dns().aliases().next().is_some(),
         _ => return false,
     };
     let index = &state.indexes.dns;

@@ -7,6 +7,7 @@
 mod acme_challenge;
 mod alerts;
 mod audit;
+mod audit_detail;
 mod audit_quota;
 mod certificate;
 mod client_access;
@@ -20,12 +21,14 @@ mod disposable_keys;
 mod dns;
 mod federation;
 mod fixed_addresses;
+mod former_names;
 mod former_url;
 mod funnel;
 mod id_token;
 mod import;
 mod invitation;
 mod key_login;
+mod key_owners;
 mod keys;
 mod lock;
 mod lock_audit;
@@ -40,6 +43,7 @@ mod policy;
 mod posture;
 mod provider;
 mod register;
+mod retired_tags;
 pub(super) mod routes;
 mod self_service;
 mod service_hosts;
@@ -60,12 +64,20 @@ use super::*;
 pub use invitation::INVITATION_KEPT;
 pub use keys::REVOKED_KEPT;
 pub use login::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE};
-use transaction::Transaction;
+use transaction::{Caller, Transaction};
 pub use webhooks::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
 
 /// See [`State::apply`].
 pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Applied {
+    apply_as(state, index, proposal, None)
+}
+
+fn apply_as(state: &mut State, index: u64, proposal: &Proposal, credential: Option<&Credential>) -> Applied {
     transact(state, index, proposal, |txn| {
+        if credential.is_some_and(|credential| !credential.is_valid(txn, txn.now())) {
+            return Err(Refused::CredentialRevoked);
+        }
+        txn.caller = Caller::of(proposal.origin.as_ref(), credential);
         let run = |txn: &mut Transaction| txn.attempt(|txn| run_with_effects(txn, proposal));
         match &proposal.idempotency_key {
             None => run(txn),
@@ -75,20 +87,28 @@ pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Appli
 }
 
 /// See [`State::apply_any`].
-pub(super) fn apply_feature(state: &mut State, index: u64, proposal: &Proposal<FeatureCommand>) -> Applied {
-    transact(state, index, proposal, |txn| {
-        txn.attempt(|txn| match &proposal.command {
-            FeatureCommand::CorrectClock { observer } => clock::correct(txn, proposal.time, *observer),
-            FeatureCommand::SetWithdrawal { replica, withdrawal } => client_access::withdraw(txn, *replica, withdrawal),
-            FeatureCommand::ReportConditions { group, begun, ended } => alerts::report(txn, *group, begun, ended),
-            FeatureCommand::PermitTakeover { node, permit } => login::permit_takeover(txn, *node, permit),
-            FeatureCommand::FlagDuplicate { session } => session::flag_duplicate(txn, *session),
-            FeatureCommand::RecordLoginUrl { node, is_former } => {
-                former_url::record_use(txn, *node, *is_former);
-                Ok(Done::Nothing)
-            }
-        })
-    })
+pub(super) fn apply_feature(state: &mut State, index: u64, header: Proposal<()>, command: FeatureCommand) -> Applied {
+    let mut run =
+        |change: &dyn Fn(&mut Transaction) -> Outcome| transact(state, index, &header, |txn| txn.attempt(change));
+    match command {
+        FeatureCommand::AsCaller { credential, command } => {
+            apply_as(state, index, &header.with_command(*command).0, Some(&credential))
+        }
+        FeatureCommand::CorrectClock { observer } => run(&|txn| clock::correct(txn, header.time, observer)),
+        FeatureCommand::SetWithdrawal { replica, withdrawal } => {
+            run(&|txn| client_access::withdraw(txn, replica, &withdrawal))
+        }
+        FeatureCommand::ReportConditions { group, begun, ended } => {
+            run(&|txn| alerts::report(txn, group, &begun, &ended))
+        }
+        FeatureCommand::ReportProviders(report) => run(&|txn| provider::report(txn, &report)),
+        FeatureCommand::PermitTakeover { node, permit } => run(&|txn| login::permit_takeover(txn, node, &permit)),
+        FeatureCommand::FlagDuplicate { session } => run(&|txn| session::flag_duplicate(txn, session)),
+        FeatureCommand::RecordLoginUrl { node, is_former } => run(&|txn| {
+            former_url::record_use(txn, node, is_former);
+            Ok(Done::Nothing)
+        }),
+    }
 }
 
 fn transact<C>(
@@ -106,6 +126,17 @@ fn transact<C>(
 fn run_with_effects(txn: &mut Transaction, proposal: &Proposal) -> Outcome {
     let done = run(txn, &proposal.command)?;
     funnel::protect_ingresses(txn)?;
+    // These rules follow the records that were written, so they cover every command.
+    if txn.has_feature_format() {
+        key_owners::reconcile(txn, &proposal.command, &done)?;
+        // Headscale tolerates such a domain, and an import must keep the nodes' names.
+        if txn.touched().settings && !matches!(proposal.command, Command::Import { .. }) {
+            dns::check_new_domain(txn)?;
+        }
+        if txn.touched().policy {
+            retired_tags::reconcile(txn);
+        }
+    }
     if txn.has_strict_access() {
         console::end_revoked(txn, &proposal.command);
     }

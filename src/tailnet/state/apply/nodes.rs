@@ -125,7 +125,7 @@ pub(super) fn reset_name(txn: &mut Transaction, id: NodeId) -> Outcome {
         return Ok(Done::Node(id));
     }
     let base = names::sanitize(&node.hostinfo.hostname);
-    let chosen = if base == node.given_name { base.clone() } else { txn.choose_name(&base) };
+    let chosen = if base == node.given_name { base.clone() } else { txn.choose_name(&base, &node.owner) };
     // If the host name is taken, a node that is already named HOST-N has no reason to get another number.
     let is_numbered =
         node.given_name.rsplit_once('-').is_some_and(|(name, number)| name == base && number.parse::<u64>().is_ok());
@@ -172,6 +172,9 @@ pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
     for session in sessions {
         txn.delete::<DuplicateSessions>(&session);
         txn.delete::<Sessions>(&session);
+    }
+    if let Some(node) = txn.node(id).cloned() {
+        super::former_names::remember(txn, &node);
     }
     super::former_url::record_use(txn, id, false);
     super::funnel::forget_node(txn, id);

@@ -115,3 +115,22 @@ fn refers_to_other_user(txn: &Transaction, id: UserId, name: &str, shares_name: 
     };
     txn.users().any(|user| user.id != id && named(user))
 }
+
+pub(super) fn report(txn: &mut Transaction, report: &ProviderReport) -> Outcome {
+    if let Some(registry) = txn.providers_after(report) {
+        txn.put::<table::ProviderTable>((), registry);
+        console::end_invalid(txn);
+    }
+    Ok(Done::Nothing)
+}
+
+/// Rejects a user's auth key if their identity provider was removed after the key was created.
+pub(super) fn check_key(state: &State, user: UserId, key: AuthKeyId) -> Result<(), Refused> {
+    match state.user(user).filter(|user| state.provider_removal(user) >= Some(key)) {
+        Some(user) => Err(Refused::Conflict(format!(
+            "the identity provider of user {} was removed: ask an admin for a new auth key",
+            user.name
+        ))),
+        None => Ok(()),
+    }
+}

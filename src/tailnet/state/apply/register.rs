@@ -166,8 +166,8 @@ pub(super) fn create(
         expiry_switch: None,
         rejected: false,
         rejected_routes: Default::default(),
+        given_name: txn.choose_name(&names::sanitize(&machine.hostinfo.hostname), &options.owner),
         owner: options.owner,
-        given_name: txn.choose_name(&names::sanitize(&machine.hostinfo.hostname)),
         renamed: false,
         ipv4: nodes::allocate_v4(txn, address_seed.seed, address_seed.v4_pools)?,
         ipv6: nodes::allocate_v6(txn, address_seed.seed)?,
@@ -334,9 +334,11 @@ pub(super) fn check_key(txn: &Transaction, key: &PreAuthKey) -> Result<(), Refus
     if key.used && !key.reusable {
         return Err(Refused::AuthKeyUsed);
     }
-    match key.owner {
-        Owner::User(user) => super::users::check_enabled(txn, user),
-        Owner::Tags(_) => Ok(()),
+    match &key.owner {
+        Owner::User(user) => {
+            super::users::check_enabled(txn, *user).and(super::provider::check_key(txn, *user, key.id))
+        }
+        Owner::Tags(tags) => super::retired_tags::check_key(txn, tags, key.id),
     }
 }
 

@@ -58,7 +58,9 @@ pub(super) fn approve(
     if policy_version != txn.policy_version() || node.owner != *owner {
         return Err(Refused::Stale);
     }
-    let all = &node.approved_routes | &(&normalize(routes) - &node.rejected_routes);
+    let mut added = &normalize(routes) - &node.rejected_routes;
+    added.retain(|route| !txn.has_feature_format() || !node.overlaps_rejected_route(route));
+    let all = &node.approved_routes | &added;
     set_approved(txn, id, &all)
 }
 
@@ -123,8 +125,7 @@ pub(super) fn elect(txn: &mut Transaction) {
 fn choose(txn: &Transaction, route: IpNet, old: Option<NodeId>) -> Option<NodeId> {
     let routers: Vec<NodeId> = members(&txn.indexes.router, route).collect();
     let old = old.filter(|old| routers.contains(old));
-    let has_access = |id: &NodeId| txn.node(*id).is_some_and(|node| txn.node_access(node, txn.now()).is_granted());
-    let is_valid = |id: &NodeId| has_access(id) && !txn.is_locked_out(*id);
+    let is_valid = |id: &NodeId| txn.node(*id).is_some_and(|node| txn.authorize(node, txn.now()).is_ok());
     let serves = |id: &NodeId| txn.is_reached(*id) && is_valid(id);
     // The online status of a plain WireGuard peer is unknown.
     let is_wireguard = |id: &NodeId| txn.node(*id).is_some_and(|node| node.wireguard.is_some());

@@ -54,7 +54,7 @@ pub(super) fn merge_hostinfo(txn: &mut Transaction, id: NodeId, reported: &Hosti
     }
     let (base, old_base) = (names::sanitize(&merged.hostname), names::sanitize(&old.hostname));
     let keeps_name = node.renamed || base == old_base || base == node.given_name;
-    let given_name = if keeps_name { node.given_name.clone() } else { txn.choose_name(&base) };
+    let given_name = if keeps_name { node.given_name.clone() } else { txn.choose_name(&base, &node.owner) };
     txn.edit_node(id, |node| {
         node.hostinfo = merged;
         node.given_name = given_name;

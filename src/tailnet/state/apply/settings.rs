@@ -23,6 +23,11 @@ pub(super) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
             None => txn.delete::<StoredSettings>(key),
         }
     }
+    if let Some(Some(StoredValue::Json(records))) = edit.values.get("dns.extra_records")
+        && txn.has_feature_format()
+    {
+        super::dns::reserve_names(txn, records);
+    }
     txn.put::<SettingsVersion>((), edit.version + 1);
     Ok(Done::Nothing)
 }

@@ -83,7 +83,7 @@ pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool, by: &str
 /// Checks that both ends of the session have access to the tailnet.
 fn check_access(txn: &Transaction, check: &SshCheck) -> Result<(), Refused> {
     let mut nodes = [check.source, check.destination].into_iter().filter_map(|id| txn.node(id));
-    match nodes.find(|node| !txn.node_access(node, txn.now()).is_granted()) {
+    match nodes.find(|node| txn.authorize_write(node, txn.now()).is_err()) {
         Some(node) if txn.has_strict_access() => Err(Refused::Conflict(format!(
             "node {} ({}) has no access to the tailnet: restore its access, then connect again",
             node.id, node.given_name

@@ -22,6 +22,29 @@ pub(super) struct Transaction<'a> {
     /// Indexed by stored key.
     written: BTreeMap<Vec<u8>, WrittenRecord>,
     touched: WriteSet,
+    /// Who proposed the command. Only the rules of format 11 and later may depend on it.
+    pub caller: Caller,
+}
+
+/// The kinds of callers that the state's rules distinguish.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Caller {
+    Admin,
+    /// An API caller with a lower role or limited scopes.
+    Operator,
+    /// A node, a member or one of the cluster's own tasks.
+    Other,
+}
+
+impl Caller {
+    pub fn of(origin: Option<&Origin>, credential: Option<&Credential>) -> Self {
+        match origin.and_then(|origin| origin.actor.as_ref()) {
+            // Callers on the Unix socket have no credential.
+            Some(Actor::Operator(_)) if credential.is_none_or(Credential::is_admin) => Self::Admin,
+            Some(Actor::Operator(_)) => Self::Operator,
+            Some(Actor::Member(_) | Actor::Tagged(_)) | None => Self::Other,
+        }
+    }
 }
 
 /// A written record's original and current value. `None` means that the record is absent.
@@ -53,7 +76,7 @@ impl<'a> Transaction<'a> {
     pub fn begin(state: &'a mut State, index: u64, time: Time, format: u32) -> Self {
         let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock).next(index, time, format);
         let (undo, written, touched) = Default::default();
-        let mut txn = Self { state, undo, index, clock, written, touched };
+        let mut txn = Self { state, undo, index, clock, written, touched, caller: Caller::Other };
         txn.advance_clock();
         txn
     }
@@ -137,8 +160,12 @@ impl<'a> Transaction<'a> {
 
     /// Modifies an existing node.
     pub fn edit_node(&mut self, id: NodeId, edit: impl FnOnce(&mut Node)) -> Result<(), Refused> {
-        let mut node = Node::clone(self.node(id).ok_or(Refused::NodeNotFound)?);
+        let old = self.node(id).cloned().ok_or(Refused::NodeNotFound)?;
+        let mut node = Node::clone(&old);
         edit(&mut node);
+        if node.given_name != old.given_name {
+            super::former_names::remember(self, &old);
+        }
         self.put::<Nodes>(id, node);
         Ok(())
     }
@@ -152,10 +179,18 @@ impl<'a> Transaction<'a> {
     }
 
     /// Returns a label for a host name that is not reserved, and that no other node, service or DNS record uses.
-    pub fn choose_name(&mut self, base: &str) -> String {
+    pub fn choose_name(&mut self, base: &str, owner: &Owner) -> String {
+        if self.is_former_holder(base, owner) && dns::is_only_target(self, base) && self.node_by_name(base).is_none() {
+            return base.into();
+        }
         let mut names = std::mem::take(&mut self.state.indexes.names);
         let is_taken = |name: &str| self.indexes.node_by_name.contains_key(name) || dns::is_unavailable(self, name);
-        let name = names.choose(base, is_taken);
+        let mut name = names.choose(base, is_taken);
+        // The cached suffixes apply to all owners, so they cannot skip these names.
+        if self.is_name_withheld(&name, owner) {
+            let mut numbered = (1..).map(|number| names::numbered(base, number));
+            name = numbered.find(|name| !is_taken(name) && !self.is_name_withheld(name, owner)).unwrap_or_default();
+        }
         self.state.indexes.names = names;
         name
     }

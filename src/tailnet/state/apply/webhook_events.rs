@@ -92,7 +92,12 @@ fn capture_node(txn: &mut Transaction, id: NodeId, actor: Option<&str>) {
     // Ticks only look ahead, so they would miss an expiry that moves into the period that they have already covered.
     if let Some(expiry) = new.expiry.filter(|_| !new.expired && new.expiry != old_expiry) {
         for webhook in subscribers(txn, NodeKeyExpiringInOneDay) {
-            if expiry <= txn.webhook_queue(webhook).expiry_reported_until {
+            let reported_until = txn.webhook_queue(webhook).expiry_reported_until;
+            // A client can shorten its expiry any number of times.
+            let is_repeat = txn.has_feature_format()
+                && actor.is_none()
+                && old_expiry.is_some_and(|old| expiry < old && old <= reported_until);
+            if expiry <= reported_until && !is_repeat {
                 report_expiring_key(txn, webhook, &new);
             }
         }

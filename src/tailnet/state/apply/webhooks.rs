@@ -6,7 +6,7 @@ use super::super::table::{
 };
 use super::super::*;
 use super::audit::{AuditEvent, event};
-use super::transaction::Transaction;
+use super::transaction::{Caller, Transaction};
 use super::webhook_events;
 use std::time::Duration;
 
@@ -134,8 +134,20 @@ fn notify(txn: &mut Transaction, id: u64, kind: WebhookEventKind) {
     edit_queue(txn, id, |_, queue| queue.retry_at = None);
 }
 
-/// Adds an event to an endpoint's queue. A full queue drops its oldest event.
+/// Adds an event to an endpoint's queue. A full queue drops its oldest event, unless a node or a member could have
+/// caused the new one. Such events also cannot fill more than half of a queue for one owner.
 pub(super) fn enqueue(txn: &mut Transaction, id: u64, event: WebhookEvent) {
+    if let WebhookSubject::Node { owner, .. } = &event.subject
+        && txn.has_feature_format()
+        && txn.caller == Caller::Other
+    {
+        let of_owner = txn.indexes.queued_node_events.get(&(id, owner.clone())).copied().unwrap_or(0);
+        if of_owner >= MAX_WEBHOOK_BACKLOG / 2 || txn.webhook_queue(id).pending() >= MAX_WEBHOOK_BACKLOG {
+            return edit_queue(txn, id, |txn, queue| {
+                (queue.dropped, queue.last_dropped) = (queue.dropped + 1, Some(txn.now()));
+            });
+        }
+    }
     append::<WebhookEvents>(txn, id, event);
 }
 

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 /// The first format with [`FeatureCommand`]s and the rules of 0.4.0.
 pub const FEATURE_FORMAT: u32 = 11;
 
-/// A change that the server makes on its own, so it has neither an audit entry nor an idempotency key. It is stored
-/// like a [`Command`], and the two must not have a variant name in common.
+/// A command of format 11 or later. Except for [`Self::AsCaller`], these have neither an audit entry nor an idempotency
+/// key. They are stored like a [`Command`], and the two must not have a variant name in common.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr, strum::VariantNames)]
 pub enum FeatureCommand {
     /// Moves cluster time back to the proposal's time.
@@ -23,6 +23,10 @@ pub enum FeatureCommand {
     RecordLoginUrl { node: NodeId, is_former: bool },
     /// Lets a pending login retag or untag a tagged node on its machine, instead of creating a new node.
     PermitTakeover { node: NodeId, permit: TakeoverPermit },
+    /// Records a replica's identity providers.
+    ReportProviders(ProviderReport),
+    /// Applies a command if the credential of its request is still valid.
+    AsCaller { credential: Credential, command: Box<Command> },
 }
 
 /// Any command in the log.
@@ -49,7 +53,9 @@ impl FeatureCommand {
             | Self::ReportConditions { .. }
             | Self::FlagDuplicate { .. }
             | Self::RecordLoginUrl { .. }
-            | Self::PermitTakeover { .. } => 11,
+            | Self::PermitTakeover { .. }
+            | Self::ReportProviders(_)
+            | Self::AsCaller { .. } => 11,
         }
     }
 }
@@ -67,6 +73,7 @@ impl AnyCommand {
     pub fn name(&self) -> &'static str {
         match self {
             Self::Core(command) => command.name(),
+            Self::Feature(FeatureCommand::AsCaller { command, .. }) => command.name(),
             Self::Feature(command) => command.into(),
         }
     }
@@ -117,9 +124,7 @@ impl State {
     pub fn apply_any(&mut self, index: u64, proposal: AnyProposal) -> Applied {
         match proposal.with_command(()) {
             (header, AnyCommand::Core(command)) => self.apply(index, &header.with_command(command).0),
-            (header, AnyCommand::Feature(command)) => {
-                apply::apply_feature(self, index, &header.with_command(command).0)
-            }
+            (header, AnyCommand::Feature(command)) => apply::apply_feature(self, index, header, command),
         }
     }
 

@@ -109,8 +109,7 @@ impl State {
         if !self.host_approval(&service.name, node).is_some_and(HostApproval::is_approved) {
             return HostHealth::NotApproved;
         }
-        if !self.node(node).is_some_and(|node| self.applied_node_access(node).is_granted()) || self.is_locked_out(node)
-        {
+        if self.node(node).is_none_or(|node| self.authorize_applied(node).is_err()) {
             return HostHealth::NoAccess;
         }
         match self.advertised_service(node, &service.name) {

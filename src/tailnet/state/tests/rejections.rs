@@ -104,3 +104,17 @@ fn host_count_matches_the_list() {
         assert_eq!((hosts, world.state.unapproved_host_count(status)), (vec![expected], 1));
     }
 }
+
+#[test]
+fn routes_that_overlap_a_rejection_are_not_approved_automatically() {
+    let nets = |text: &str| text.split(' ').map(|net| net.parse().unwrap()).collect::<BTreeSet<ipnet::IpNet>>();
+    let mut world = World::new();
+    let routes = nets("10.1.0.0/24 10.1.0.0/25 10.1.0.128/25 10.1.0.0/16 10.2.0.0/24 0.0.0.0/0 ::/0");
+    let (owner, mut router) = (Owner::User(UserId(1)), registration(1));
+    router.hostinfo.routable_ips = routes.iter().copied().collect();
+    world.key("router", owner.clone(), false, false);
+    let id = world.register("router", router);
+    world.ok(Command::DecideRoutes { id, routes: nets("10.1.0.0/24 ::/0"), approve: false });
+    world.ok(Command::ApproveRoutes { id, owner, routes, policy_version: 0 });
+    assert_eq!(world.get(id).approved_routes, nets("10.2.0.0/24"));
+}

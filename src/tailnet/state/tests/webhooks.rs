@@ -201,3 +201,30 @@ fn endpoints_are_limited() {
     }
     assert_eq!(world.state.webhooks_including_deleted().count(), 2 * MAX_WEBHOOKS);
 }
+
+#[test]
+fn node_cannot_evict_other_events() {
+    let mut world = World::new();
+    let id = world.node(1);
+    let Node { node_key, machine_key, .. } = *world.get(id);
+    world.ok(create(&["categoryTailnetManagement"]));
+    expire_in(&mut world, id, 3600);
+    world.tick();
+    for seconds in [3000, 2000, 1000] {
+        world.ok(Command::ShortenExpiry { node_key, machine_key, expiry: world.now + Duration::from_secs(seconds) });
+    }
+    assert_eq!(deliver(&mut world, 1), ["nodeKeyExpiringInOneDay"]);
+
+    world.ok(create_user("carol"));
+    world.key("reusable", Owner::User(UserId(1)), true, false);
+    world.checks_rows = false;
+    for _ in 0..=MAX_WEBHOOK_BACKLOG / 2 {
+        world.ok(Command::Logout { node_key, machine_key });
+        world.register("reusable", registration(1));
+    }
+    world.checks_rows = true;
+    world.ok(create_user("dave"));
+    let names = deliver(&mut world, 1);
+    assert_eq!((names.len(), names[0], names[5001]), (5002, "userCreated", "userCreated"));
+    assert_eq!(world.state.webhook_queue(1).dropped, 1);
+}

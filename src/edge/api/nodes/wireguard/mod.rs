@@ -137,7 +137,7 @@ async fn config(
     let policy = options.policies.in_force(&view);
     let mut sections = Vec::new();
     let mut owners = HashMap::new();
-    let clients = view.nodes().filter(|node| node.wireguard.is_none() && view.applied_node_access(node).is_granted());
+    let clients = view.nodes().filter(|node| node.wireguard.is_none() && view.authorize_applied(node).is_ok());
     for client in clients.filter(|client| policy.sees(client, peer)) {
         let (name, Masquerade { ipv4, ipv6 }) = (&client.given_name, settings.masquerade_of(client.id));
         let source = Masquerade { ipv4: ipv4.or(client.ipv4), ipv6: ipv6.or(client.ipv6) };

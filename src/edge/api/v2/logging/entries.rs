@@ -32,25 +32,29 @@ struct ConfigurationLog {
 /// A [`ConfigurationLog`] that is encoded while it is sent. The operation has no pages, and a full audit log amounts
 /// to tens of megabytes.
 pub struct StreamedLog {
-    tailnet: String,
+    view: Arc<quorumscale_state::State>,
     records: Vec<Arc<AuditRecord>>,
     filter: EntryFilter,
 }
 
 pub async fn list(filter: EntryFilter, ReadState(view): ReadState) -> StreamedLog {
     let records = view.audit_since(filter.start).take_while(|record| record.time < filter.end).cloned().collect();
-    StreamedLog { tailnet: view.base_domain().to_owned(), records, filter }
+    StreamedLog { view, records, filter }
 }
 
 impl IntoResponse for StreamedLog {
     fn into_response(self) -> Response {
-        let Self { tailnet, records, filter } = self;
+        let Self { view, records, filter } = self;
+        let tailnet = view.base_domain().to_owned();
         let empty = ConfigurationLog { version: FORMAT_VERSION, tailnet, logs: Vec::new() };
         let start = serde_json::to_vec(&empty).map(|json| json[..json.len() - END.len()].to_vec());
         let (mut records, mut separator) = (records.into_iter().peekable(), "");
         let chunks = from_fn(move || {
             records.peek()?;
-            let entries = records.by_ref().take(CHUNK).map(|record| LogEntry::new(record.time, LogEvent::of(&record)));
+            let entries = records
+                .by_ref()
+                .take(CHUNK)
+                .map(|record| LogEntry::new(record.time, LogEvent::with_details(&view, &record)));
             Some(entries.filter(|entry| filter.matches(&entry.event)).try_fold(Vec::new(), |mut chunk, entry| {
                 chunk.extend(std::mem::replace(&mut separator, ",").as_bytes());
                 serde_json::to_writer(&mut chunk, &entry).map(|()| chunk)

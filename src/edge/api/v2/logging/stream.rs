@@ -2,6 +2,7 @@
 
 use super::stream_request::{self, StreamRequest};
 use crate::Options;
+use crate::auth::{Permission, Principal};
 use crate::rest::body::Body;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
@@ -88,8 +89,13 @@ pub struct LogStreamStatus {
     rate_failed_requests: f64,
 }
 
-pub async fn show(ReadState(view): ReadState) -> Result<Json<LogStreamConfiguration>, ApiError> {
-    Ok(Json(configured(&view)?.config.clone().into()))
+pub async fn show(principal: Principal, ReadState(view): ReadState) -> Result<Json<LogStreamConfiguration>, ApiError> {
+    let mut config = LogStreamConfiguration::from(configured(&view)?.config.clone());
+    // Terraform must read back the URL that it wrote.
+    if !principal.has(Permission::ManageLogStream) {
+        config.url = quorumscale_util::redact::endpoint(&config.url);
+    }
+    Ok(Json(config))
 }
 
 pub async fn set(

@@ -21,7 +21,7 @@ impl World {
     async fn new() -> Self {
         let cluster = cluster();
         let replica = |url: &str| {
-            let issuer = Issuer::new(cluster.clone(), url.into());
+            let issuer = Issuer::new(cluster.clone(), url.into(), Default::default());
             router(&cluster, issuer.clone(), Limits::default()).merge(quorumscale_operations::id_token::router(issuer))
         };
         let world = Self { one: replica("https://one.example.com"), two: replica("https://two.example.com"), cluster };
@@ -83,6 +83,7 @@ async fn claims_describe_the_node() {
         "iss": "https://one.example.com", "sub": "laptop.tailnet.internal", "aud": "vault",
         "key": NodeKey([LAPTOP; 32]), "addresses": ["100.64.0.1", "fd7a:115c:a1e0::1"], "nid": 1, "node": "laptop",
         "domain": "one.example.com", "user": "one.example.com:alice", "uid": 1,
+        "unique_id": format!("node:1:{}", "01".repeat(16)),
     });
     assert_eq!(claims, expected);
     let tagged = world.claims(SERVER).await;

@@ -256,6 +256,11 @@ export const LABELS = {
     manual: "reference/configuration#relays-and-logs",
     help: "Lets clients send their logs to Tailscale.",
   },
+  "id_tokens.subject": {
+    label: "Subject",
+    manual: "guides/id-tokens",
+    help: "Identifies a machine in its ID tokens by its DNS name, or by an ID that no other machine ever gets.",
+  },
   "outbound.allowed_networks": {
     label: "Allowed local networks",
     manual: "guides/webhooks#allowed-addresses",

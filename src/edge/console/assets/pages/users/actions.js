@@ -66,7 +66,7 @@ export async function enableUser(user) {
 /** @param {User} user */
 export async function disableUser(user) {
   const text =
-    "Their machines, auth keys and console sessions lose access, as do the API keys that they created in the console. Tagged machines are not affected.";
+    "Their machines, auth keys and console sessions lose access, as do the API keys that they own or created in the console. Tagged machines are not affected.";
   if (!(await confirm({ title: `Disable ${user.name}?`, text, action: "Disable user" }))) return;
   await request("POST", `/user/${user.id}/disable`);
   notify(`Disabled ${user.name}.`);

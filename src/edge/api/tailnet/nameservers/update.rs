@@ -8,14 +8,11 @@ use super::configuration::{
     normalize, strings,
 };
 use quorumscale_dns::exit_node_entry;
-use quorumscale_settings::{ChangeError, ChangeProblem, Changes, TailnetSettings};
+use quorumscale_settings::{ChangeError, ChangeProblem, Changes, MAX_NAMESERVERS, MAX_SEARCH_DOMAINS, TailnetSettings};
 use quorumscale_state::{DnsName, Nameserver, State as View};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The maximum number of name servers. Every full map includes them and the search domains.
-const MAX_NAMESERVERS: usize = 500;
-const MAX_SEARCH_PATHS: usize = 100;
 /// The maximum length of a name server's URL.
 const MAX_ADDRESS: usize = 255;
 
@@ -62,7 +59,7 @@ pub enum UpdateError {
     Duplicate(String),
     #[error("{0} name servers exceed the limit of {MAX_NAMESERVERS}: remove some")]
     TooManyNameservers(usize),
-    #[error("{0} search domains exceed the limit of {MAX_SEARCH_PATHS}: remove some")]
+    #[error("{0} search domains exceed the limit of {MAX_SEARCH_DOMAINS}: remove some")]
     TooManySearchPaths(usize),
 }
 
@@ -83,7 +80,7 @@ impl Update {
             }
         }
         let search_paths = self.search_paths.as_deref().unwrap_or_default();
-        if search_paths.len() > MAX_SEARCH_PATHS {
+        if search_paths.len() > MAX_SEARCH_DOMAINS {
             return Err(UpdateError::TooManySearchPaths(search_paths.len()));
         }
         check_domains(search_paths.iter())?;
@@ -168,7 +165,7 @@ fn check_domains<'d>(domains: impl Iterator<Item = &'d String>) -> Result<(), Up
     Ok(())
 }
 
-fn addresses(resolvers: &[DnsResolver]) -> Value {
+pub fn addresses(resolvers: &[DnsResolver]) -> Value {
     resolvers.iter().map(|resolver| resolver.address.as_str()).collect()
 }
 

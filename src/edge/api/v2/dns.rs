@@ -1,8 +1,5 @@
 //! The DNS operations. Each reads a part of the [`DnsConfiguration`], or replaces it with an [`Update`].
 
-mod configuration;
-mod update;
-
 use super::settings::refusal;
 use crate::Options;
 use crate::openapi::{Describe, Draft};
@@ -11,14 +8,14 @@ use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use crate::rest::schema;
+use crate::tailnet::nameservers::configuration::{DnsConfiguration, DnsFlags, DnsResolver};
+use crate::tailnet::nameservers::update::{NewResolver, Update};
 use axum::Json;
 use axum::extract::{FromRequest, Request, State};
-use configuration::{DnsConfiguration, DnsFlags, DnsResolver};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use update::{NewResolver, Update};
 
 /// Returns the operations on DNS settings.
 pub fn operations() -> Vec<Operation> {

@@ -1,0 +1,23 @@
+//! Attaches a request's credential to every command that the request writes, so that a handler cannot omit it.
+
+use quorumscale_state::{AnyCommand, Command, Credential, FeatureCommand};
+
+tokio::task_local! {
+    static CREDENTIAL: Credential;
+}
+
+/// Runs a request. The state machine rejects its audited commands if `credential` is no longer valid by then.
+pub fn with_credential<F: Future>(credential: Credential, request: F) -> impl Future<Output = F::Output> {
+    CREDENTIAL.scope(credential, request)
+}
+
+/// Adds the current request's credential, if `is_supported` returns true.
+pub(super) fn attach(command: Command, is_supported: impl FnOnce() -> bool) -> AnyCommand {
+    match CREDENTIAL.try_with(Credential::clone) {
+        // A note records something that has already happened.
+        Ok(credential) if !matches!(command, Command::Note(_)) && is_supported() => {
+            FeatureCommand::AsCaller { credential, command: Box::new(command) }.into()
+        }
+        _ => command.into(),
+    }
+}

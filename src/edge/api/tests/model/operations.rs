@@ -1,0 +1,131 @@
+//! Calls every declared operation as every role and scope. A new operation fails this test until it is listed here.
+
+use super::*;
+use crate::tests::access::example;
+use quorumscale_state::Role::{Admin, Auditor, Member, NetworkAdmin};
+
+/// The lowest role that may call each group of operations, and the scopes that allow it.
+type Rules = [(Role, &'static str, &'static str)];
+
+#[rustfmt::skip]
+const V1: &Rules = &[
+    (Member, "", "getConsoleSession signOut listUsers searchUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
+        expirePreAuthKey deletePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
+        getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus"),
+    (Auditor, "", "listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
+        verifyCluster listConsoleSessions getFunnel listFunnelNodes listInbox listApiKeys getIdTokenIssuer \
+        getLockStatus isLockEnabled listReservations listNodeAttributes getNodeClientUpdate getNodePeers \
+        listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
+        explainRoute explainService explainTag previewRules listPolicies getPolicyVersion diffPolicies getPolicy \
+        checkPolicy getSessionRecording listServices getService getDns listSettings listUserRoles"),
+    (NetworkAdmin, "", "approveRoutes rejectRoutes setApprovedRoutes setNodeAddresses reserveAddresses \
+        releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
+        approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
+        removeNameservers setBaseDomain changeSettings"),
+    (Admin, "", "createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \
+        getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
+        expireApiKey deleteApiKey deleteApiKeyById rotateIdTokenKey allowLockInit revokeLockInit setNodeAttribute \
+        deleteNodeAttribute enableNodeExpiry resetNodeName authApprove authReject registerNode debugCreateNode \
+        updateNodeClient setTags setNodeOwner approveNode backfillNodeIPs listPendingAuth addWireguardPeers \
+        parseWireguardFile import importSettings createUser renameUser disableUser enableUser deleteUser setUserRole"),
+];
+
+/// Members may call these for their own resources, but auditors and network admins may not call them at all.
+const SELF_SERVICE: &str = "createPreAuthKey expirePreAuthKey deletePreAuthKey deleteNode expireNode renameNode \
+    authRegister getAuthStatus";
+
+#[rustfmt::skip]
+const V2: &Rules = &[
+    (Auditor, "policy_file", "getACL validateACL previewACL"),
+    (NetworkAdmin, "policy_file", "setACL"),
+    (Auditor, "devices:posture_attributes", "getDevicePostureAttributes"),
+    (Admin, "devices:posture_attributes", "setCustomDevicePostureAttributes deleteCustomDevicePostureAttributes \
+        batchUpdateCustomDevicePostureAttributes"),
+    (Auditor, "devices:core", "listDevices getDevice getDeviceUpdateStatus"),
+    (NetworkAdmin, "devices:core", "setDeviceIp"),
+    (Admin, "devices:core", "deleteDevice authorizeDevice setDeviceName setDeviceTags setDeviceKey expireDeviceKey \
+        updateDeviceClient"),
+    (Auditor, "devices:routes", "getDeviceRoutes"),
+    (NetworkAdmin, "devices:routes", "setDeviceRoutes"),
+    (Auditor, "dns", "listDnsNameservers getDnsPreferences listDnsSearchPaths getSplitDns getDnsConfiguration"),
+    (NetworkAdmin, "dns", "setDnsNameservers setDnsPreferences setDnsSearchPaths setSplitDns updateSplitDns \
+        setDnsConfiguration"),
+    (Auditor, "auth_keys oauth_keys federated_keys", "listKeys"),
+    (Admin, "auth_keys oauth_keys federated_keys", "createKey"),
+    // The test passes the ID of an auth key.
+    (Auditor, "auth_keys", "getKey"),
+    (Admin, "auth_keys", "deleteKey"),
+    (Admin, "oauth_keys federated_keys", "updateKey"),
+    (Auditor, "logs:configuration:read", "listConfigurationAuditLogs"),
+    (Auditor, "log_streaming", "getLogStreamingConfiguration getLogStreamingStatus"),
+    (Admin, "log_streaming", "setLogStreamingConfiguration disableLogStreaming"),
+    (Auditor, "feature_settings", "getTailnetSettings"),
+    (Admin, "feature_settings", "updateTailnetSettings"),
+    (Auditor, "users", "listUsers getUser"),
+    (Admin, "users", "updateUserRole approveUser suspendUser restoreUser deleteUser"),
+    (Auditor, "webhooks", "listWebhooks getWebhook listWebhookDeliveries"),
+    (Admin, "webhooks", "createWebhook updateWebhook deleteWebhook testWebhook rotateWebhookSecret"),
+    (Auditor, "services", "listServices getService listVipServices getVipService"),
+    (NetworkAdmin, "services", "updateService deleteService updateVipService deleteVipService"),
+    // These need two scopes.
+    (Auditor, "", "listServiceHosts getServiceDeviceApproval listVipServiceHosts getVipServiceDeviceApproval"),
+    (NetworkAdmin, "services", "updateServiceDeviceApproval updateVipServiceDeviceApproval"),
+];
+
+fn lists(list: &str, item: &str) -> bool {
+    list.split(' ').any(|listed| listed == item)
+}
+
+fn allows(rights: Rights, is_v2: bool, id: &str) -> bool {
+    let rule = if is_v2 { V2 } else { V1 }.iter().find(|(.., ids)| lists(ids, id));
+    let (least, scopes, _) = rule.unwrap_or_else(|| panic!("add the operation {id} to the model"));
+    match rights {
+        Rights::Role(role) if lists(SELF_SERVICE, id) => matches!(role, Admin | Member),
+        Rights::Role(role) => role >= *least,
+        Rights::Scope("all") => is_v2,
+        Rights::Scope("all:read") => is_v2 && *least == Auditor,
+        Rights::Scope(scope) => lists(scopes, scope),
+    }
+}
+
+/// Returns a credential in a tailnet where user 1 owns node 1 and auth key 1.
+async fn credential(world: &World, rights: Rights) -> Secret {
+    let user = world.user("alice").await;
+    world.policy().await;
+    world.join("laptop", Owner::User(user)).await;
+    match rights {
+        Rights::Role(Member) => world.session_of(user).await.unwrap(),
+        Rights::Role(role) => world.api_key(json!({"role": role})).await,
+        Rights::Scope(scope) => {
+            let body = json!({"keyType": "client", "scopes": [scope], "tags": ["tag:web"]});
+            let client = world.api_key(json!({})).await.ok(&world.network(), "POST", KEYS, body).await;
+            token(&world.network(), &text(&client, "/key")).await.unwrap()
+        }
+    }
+}
+
+#[tokio::test]
+async fn every_operation_matches_the_model() {
+    let scopes: BTreeSet<_> = V2.iter().flat_map(|rule| rule.1.split_whitespace()).chain(["all", "all:read"]).collect();
+    let mut wrong = Vec::new();
+    for rights in Role::ALL.map(Rights::Role).into_iter().chain(scopes.into_iter().map(Rights::Scope)) {
+        let world = World::new();
+        let (secret, api) = (credential(&world, rights).await, world.network());
+        let all =
+            crate::VERSIONS.iter().flat_map(|version| (version.operations)().into_iter().map(|op| (version.root, op)));
+        let mut all: Vec<_> = all.collect();
+        all.sort_by_key(|(_, operation)| (operation.id == "signOut", operation.method == "DELETE"));
+        for (root, operation) in all {
+            let path = example(&operation.path.replace("{tailnet}", "-").replace("{serviceName}", "svc:a"));
+            let entries = world.cluster.view().audit().count();
+            // The body is malformed, because the permission is checked first.
+            let request = secret.request(operation.method.as_str(), &format!("{root}{path}")).body(Body::from("["));
+            let status = api.clone().oneshot(request.unwrap()).await.unwrap().status();
+            let is_refused = status == 403 && world.cluster.view().audit().count() == entries;
+            if status == 401 || is_refused == allows(rights, root == crate::v2::ROOT, operation.id) {
+                wrong.push(format!("{} as {rights:?}: {status}", operation.id));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}

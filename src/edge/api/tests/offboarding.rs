@@ -1,0 +1,111 @@
+//! Credentials stop working when their owner, identity provider or tag is removed.
+
+use super::callers::{Secret, sign_in, text};
+use super::*;
+use quorumscale_cluster::{WriteError, with_credential};
+use quorumscale_state::{ApiKeyId, Credential, FeatureCommand, Origin, ProviderReport, ProviderUser, Refused, Role};
+
+async fn works(world: &World, secret: &Secret) -> bool {
+    secret.call(&world.network(), "GET", "/node", Value::Null).await.status == 200
+}
+
+async fn auth_key(world: &World, body: Value) -> String {
+    text(&world.ok("POST", "/preauthkey", body).await, "/preAuthKey/key")
+}
+
+#[tokio::test]
+async fn api_key_ends_with_its_owner() {
+    for (owner, method, path) in [
+        ("carol", "POST", "/user/1/disable"),
+        ("carol", "DELETE", "/user/1"),
+        ("C@example.com", "POST", "/user/1/disable"),
+    ] {
+        let world = World::new();
+        let older = world.api_key(json!({"owner": owner})).await;
+        world.ok("POST", "/user", json!({"name": "carol", "email": "c@example.com"})).await;
+        let (key, unrelated) =
+            (world.api_key(json!({"owner": "carol"})).await, world.api_key(json!({"owner": "ci"})).await);
+        let derived = text(&key.ok(&world.network(), "POST", "/apikey", json!({})).await, "/apiKey");
+        let session = sign_in(&world.network(), &derived).await.unwrap();
+        key.ok(&world.network(), "POST", "/user/1/rename/caroline", Value::Null).await;
+        world.user("carol").await;
+
+        world.ok(method, path, Value::Null).await;
+        for secret in [older, key, Secret::Bearer(derived), session] {
+            assert!(!works(&world, &secret).await, "{owner}, {method} {path}: {secret:?}");
+        }
+        assert!(works(&world, &unrelated).await);
+    }
+}
+
+#[tokio::test]
+async fn write_is_rejected_if_its_credential_was_revoked_in_the_meantime() {
+    let world = World::new();
+    world.api_key(json!({})).await;
+    let id = world.user("alice").await;
+    let rename = |name: &str| {
+        let command = Command::RenameUser { id, name: name.into() };
+        let write = world.cluster.write_once(Origin::new("key", "192.0.2.1").into(), command);
+        with_credential(Credential::ApiKey(ApiKeyId(1), Role::Admin), write)
+    };
+    rename("early").await.unwrap();
+    world.ok("POST", "/apikey/expire", json!({"id": "1"})).await;
+    assert!(matches!(rename("late").await, Err(WriteError::Refused(Refused::CredentialRevoked))));
+    assert_eq!(world.cluster.view().user(id).unwrap().name, "early");
+}
+
+#[tokio::test]
+async fn removing_a_provider_ends_its_sessions_and_keys() {
+    const PROVIDER: &str = "https://id.example.com/";
+    let world = World::new();
+    let report = async |id, providers: &[&str], removed: &[&str]| {
+        let [providers, removed_everywhere] =
+            [providers, removed].map(|all| all.iter().map(ToString::to_string).collect());
+        let report = ProviderReport { replica: ReplicaId(id), providers, removed_everywhere };
+        world.cluster.write_feature(FeatureCommand::ReportProviders(report)).await.unwrap();
+    };
+    for id in [1, 2] {
+        world.cluster.write(Command::ReplicaUp(replica(id, 7))).await.unwrap();
+        report(id, &[PROVIDER], &[]).await;
+    }
+    let (name, email, display_name, profile_pic_url, shares_name) = Default::default();
+    let user = ProviderUser {
+        provider_id: format!("{PROVIDER}dana"),
+        name,
+        email,
+        display_name,
+        profile_pic_url,
+        shares_name,
+    };
+    world.cluster.write(Command::PutProviderUser(user)).await.unwrap();
+    let (session, key) =
+        (world.session_of(UserId(1)).await.unwrap(), auth_key(&world, json!({"user": "1", "reusable": true})).await);
+
+    report(1, &[], &[]).await;
+    assert!(works(&world, &session).await && world.log_in(1, &key).await.is_ok(), "another replica still uses it");
+    report(1, &[], &[PROVIDER]).await;
+    assert!(!works(&world, &session).await);
+    assert!(world.log_in(2, &key).await.unwrap_err().to_string().contains("identity provider"));
+    let view = world.cluster.view();
+    assert!(view.authorize_applied(view.node(NodeId(1)).unwrap()).is_ok());
+    world.log_in(3, &auth_key(&world, json!({"user": "1"})).await).await.unwrap();
+
+    report(1, &[PROVIDER], &[]).await;
+    assert!(world.log_in(2, &key).await.is_ok() && !works(&world, &session).await);
+}
+
+#[tokio::test]
+async fn removing_a_tag_suspends_its_keys() {
+    let world = World::new();
+    let undefined = auth_key(&world, json!({"aclTags": ["tag:never"]})).await;
+    let with_tag =
+        json!({"policy": "\u{feff}// tagOwners\n{\"TagOwners\": {\"tag:a\": [], \"tag:ci\" /**/ : [\"tag:a\"],},}"});
+    world.ok("PUT", "/policy", with_tag.clone()).await;
+    let key = auth_key(&world, json!({"aclTags": ["tag:a", "tag:ci"]})).await;
+    world.set_policy(json!({"tagOwners": {"tag:a": []}})).await;
+    world.set_policy(json!({"tagOwners": {"tag:a": [], "tag:b": []}})).await;
+    assert!(world.log_in(1, &key).await.unwrap_err().to_string().contains("tag:ci, which was removed"));
+    world.log_in(2, &undefined).await.unwrap();
+    world.ok("PUT", "/policy", with_tag).await;
+    world.log_in(1, &key).await.unwrap();
+}

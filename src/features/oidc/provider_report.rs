@@ -1,0 +1,32 @@
+//! Reports this replica's identity providers, so that the state notices when one is removed.
+
+use super::identity::id_prefixes;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::LiveConfig;
+use quorumscale_state::{FEATURE_FORMAT, FeatureCommand, ProviderReport};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// How often a report is repeated if the state lacks it, or still counts the providers of a removed replica.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Keeps the report up to date until the future is dropped.
+pub async fn report_providers(cluster: Cluster, mut config: LiveConfig) {
+    let (mut previous, mut applied) = (BTreeSet::new(), cluster.applied());
+    loop {
+        let providers: BTreeSet<_> =
+            config.borrow_and_update().oidc.iter().flat_map(|oidc| id_prefixes(&oidc.issuer)).collect();
+        // Only the cluster's settings change while a replica runs.
+        let report = ProviderReport { replica: cluster.id(), removed_everywhere: &previous - &providers, providers };
+        let is_due = cluster.view().needs_provider_report(&report);
+        let is_ready = cluster.view().replica(cluster.id()).is_some() && cluster.supports(FEATURE_FORMAT);
+        if !is_due || is_ready && cluster.write_feature(FeatureCommand::ReportProviders(report.clone())).await.is_ok() {
+            previous = report.providers;
+        }
+        tokio::select! {
+            Ok(()) = config.changed() => {}
+            Ok(()) = applied.changed(), if is_due && !is_ready => {}
+            () = tokio::time::sleep(INTERVAL) => {}
+        }
+    }
+}

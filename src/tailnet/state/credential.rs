@@ -1,0 +1,37 @@
+//! The credential behind a write. It is checked again when the write is applied, however long the request took.
+
+use super::access_token::{Grant, Token};
+use super::{ApiKeyId, Role, State, Time};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// A credential, with the role or scopes that it had when its request was authenticated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Credential {
+    ApiKey(ApiKeyId, Role),
+    Session(String, Role),
+    Token(Arc<Token>, Arc<Grant>),
+}
+
+impl Credential {
+    /// Returns true if the credential is still valid and still has the same permissions.
+    pub fn is_valid(&self, state: &State, now: Time) -> bool {
+        let (authority, role) = match self {
+            Self::Token(token, grant) => {
+                return token.is_valid_at(now) && token.grant(state).as_ref() == Some(&**grant);
+            }
+            Self::ApiKey(id, role) => (state.api_key(*id).and_then(|key| state.key_authority(key, now)), role),
+            Self::Session(id, role) => {
+                (state.console_session(id).and_then(|session| state.session_authority(session, now)), role)
+            }
+        };
+        authority.is_some_and(|authority| authority.role == *role)
+    }
+
+    pub(crate) fn is_admin(&self) -> bool {
+        match self {
+            Self::ApiKey(_, role) | Self::Session(_, role) => *role == Role::Admin,
+            Self::Token(_, grant) => grant.has_all_tags,
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! The user whom an API key's owner label names. The key works only while that user has access.
+
+use super::{ApiKey, State, User, UserId};
+
+impl User {
+    /// Returns true if an owner label is this user's name or email address.
+    pub(crate) fn has_label(&self, owner: &str) -> bool {
+        !owner.is_empty() && (owner.eq_ignore_ascii_case(&self.name) || owner.eq_ignore_ascii_case(&self.email))
+    }
+}
+
+impl State {
+    /// Returns the user who owns a key. The owner of a key from an earlier release is recorded when that user changes.
+    pub(crate) fn key_owner(&self, key: &ApiKey) -> Option<UserId> {
+        let recorded = self.tables.api_key_owners.get(&key.id.0).map(|user| **user);
+        recorded.or_else(|| Some(self.user_by_name(&key.owner)?.id)).filter(|_| self.has_feature_format())
+    }
+
+    /// Returns true if the key's owner is a user who has been disabled or deleted.
+    pub(crate) fn has_lost_owner(&self, key: &ApiKey) -> bool {
+        self.key_owner(key).is_some_and(|user| self.user(user).is_none_or(|user| user.is_disabled()))
+    }
+}

@@ -1,0 +1,105 @@
+//! Removes the secrets that people put in ordinary text: passwords and keys in URLs, and our own credentials.
+
+use serde_json::Value;
+use std::borrow::Cow;
+
+/// The placeholder for a secret.
+pub const REDACTED: &str = "(redacted)";
+
+/// The prefix of each kind of credential, and the length at which the text after it includes the secret part.
+const CREDENTIALS: [(&str, usize); 4] = [("privkey:", 16), ("qsjoin-", 16), ("hskey-", 42), ("tskey-", 30)];
+/// Parts of the names of query parameters whose values are secret.
+const SECRET_PARAMETERS: [&str; 9] = ["auth", "code", "credential", "key", "pass", "pwd", "secret", "sig", "token"];
+
+/// Returns text without its secrets.
+pub fn text(text: &str) -> Cow<'_, str> {
+    let mut text = after_each(text.into(), "://", url);
+    for (prefix, length) in CREDENTIALS {
+        text = after_each(text, prefix, |part| {
+            // An access token has a period between its claims and its MAC.
+            let has_period = part.starts_with("oauthtok-");
+            let after = part.trim_start_matches(|c: char| is_url_safe(c) || c == '.' && has_period);
+            if part.len() - after.len() >= length { format!("{REDACTED}{after}") } else { part.into() }
+        });
+    }
+    text
+}
+
+/// Removes the secrets from every string in a value.
+pub fn json(value: &mut Value) {
+    for_each_string(value, &mut |string| *string = text(string).into());
+}
+
+/// Calls `visit` for every string in a value.
+pub fn for_each_string(value: &mut Value, visit: &mut dyn FnMut(&mut String)) {
+    match value {
+        Value::String(string) => visit(string),
+        Value::Array(items) => items.iter_mut().for_each(|item| for_each_string(item, visit)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| for_each_string(field, visit)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+/// Like [`text`], for the URL of a service that may expect its key as a path segment or under any name.
+pub fn endpoint(url: &str) -> String {
+    const SHORTEST_KEY: usize = 20;
+    let url = text(url);
+    let (origin, path) = url.split_at(url.match_indices(['/', '?']).nth(2).map_or(url.len(), |(at, _)| at));
+    path.split_inclusive(['/', '?', '&', '=']).fold(origin.into(), |done: String, part| {
+        let value = part.trim_end_matches(['/', '?', '&', '=']);
+        done + if value.len() >= SHORTEST_KEY { REDACTED } else { value } + &part[value.len()..]
+    })
+}
+
+fn is_url_safe(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '-' || c == '_'
+}
+
+fn after_each<'t>(text: Cow<'t, str>, marker: &str, edit: impl Fn(&str) -> String) -> Cow<'t, str> {
+    let Some((first, rest)) = text.split_once(marker) else { return text };
+    rest.split(marker).fold(first.to_owned(), |done, part| done + marker + &edit(part)).into()
+}
+
+/// Redacts the URL, without its scheme, at the start of `text`.
+fn url(text: &str) -> String {
+    let end = text.find(|c: char| c.is_whitespace() || "\"\\".contains(c)).unwrap_or(text.len());
+    let (url, rest) = text.split_at(text[..end].trim_end_matches([':', ';', ',']).len());
+    let (location, query) = url.split_at(url.find('?').unwrap_or(url.len()));
+    let mut result = match location.split('/').next().and_then(|authority| authority.rfind('@')) {
+        // Without a password, the user name is usually a token.
+        Some(at) => {
+            let user = location[..at].find(':').map_or("", |colon| &location[..=colon]);
+            format!("{user}{REDACTED}{}", &location[at..])
+        }
+        None => location.into(),
+    };
+    let is_secret = |name: &str| SECRET_PARAMETERS.iter().any(|part| name.to_ascii_lowercase().contains(part));
+    let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
+        Some((name, _)) if is_secret(name) => format!("{name}={REDACTED}"),
+        _ => parameter.into(),
+    });
+    result += &parameters.collect::<Vec<_>>().join("&");
+    result + rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn removes_only_secrets() {
+        let secret = "0123456789ab".repeat(4);
+        for template in [
+            "cannot read https://bob:*@maps.example.com/a@b: refused",
+            "[\"https://*@example.com\",\"http://example.com?v=1&API_Key=*\"]",
+            "now https://example.com/map?X-Amz-Signature=*; before hskey-*.",
+            "open https://example.com/register/hskey-authreq-0123456789abcdef01234567?user=a@example.com",
+        ] {
+            let expected = template.replace('*', REDACTED);
+            assert_eq!(text(&template.replace('*', &secret)), expected);
+            assert_eq!(text(&expected), expected);
+        }
+        let url = "https://collectors.logs.example.com/receiver/*?k=*&index=vpn";
+        assert_eq!(endpoint(&url.replace('*', &secret)), url.replace('*', REDACTED));
+    }
+}
