@@ -19,6 +19,7 @@ pub mod supervisor;
 pub mod text_file;
 pub mod time;
 pub mod timer_coalescing;
+pub mod tls;
 pub mod udp;
 
 pub use built::Built;

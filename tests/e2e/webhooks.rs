@@ -240,3 +240,20 @@ async fn console_manages_webhooks() {
     browser.press("Delete").await;
     browser.shows("No webhooks yet", TIMEOUT).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rejected_events_do_not_block_later_ones() {
+    let cluster = start(1).await;
+    let selective = subscribe(&cluster, "--events userCreated").await;
+    let broken = subscribe(&cluster, "--events userCreated").await;
+    selective.log().behavior = Behavior::Reject("unwanted");
+    broken.log().behavior = Behavior::Reject("");
+    for name in ["unwanted1", "unwanted2", "alice"] {
+        cluster.create_user(1, name);
+    }
+    assert_eq!(selective.event("userCreated").await["data"]["user"], "alice");
+    let status = |index: usize| cluster.json(1, &["webhooks", "list"])[index]["status"].clone();
+    eventually("the skipped events are counted", TIMEOUT, || status(0)["droppedEvents"] == 2).await;
+    eventually("later events were tried", TIMEOUT, || broken.log().requests >= 5).await;
+    assert_eq!(status(1)["droppedEvents"], 0);
+}

@@ -3,8 +3,8 @@
 use super::error::RequestError;
 use super::url::Url;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
-use quorumscale_util::http_client::{client_config, roots_with, the_machines_roots};
-use rustls::{ClientConfig, RootCertStore};
+use quorumscale_util::tls::TrustStore;
+use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -89,15 +89,17 @@ impl Connector {
 
     fn tls(&self) -> Result<ClientConfig, RequestError> {
         if self.insecure {
-            let mut config = client_config(RootCertStore::empty());
+            let mut config = TrustStore::default().client_config();
             let verifier = CertificateVerifier::new(config.crypto_provider(), |_, _| Ok(()));
             config.dangerous().set_certificate_verifier(Arc::new(verifier));
             return Ok(config);
         }
         let roots = match &self.roots {
-            Some(path) => roots_with(path).map_err(|error| RequestError::Roots { path: path.clone(), error })?,
-            None => the_machines_roots(),
+            Some(path) => {
+                TrustStore::with_file(path).map_err(|error| RequestError::Roots { path: path.clone(), error })?
+            }
+            None => TrustStore::system(),
         };
-        Ok(client_config(roots))
+        Ok(roots.client_config())
     }
 }

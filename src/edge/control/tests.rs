@@ -78,11 +78,9 @@ async fn connection_identifies_machine() {
 async fn unsupported_endpoints_return_errors() {
     let server = server().await;
     let client = server.connect(&PrivateKey::generate()).await;
-    for (path, feature) in [("audit-log", "client audit logs"), ("c2n", "c2n requests from clients")] {
-        let (status, text) = client.send("POST", &format!("/machine/{path}"), "{}").await;
-        assert_eq!(status, StatusCode::NOT_IMPLEMENTED, "{path}");
-        assert_eq!(text, format!("this control server does not support {feature}\n"), "{path}");
-    }
+    let (status, text) = client.send("POST", "/machine/c2n", "{}").await;
+    assert_eq!(status, StatusCode::NOT_IMPLEMENTED);
+    assert_eq!(text, "this control server does not support c2n requests from clients\n");
     assert_eq!(client.send("POST", "/machine/update-health", "{}").await.0, StatusCode::NO_CONTENT);
     for path in ["/machine/tka/unknown", "/machine/webclient/init/1/to/2", "/machine", "/key", "/"] {
         assert_eq!(client.send("GET", path, "").await.0, StatusCode::NOT_FOUND, "{path}");

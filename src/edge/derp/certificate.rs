@@ -95,7 +95,7 @@ impl Certificate {
 
     /// Returns the TLS configuration for [`super::serve_relay`]: TLS 1.2 and 1.3, HTTP/1.1.
     pub fn server_config(&self) -> Result<Arc<rustls::ServerConfig>, CertificateError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = quorumscale_util::tls::server_provider();
         let mut config = rustls::ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()

@@ -21,36 +21,79 @@ const DEFAULT_USER: &str = "user";
 pub enum CollectorError {
     #[error("cannot reach the collector: {0}")]
     Request(#[from] RequestError),
+    /// Includes the delay from `Retry-After`.
     #[error("the collector returned {0}: {remedy}", remedy = remedy(*.0))]
-    Status(StatusCode),
+    Status(StatusCode, Duration),
 }
 
-/// Posts a batch, and succeeds if the collector returns a 2xx status.
-pub async fn send(
-    client: &HttpClient,
-    url: &str,
-    config: &LogStreamConfig,
-    token: &str,
-    body: Bytes,
-) -> Result<(), CollectorError> {
-    let mut request = Request::post(url)
-        .header(header::AUTHORIZATION, authorization(&config.user, token)?)
-        .header(header::CONTENT_TYPE, "application/json");
-    match config.compression {
-        LogCompression::None => {}
-        LogCompression::Gzip => request = request.header(header::CONTENT_ENCODING, "gzip"),
-        LogCompression::Zstd => request = request.header(header::CONTENT_ENCODING, "zstd"),
+/// What is remembered between the requests to a collector.
+pub struct Collector {
+    scheme: Scheme,
+    /// A GUID, which Splunk requires if the token uses indexer acknowledgment.
+    channel: String,
+}
+
+/// Splunk accepts both schemes. Vector and Fluent Bit only accept `Splunk`, and web servers only `Basic`.
+#[derive(Clone, Copy)]
+enum Scheme {
+    Basic,
+    Splunk,
+}
+
+impl Collector {
+    pub fn new() -> Self {
+        let id = format!("{:032x}", rand::random::<u128>());
+        Self { scheme: Scheme::Basic, channel: [&id[..8], &id[8..12], &id[12..16], &id[16..20], &id[20..]].join("-") }
     }
-    let request = request.body(Full::new(body)).map_err(RequestError::InvalidRequest)?;
-    match client.stream(request, TIMEOUT).await?.status() {
-        status if status.is_success() => Ok(()),
-        status => Err(CollectorError::Status(status)),
+
+    /// Posts a batch, and succeeds if the collector returns a 2xx status. Starts with the scheme that last worked.
+    pub async fn send(
+        &mut self,
+        client: &HttpClient,
+        url: &str,
+        config: &LogStreamConfig,
+        token: &str,
+        body: Bytes,
+    ) -> Result<(), CollectorError> {
+        let request = |scheme| {
+            let request = Request::post(url)
+                .header(header::AUTHORIZATION, authorization(scheme, &config.user, token)?)
+                .header("X-Splunk-Request-Channel", &self.channel)
+                .header(header::CONTENT_TYPE, "application/json");
+            let request = match config.compression {
+                LogCompression::None => request,
+                LogCompression::Gzip => request.header(header::CONTENT_ENCODING, "gzip"),
+                LogCompression::Zstd => request.header(header::CONTENT_ENCODING, "zstd"),
+            };
+            request.body(Full::new(body.clone())).map_err(RequestError::InvalidRequest)
+        };
+        let mut scheme = self.scheme;
+        let mut response = client.stream(request(scheme)?, TIMEOUT).await?;
+        if matches!(response.status().as_u16(), 400 | 401 | 403) {
+            scheme = match scheme {
+                Scheme::Basic => Scheme::Splunk,
+                Scheme::Splunk => Scheme::Basic,
+            };
+            let second = client.stream(request(scheme)?, TIMEOUT).await?;
+            // Report the response that got past authentication, if one did.
+            if !matches!(second.status().as_u16(), 401 | 403) {
+                response = second;
+            }
+        }
+        if !response.status().is_success() {
+            return Err(CollectorError::Status(response.status(), response.retry_after()));
+        }
+        self.scheme = scheme;
+        Ok(())
     }
 }
 
-fn authorization(user: &str, token: &str) -> Result<HeaderValue, RequestError> {
+fn authorization(scheme: Scheme, user: &str, token: &str) -> Result<HeaderValue, RequestError> {
     let credentials = Sensitive::new(format!("{}:{token}", if user.is_empty() { DEFAULT_USER } else { user }));
-    let text = Sensitive::new(format!("Basic {}", BASE64.encode(credentials.as_bytes())));
+    let text = Sensitive::new(match scheme {
+        Scheme::Basic => format!("Basic {}", BASE64.encode(credentials.as_bytes())),
+        Scheme::Splunk => format!("Splunk {token}"),
+    });
     let mut value = HeaderValue::from_str(&text).map_err(|_| RequestError::InvalidCredential)?;
     value.set_sensitive(true);
     Ok(value)

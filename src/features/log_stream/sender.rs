@@ -3,7 +3,7 @@
 use crate::SEALED_FOR;
 use crate::batch::{Batch, MAX_ENTRIES};
 use crate::bucket::{self, InvalidBucket};
-use crate::collector::{self, CollectorError};
+use crate::collector::{self, Collector, CollectorError};
 use bytes::Bytes;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_s3::{S3Client, S3Error};
@@ -44,6 +44,7 @@ enum SendError {
 pub struct Sender {
     cluster: Cluster,
     outbound: Outbound,
+    collector: Collector,
     /// The result of the last request, until it has been written. Nothing is sent in the meantime, so a cluster that
     /// rejects writes doesn't flood the destination with duplicates.
     unrecorded: Option<LogStreamEdit>,
@@ -53,7 +54,7 @@ pub struct Sender {
 
 impl Sender {
     pub fn new(cluster: Cluster, outbound: Outbound) -> Self {
-        Self { cluster, outbound, unrecorded: None, retry: None }
+        Self { cluster, outbound, collector: Collector::new(), unrecorded: None, retry: None }
     }
 
     pub async fn run(mut self) {
@@ -113,18 +114,22 @@ impl Sender {
     fn schedule_retry(&mut self, stream: &LogStream, error: &SendError) -> LogStreamEdit {
         let earlier_attempts = stream.progress.failure.as_ref().map_or(0, |failure| failure.attempts);
         let delay = Duration::from_secs(2_u64.saturating_pow(earlier_attempts)).min(MAX_RETRY_DELAY);
+        let delay = match error {
+            SendError::Collector(CollectorError::Status(_, requested)) => delay.max(*requested),
+            _ => delay,
+        };
         self.retry = Some((stream.version, Instant::now() + delay));
         let error: String = error.to_string().chars().filter(|c| !c.is_control()).take(MAX_ERROR).collect();
         tracing::warn!(destination = %stream.config.destination, error, retry_in = ?delay, "log streaming failed");
         LogStreamEdit::Failed { version: stream.version, error }
     }
 
-    async fn send(&self, config: &LogStreamConfig, body: Bytes) -> Result<(), SendError> {
+    async fn send(&mut self, config: &LogStreamConfig, body: Bytes) -> Result<(), SendError> {
         let secret = self.cluster.unseal(SEALED_FOR, &config.sealed_secret).ok_or(SendError::Secret)?;
         let secret = Sensitive::new(String::from_utf8_lossy(&secret).into_owned());
         match &config.destination {
             LogDestination::Splunk { url } => {
-                Ok(collector::send(&self.outbound.client(LIMITS), url, config, &secret, body).await?)
+                Ok(self.collector.send(&self.outbound.client(LIMITS), url, config, &secret, body).await?)
             }
             LogDestination::S3(bucket) => self.upload(bucket, config, secret, body).await,
         }

@@ -21,6 +21,7 @@ use std::time::Duration;
 #[derive(Default)]
 struct Received {
     status: StatusCode,
+    required_authorization: Option<&'static str>,
     requests: Vec<(Parts, Bytes)>,
 }
 
@@ -88,8 +89,9 @@ async fn receive(State(received): State<Arc<Mutex<Received>>>, request: Request)
     let (parts, body) = request.into_parts();
     let body = axum::body::to_bytes(body, 1_000_000).await.unwrap();
     let mut received = received.lock().unwrap();
+    let is_authorized = received.required_authorization.is_none_or(|value| parts.headers["authorization"] == value);
     received.requests.push((parts, body));
-    received.status
+    if is_authorized { received.status } else { StatusCode::UNAUTHORIZED }
 }
 
 fn lines(body: &[u8]) -> Vec<Value> {
@@ -217,4 +219,16 @@ async fn guard_applies_to_both_destinations() {
         let error = fixture.progress().failure.unwrap().error;
         assert!(error.contains("outbound.allowed_networks") && !error.contains("hunter2"), "{error}");
     }
+}
+
+#[tokio::test]
+async fn authentication_scheme_is_detected_once() {
+    let mut fixture = Fixture::new().await;
+    fixture.received.lock().unwrap().required_authorization = Some("Splunk hunter2");
+    fixture.configure(fixture.collector()).await;
+    assert_eq!(fixture.send().await.len(), 2);
+    assert!(fixture.progress().failure.is_none());
+    fixture.add_entries(MAX_ENTRIES, "").await;
+    let [(request, _)] = &fixture.send().await[..] else { panic!("expected one request") };
+    assert_eq!(request.headers["x-splunk-request-channel"].len(), 36);
 }

@@ -14,6 +14,7 @@ enum Algorithm {
     Rsa(&'static str),
     EcP256,
     EcP384,
+    EcP521,
     Ed25519,
 }
 
@@ -74,6 +75,7 @@ impl Algorithm {
         match name {
             "ES256" => Some(Self::EcP256),
             "ES384" => Some(Self::EcP384),
+            "ES512" => Some(Self::EcP521),
             "EdDSA" => Some(Self::Ed25519),
             name => RSA.into_iter().find(|rsa| *rsa == name).map(Self::Rsa),
         }
@@ -84,6 +86,7 @@ impl Algorithm {
             Self::Rsa(_) => key.kty == "RSA",
             Self::EcP256 => key.kty == "EC" && key.crv == "P-256",
             Self::EcP384 => key.kty == "EC" && key.crv == "P-384",
+            Self::EcP521 => key.kty == "EC" && key.crv == "P-521",
             Self::Ed25519 => key.kty == "OKP" && key.crv == "Ed25519",
         }
     }
@@ -146,6 +149,7 @@ impl Key {
             }
             Algorithm::EcP256 => with(&signature::ECDSA_P256_SHA256_FIXED, &point(&number(&self.x), &number(&self.y))),
             Algorithm::EcP384 => with(&signature::ECDSA_P384_SHA384_FIXED, &point(&number(&self.x), &number(&self.y))),
+            Algorithm::EcP521 => verify_p521(&number(&self.x), &number(&self.y), message, signature).is_ok(),
             Algorithm::Ed25519 => with(&signature::ED25519, &number(&self.x)),
         }
     }
@@ -161,6 +165,15 @@ fn rsa(name: &str) -> &'static RsaParameters {
         "PS512" => &signature::RSA_PSS_2048_8192_SHA512,
         _ => &signature::RSA_PKCS1_2048_8192_SHA256,
     }
+}
+
+/// Verifies an ES512 signature, which `ring` doesn't support.
+fn verify_p521(x: &[u8], y: &[u8], message: &[u8], signature: &[u8]) -> Result<(), p521::ecdsa::Error> {
+    use p521::ecdsa::signature::Verifier;
+    use p521::ecdsa::{Signature, VerifyingKey};
+    // Half of all coordinates start with a zero byte, which some issuers omit.
+    let padded = |number: &[u8]| [&vec![0; 66_usize.saturating_sub(number.len())], number].concat();
+    VerifyingKey::from_sec1_bytes(&point(&padded(x), &padded(y)))?.verify(message, &Signature::from_slice(signature)?)
 }
 
 /// Encodes an uncompressed point (SEC 1, section 2.3.3).
@@ -183,7 +196,7 @@ mod tests {
     fn verifies_vectors_for_each_algorithm() {
         let (keys, vectors) = vectors();
         let tokens = vectors["tokens"].as_object().unwrap();
-        assert_eq!(tokens.len(), 9);
+        assert_eq!(tokens.len(), 10);
         for (name, token) in tokens {
             let token = token.as_str().unwrap();
             assert_eq!(keys.verify(token, |_| true).unwrap(), br#"{"sub":"7"}"#, "{name}");

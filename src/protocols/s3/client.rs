@@ -2,21 +2,16 @@
 //! depend on their size.
 
 use super::error::Cause;
+use super::payload::Payload;
 use super::{S3Error, S3Location, S3Url};
 use bytes::Bytes;
-use futures::TryStreamExt;
 use http::{Method, Request, header};
-use http_body_util::combinators::UnsyncBoxBody;
-use http_body_util::{BodyExt, Full, StreamBody};
-use hyper::body::Frame;
 use quorumscale_util::http_client::{HttpClient, RequestLimits, StreamingResponse};
-use rusty_s3::actions::ListObjectsV2;
+use rusty_s3::actions::{ListObjectsV2, ListObjectsV2Response};
 use rusty_s3::{Bucket, Credentials, S3Action};
-use std::io;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tokio_util::io::ReaderStream;
 
 /// The timeout for a response, and for each part of a download. The size limit fits a listing of
 /// 1,000 long keys.
@@ -30,10 +25,7 @@ const MAX_PAGES: usize = 100;
 const PAGE: usize = 1000;
 /// How long a signature is valid. It is checked when the request arrives.
 const VALIDITY: Duration = Duration::from_secs(15 * 60);
-/// The size of the parts in which a file is read for an upload.
-const UPLOAD_PART: usize = 64 << 10;
-
-type Body = UnsyncBoxBody<Bytes, io::Error>;
+const CONTENT_MD5: &str = "content-md5";
 
 /// A client for one bucket.
 pub struct S3Client {
@@ -80,7 +72,7 @@ impl S3Client {
                     action.with_continuation_token(token);
                 }
                 let response = self.send(Method::GET, action.sign(VALIDITY).as_str(), None).await?;
-                let page = ListObjectsV2::parse_response(&text(response).await?).map_err(|_| Cause::NotS3)?;
+                let page = parse_listing(&text(response).await?).ok_or(Cause::NotS3)?;
                 let found = page.contents.iter().filter_map(|object| object.key.strip_prefix(directory.key()));
                 names.extend(found.take(PAGE).map(str::to_owned));
                 token = page.next_continuation_token;
@@ -99,19 +91,15 @@ impl S3Client {
         if size > MAX_OBJECT {
             return Err(self.error("upload to", prefix, Cause::TooLarge));
         }
-        let url = self.bucket.put_object(Some(&self.credentials), prefix.join(name).key()).sign(VALIDITY);
-        let body = StreamBody::new(ReaderStream::with_capacity(file, UPLOAD_PART).map_ok(Frame::data)).boxed_unsync();
-        let sent = self.send(Method::PUT, url.as_str(), Some((body, size))).await;
-        sent.map(drop).map_err(|cause| self.error("upload to", prefix, cause))
+        let sent =
+            async { self.put_object(&prefix.join(name), Payload::file(file, size).await.map_err(unreachable)?).await };
+        sent.await.map_err(|cause| self.error("upload to", prefix, cause))
     }
 
     /// Stores `content` as the object `name` under `prefix`.
     pub async fn put(&self, prefix: &S3Url, name: &str, content: Bytes) -> Result<(), S3Error> {
-        let url = self.bucket.put_object(Some(&self.credentials), prefix.join(name).key()).sign(VALIDITY);
-        let size = content.len() as u64;
-        let body: Body = Full::new(content).map_err(|never| match never {}).boxed_unsync();
-        let sent = self.send(Method::PUT, url.as_str(), Some((body, size))).await;
-        sent.map(drop).map_err(|cause| self.error("upload to", prefix, cause.of_write_only_key()))
+        let sent = self.put_object(&prefix.join(name), Payload::bytes(content)).await;
+        sent.map_err(|cause| self.error("upload to", prefix, cause.of_write_only_key()))
     }
 
     /// Sends the object to `parts`, and calls `progress` with the number of bytes so far. Stops
@@ -156,13 +144,19 @@ impl S3Client {
         }
     }
 
+    async fn put_object(&self, object: &S3Url, payload: Payload) -> Result<(), Cause> {
+        let mut action = self.bucket.put_object(Some(&self.credentials), object.key());
+        action.headers_mut().insert(CONTENT_MD5, payload.md5.clone());
+        self.send(Method::PUT, action.sign(VALIDITY).as_str(), Some(payload)).await.map(drop)
+    }
+
     /// Sends a request, and returns the response if it reports success.
-    async fn send(&self, method: Method, url: &str, body: Option<(Body, u64)>) -> Result<StreamingResponse, Cause> {
+    async fn send(&self, method: Method, url: &str, body: Option<Payload>) -> Result<StreamingResponse, Cause> {
         let mut request = Request::builder().method(method).uri(url);
-        if let Some((_, size)) = &body {
-            request = request.header(header::CONTENT_LENGTH, *size);
+        if let Some(Payload { size, md5, .. }) = &body {
+            request = request.header(header::CONTENT_LENGTH, *size).header(CONTENT_MD5, md5);
         }
-        let (body, size) = body.unwrap_or_default();
+        let Payload { body, size, .. } = body.unwrap_or_default();
         let request = request.body(body).map_err(unreachable)?;
         let response = self.http.stream(request, time_allowed(size)).await.map_err(unreachable)?;
         match response.status() {
@@ -198,4 +192,28 @@ async fn text(mut response: StreamingResponse) -> Result<String, Cause> {
 
 fn unreachable(reason: impl std::fmt::Display) -> Cause {
     Cause::Unreachable(reason.to_string())
+}
+
+/// Parses a listing. The parser requires Amazon's XML namespace, but Google uses another, and some services use none.
+fn parse_listing(xml: &str) -> Option<ListObjectsV2Response> {
+    let (_attributes, content) = xml.split_once("<ListBucketResult")?.1.split_once('>')?;
+    ListObjectsV2::parse_response(&format!(
+        r#"<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{content}"#
+    ))
+    .ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::parse_listing;
+
+    #[test]
+    fn listings_may_use_any_namespace() {
+        for attributes in ["", " xmlns='http://doc.s3.amazonaws.com/2006-03-01'"] {
+            let object = "<Contents><Key>a</Key><Generation>1</Generation><Size>1</Size></Contents>";
+            let xml = format!("<?xml version='1.0'?><ListBucketResult{attributes}>{object}</ListBucketResult>");
+            assert_eq!(parse_listing(&xml).unwrap().contents[0].key, "a");
+        }
+        assert!(parse_listing("<html></html>").is_none());
+    }
 }

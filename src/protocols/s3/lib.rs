@@ -5,6 +5,7 @@
 mod client;
 mod error;
 mod location;
+mod payload;
 
 pub use client::S3Client;
 pub use error::S3Error;

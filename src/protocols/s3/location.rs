@@ -75,7 +75,10 @@ impl S3Location {
     pub(super) fn bucket(&self) -> Result<Bucket, InvalidS3Location> {
         // Self-hosted services rarely have a DNS name for each bucket, and Amazon's wildcard
         // certificate does not cover bucket names with dots.
-        let has_own_host = self.endpoint.is_none() && !self.url.bucket.contains('.');
+        let has_own_host = self
+            .endpoint
+            .as_ref()
+            .map_or(!self.url.bucket.contains('.'), |endpoint| endpoint.needs_bucket_in_host(&self.url.bucket));
         let style = if has_own_host { UrlStyle::VirtualHost } else { UrlStyle::Path };
         bucket(&self.service(), style, &self.url.bucket, &self.region.0)
     }
@@ -127,6 +130,17 @@ impl fmt::Display for S3Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let slash = if self.path.is_empty() { "" } else { "/" };
         write!(f, "s3://{}{slash}{}", self.bucket, self.path)
+    }
+}
+
+impl S3Endpoint {
+    /// Alibaba, Tencent and Huawei reject requests with the bucket in the path. An endpoint that already names the
+    /// bucket keeps that style, so that the keys of its existing objects don't change.
+    fn needs_bucket_in_host(&self, bucket: &str) -> bool {
+        let url = self.0.parse::<http::Uri>().unwrap_or_default();
+        let host = url.host().unwrap_or_default().to_ascii_lowercase();
+        let domains = [".aliyuncs.com", ".myqcloud.com", ".myhuaweicloud.com"];
+        domains.iter().any(|domain| host.ends_with(domain)) && host.split('.').next() != Some(bucket)
     }
 }
 
@@ -197,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn only_amazon_uses_virtual_hosted_urls() {
+    fn url_style_depends_on_the_service() {
         let base = |url: &str, endpoint: Option<&str>| {
             let location = S3Location {
                 url: url.parse().unwrap(),
@@ -212,6 +226,9 @@ mod tests {
             location.bucket().unwrap().base_url().to_string()
         };
         assert_eq!(base("s3://vpn", None), "https://vpn.s3.eu-west-1.amazonaws.com/");
+        for host in ["oss-cn-hangzhou.aliyuncs.com", "cos.ap-guangzhou.myqcloud.com"] {
+            assert_eq!(base("s3://vpn", Some(&format!("https://{host}"))), format!("https://vpn.{host}/"));
+        }
         assert_eq!(base("s3://my.vpn", None), "https://s3.eu-west-1.amazonaws.com/my.vpn/");
         assert_eq!(base("s3://vpn", Some("http://[::1]:9000/")), "http://[::1]:9000/vpn/");
     }

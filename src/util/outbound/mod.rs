@@ -12,10 +12,14 @@ use http::Uri;
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tokio::net::TcpStream;
 
 /// The maximum length of a URL, in bytes.
 pub const MAX_URL_LENGTH: usize = 2048;
+
+/// Leaves time for the request on networks that drop DNS queries.
+const PROXIED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The metadata services of Alibaba Cloud, AWS and Google Cloud that are outside the link-local ranges.
 const METADATA_SERVICES: [IpAddr; 3] = [
@@ -114,6 +118,16 @@ impl Outbound {
         let resolved = tokio::net::lookup_host((host, port)).await.map_err(RequestError::Connect)?;
         let permitted = self.permitted(resolved).map_err(RequestError::Restricted)?;
         TcpStream::connect(permitted.as_slice()).await.map_err(RequestError::Connect)
+    }
+
+    /// Checks a host that a proxy will resolve. The proxy may choose any address, so all of them must be permitted. A
+    /// name that doesn't resolve here is left to the proxy, because such networks often have no public DNS.
+    pub(crate) async fn check_proxied(&self, host: &str) -> Result<(), RestrictedAddress> {
+        let lookup = tokio::net::lookup_host((host.trim_end_matches('.'), 0));
+        match tokio::time::timeout(PROXIED_LOOKUP_TIMEOUT, lookup).await {
+            Ok(Ok(mut resolved)) => resolved.try_for_each(|address| self.check_address(address.ip())),
+            _ => Ok(()),
+        }
     }
 
     /// Removes the restricted addresses. Fails if that leaves none.

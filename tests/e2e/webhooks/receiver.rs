@@ -36,6 +36,8 @@ pub enum Behavior {
     Redirect(String),
     /// Responds with 413 to a body that has more bytes than this.
     Limit(usize),
+    /// Responds with 400 to a body that contains this text.
+    Reject(&'static str),
 }
 
 impl Receiver {
@@ -91,11 +93,12 @@ impl Log {
                 StatusCode::TEMPORARY_REDIRECT
             }
             Behavior::Limit(bytes) if body.len() > *bytes => StatusCode::PAYLOAD_TOO_LARGE,
-            Behavior::Accept | Behavior::Limit(_) if is_signed(&self.secret, headers, body) => {
+            Behavior::Reject(text) if body.contains(text) => StatusCode::BAD_REQUEST,
+            _ if is_signed(&self.secret, headers, body) => {
                 self.accepted.push(serde_json::from_str(body).expect("JSON"));
                 StatusCode::NO_CONTENT
             }
-            Behavior::Accept | Behavior::Limit(_) => StatusCode::UNAUTHORIZED,
+            _ => StatusCode::UNAUTHORIZED,
         };
         Some((status, response_headers))
     }

@@ -18,9 +18,10 @@ use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The default limit on a request body, in bytes. Policies are the largest regular bodies, and every replica stores
-/// them in its log.
+/// The default limit on a request body, in bytes.
 pub const MAX_BODY: usize = 1 << 20;
+/// The limit on a body with a policy. Escaping the text as a JSON string can double its size.
+pub const MAX_POLICY_BODY: usize = 2 * quorumscale_policy::MAX_TEXT + MAX_BODY;
 
 /// How much of an oversized body is drained so that the client receives the error response.
 const MAX_DISCARD: usize = 64 << 20;
@@ -34,7 +35,7 @@ impl<T: DeserializeOwned + JsonSchema, const LIMIT: usize, S: Send + Sync> FromR
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        match &*read_up_to(LIMIT, request).await.map_err(with_size_hint::<T>)? {
+        match &*read::<T>(LIMIT, request).await? {
             [] => Err(ApiError::bad_request("request body is required")),
             bytes => parse(bytes).map(Self),
         }
@@ -48,7 +49,7 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        let bytes = read_up_to(MAX_BODY, request).await.map_err(with_size_hint::<T>)?;
+        let bytes = read::<T>(MAX_BODY, request).await?;
         parse(if bytes.is_empty() { b"{}" } else { &bytes[..] }).map(Self)
     }
 }
@@ -68,10 +69,13 @@ pub async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, 
     }
 }
 
-/// Applies [`with_policy_size_hint`] if the request type has a policy.
-fn with_size_hint<T: JsonSchema>(error: ApiError) -> ApiError {
-    let schema = schema::of::<T>();
-    if schema["properties"].get("policy").is_some() { with_policy_size_hint(error) } else { error }
+/// Reads the body of a request of type `T`, which may exceed `limit` if the type has a policy.
+async fn read<T: JsonSchema>(limit: usize, request: Request) -> Result<bytes::Bytes, ApiError> {
+    let has_policy = schema::of::<T>()["properties"].get("policy").is_some();
+    match has_policy {
+        true => read_up_to(limit.max(MAX_POLICY_BODY), request).await.map_err(with_policy_size_hint),
+        false => read_up_to(limit, request).await,
+    }
 }
 
 /// Adds advice on shrinking the policy to a 413 error. Returns other errors unchanged.

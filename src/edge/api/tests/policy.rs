@@ -191,7 +191,9 @@ async fn every_operation_rejects_an_oversized_policy() {
 #[tokio::test]
 async fn policy_over_the_body_limit_gets_a_remedy() {
     let world = World::new();
-    let text = " ".repeat(crate::rest::body::MAX_BODY + 1);
+    let large = format!("{{}}{}", "\n".repeat(quorumscale_policy::MAX_TEXT - 2));
+    world.ok("PUT", "/policy", json!({"policy": large})).await;
+    let text = " ".repeat(crate::rest::body::MAX_POLICY_BODY + 1);
     for (method, path) in [("PUT", "/policy"), ("POST", "/policy/check"), ("POST", "/policy/test")] {
         let (status, error) = world.error(method, path, json!({"policy": text})).await;
         assert!(status == 413 && error.contains("shorten the policy"), "{path}: {error}");

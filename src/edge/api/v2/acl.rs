@@ -4,7 +4,7 @@ use super::hujson;
 use crate::Options;
 use crate::openapi::{Describe, Draft};
 use crate::policy::{diagnose, refuse_in_file_mode, validate_for_write};
-use crate::rest::body::{MAX_BODY, read_up_to, with_policy_size_hint};
+use crate::rest::body::{read_up_to, with_policy_size_hint};
 use crate::rest::error_text::scrub;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -123,7 +123,7 @@ async fn set(
 
 /// Reads a request body as text. Returns `None` if it is empty.
 pub(super) async fn read_text(request: Request) -> Result<Option<String>, ApiError> {
-    let body = read_up_to(MAX_BODY, request).await.map_err(with_policy_size_hint)?;
+    let body = read_up_to(quorumscale_policy::MAX_TEXT, request).await.map_err(with_policy_size_hint)?;
     let text = (!body.is_empty()).then(|| text_file::decode(body.to_vec())).transpose();
     text.map_err(|error| ApiError::bad_request("reading the policy").because(error))
 }

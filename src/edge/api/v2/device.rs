@@ -1,5 +1,6 @@
 //! Converts a node to a device, which is its name in Tailscale's API.
 
+use super::timestamp;
 use crate::Options;
 use crate::rest::render;
 use crate::types::LocalSettings;
@@ -150,14 +151,14 @@ impl<'v> Renderer<'v> {
             user: rendered.user.map(|user| user.name).unwrap_or_default(),
             tags: rendered.tags,
             key_expiry_disabled: self.view.is_expiry_disabled(node),
-            created: rendered.created_at,
-            expires: node.nominal_expiry().map(|time| time.to_string()),
+            created: timestamp(node.created),
+            expires: node.nominal_expiry().map(timestamp),
             hostname: rendered.name,
             is_ephemeral: node.ephemeral,
             is_external: false,
             connected_to_control: rendered.online,
             multiple_connections: self.view.has_multiple_connections(node.id),
-            last_seen: rendered.last_seen.filter(|_| !rendered.online),
+            last_seen: node.last_seen.filter(|_| !rendered.online).map(timestamp),
             blocks_incoming_connections: host["ShieldsUp"] == true,
             machine_key: rendered.machine_key,
             node_key: rendered.node_key,

@@ -1,5 +1,6 @@
 //! Converts each type of key to Tailscale's format. The results never include a secret.
 
+use super::timestamp;
 use crate::types::{DeviceCapabilities, KeyCapabilities, NewDevices, TailnetKey};
 use quorumscale_state::{ApiKey, FederatedIdentity, OauthClient, Owner, PreAuthKey, State as View, Time};
 use schemars::JsonSchema;
@@ -45,14 +46,14 @@ impl From<TailnetKey> for Key {
 impl Key {
     /// Converts an OAuth client that is in `view`.
     pub fn client(view: &View, known: &OauthClient) -> Self {
-        Self { updated: view.oauth_client_updated(known).to_string(), ..client(known).into() }
+        Self { updated: timestamp(view.oauth_client_updated(known)), ..client(known).into() }
     }
 
     /// Converts a federated identity.
     pub fn federated(identity: &FederatedIdentity) -> Self {
         let FederatedIdentity { id, trust, settings, creator, created, updated, .. } = identity.clone();
         let fields = TailnetKey {
-            created: created.to_string(),
+            created: timestamp(created),
             description: settings.description,
             id,
             key_type: FEDERATED.into(),
@@ -63,7 +64,7 @@ impl Key {
         };
         Self {
             fields,
-            updated: updated.to_string(),
+            updated: timestamp(updated),
             issuer: Some(trust.issuer),
             subject: Some(trust.subject),
             audience: Some(trust.audience),
@@ -87,16 +88,16 @@ pub fn auth_key(key: &PreAuthKey, now: Time) -> TailnetKey {
     };
     TailnetKey {
         capabilities: KeyCapabilities { devices: DeviceCapabilities { create } },
-        created: key.created.to_string(),
+        created: timestamp(key.created),
         description: key.note.description.clone(),
-        expires: key.expiration.map(|end| end.to_string()),
+        expires: key.expiration.map(timestamp),
         // Round, because the expiry was computed slightly before the key was created.
         expiry_seconds: key.expiration.map(|end| (end.since(key.created).as_secs_f64()).round() as u64),
         id: key.id.to_string(),
         invalid: is_expired || key.revoked.is_some() || (key.used && !key.reusable),
         key: None,
         key_type: AUTH.into(),
-        revoked: key.revoked.map(|time| time.to_string()),
+        revoked: key.revoked.map(timestamp),
         scopes: Vec::new(),
         tags,
         user_id,
@@ -106,7 +107,7 @@ pub fn auth_key(key: &PreAuthKey, now: Time) -> TailnetKey {
 /// Converts an OAuth client.
 pub fn client(client: &OauthClient) -> TailnetKey {
     TailnetKey {
-        created: client.created.to_string(),
+        created: timestamp(client.created),
         description: client.note.description.clone(),
         id: client.id.clone(),
         key_type: CLIENT.into(),
@@ -121,8 +122,8 @@ pub fn client(client: &OauthClient) -> TailnetKey {
 pub fn api_key(view: &View, key: &ApiKey, now: Time) -> TailnetKey {
     let user = key.user.or_else(|| Some(view.user_by_name(&key.owner)?.id));
     TailnetKey {
-        created: key.created.to_string(),
-        expires: key.expiration.map(|end| end.to_string()),
+        created: timestamp(key.created),
+        expires: key.expiration.map(timestamp),
         id: key.prefix.clone(),
         invalid: view.key_authority(key, now).is_none(),
         key_type: API.into(),

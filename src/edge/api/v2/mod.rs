@@ -34,7 +34,7 @@ use crate::auth::Permission;
 use crate::openapi::Version;
 use crate::rest::operation::{Operation, group};
 use crate::rest::problem::ApiError;
-use quorumscale_state::Tag;
+use quorumscale_state::{Tag, Time};
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
@@ -83,4 +83,9 @@ fn tags(texts: &[String]) -> Result<BTreeSet<Tag>, ApiError> {
 /// Parses a tag.
 pub fn tag(text: &str) -> Result<Tag, ApiError> {
     text.parse().map_err(|error| ApiError::bad_request("invalid tag").because(format!("{error}, got {text:?}")))
+}
+
+/// Formats a time in whole seconds, as Tailscale does. Tools such as `jq` cannot parse fractions.
+fn timestamp(time: Time) -> String {
+    format!("{:.0}", time.to_jiff())
 }

@@ -1,5 +1,6 @@
 //! Users in Tailscale's format.
 
+use super::timestamp;
 use crate::Options;
 use crate::auth::Principal;
 use crate::keys::apikeys::revoked_everywhere;
@@ -82,12 +83,12 @@ impl Account {
             login_name: user.name.clone(),
             profile_pic_url: user.profile_pic_url.clone(),
             tailnet_id: super::TAILNET_ID,
-            created: user.created.to_string(),
+            created: timestamp(user.created),
             r#type: MEMBER,
             role: user.access.role.name(),
             status,
             device_count: nodes.len(),
-            last_seen: last_seen.map_or_else(|| ZERO_TIME.into(), |time| time.to_string()),
+            last_seen: last_seen.map_or_else(|| ZERO_TIME.into(), timestamp),
             currently_connected,
         }
     }

@@ -4,6 +4,7 @@
 //! The handshake authenticates the client's machine key, and the node key in a request must belong to that machine.
 //! Routing ignores the authority, because clients use several different ones.
 
+mod audit_log;
 mod auth_key;
 mod c2n;
 mod error_text;
@@ -92,6 +93,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         .merge(set_device_attr::router(cluster, options.policies.clone(), options.limits))
         .merge(certificates(cluster, options.policies.clone(), Live::new(move || hub.certificates()), options.limits))
         .merge(id_token::router(cluster, issuer, options.limits))
+        .merge(audit_log::router(cluster))
         .merge(stateless_routes());
     request_limiter::limit(routes, cluster)
         // Removing a lock key makes one machine sign every affected node again.
@@ -137,21 +139,15 @@ fn certificates(
         .with_state(Arc::new(publisher))
 }
 
-/// Tailscale control plane endpoints that this server does not implement. Keep in sync with
-/// docs/contributing/protocol.md.
-const UNSUPPORTED: [(&str, &str); 2] =
-    [("/machine/audit-log", "client audit logs"), ("/machine/c2n", "c2n requests from clients")];
-
 /// Returns a router for the stateless endpoints.
 fn stateless_routes() -> Router {
-    let mut router = Router::new()
+    Router::new()
         .route("/machine/whoami", get(whoami))
-        .route("/machine/update-health", post(StatusCode::NO_CONTENT));
-    for (path, description) in UNSUPPORTED {
-        let text = format!("this control server does not support {description}\n");
-        router = router.route(path, any((StatusCode::NOT_IMPLEMENTED, text)));
-    }
-    router
+        .route("/machine/update-health", post(StatusCode::NO_CONTENT))
+        .route(
+            "/machine/c2n",
+            any((StatusCode::NOT_IMPLEMENTED, "this control server does not support c2n requests from clients\n")),
+        )
 }
 
 async fn whoami(Extension(peer): Extension<ClientMachine>) -> String {

@@ -573,15 +573,26 @@ async fn canceled_requests_start_no_extra_programs() {
 }
 
 #[tokio::test]
-async fn unsupported_endpoints_change_nothing() {
+async fn nodes_report_only_their_own_disconnections() {
+    let report = async |router: &Router, caller: TestClient, target: TestClient| {
+        let body =
+            json!({"Version": 142, "NodeKey": target.node_key(), "Action": "DISCONNECT_NODE", "Details": "lunch"});
+        post(router, caller.machine(), "/machine/audit-log", body.to_string()).await.status
+    };
     for_every_pair(async |world, caller, target| {
-        for path in ["/machine/audit-log"] {
-            let body = json!({"Version": 142, "NodeKey": target.node_key(), "Name": "x", "Value": "v"});
-            let response = post(&world.router, caller.machine(), path, body.to_string()).await;
-            assert_eq!(response.status, StatusCode::NOT_IMPLEMENTED, "{path}");
-        }
+        assert_eq!(report(&super::audit_log::router(&world.cluster), caller, target).await, StatusCode::FORBIDDEN);
     })
     .await;
+
+    let world = World::new().await;
+    let router = super::audit_log::router(&world.cluster);
+    for _ in 0..10 {
+        assert_eq!(report(&router, BobsLaptop, BobsLaptop).await, StatusCode::OK);
+    }
+    assert_eq!(report(&router, BobsLaptop, BobsLaptop).await, StatusCode::TOO_MANY_REQUESTS);
+    assert!(
+        world.cluster.view().audit().any(|entry| entry.action == "node.disconnect" && entry.detail.contains("lunch"))
+    );
 }
 
 #[tokio::test]

@@ -204,6 +204,6 @@ impl FailureLog {
     }
 }
 
-fn node_name(view: &View, id: NodeId) -> String {
+pub(super) fn node_name(view: &View, id: NodeId) -> String {
     view.node(id).map_or_else(|| format!("node {id}"), |node| format!("node {id} ({})", node.given_name))
 }

@@ -272,9 +272,7 @@ async fn https_source_with_known_ca_is_trusted() {
     let serving = crate::serve_relay(listener, certificate.server_config().unwrap(), relay, router, Arc::default());
     let _serving = AbortOnDropHandle::new(tokio::spawn(serving));
 
-    let mut roots = rustls::RootCertStore::empty();
-    use rustls::pki_types::pem::PemObject;
-    roots.add(rustls::pki_types::CertificateDer::from_pem_file(&path).unwrap()).unwrap();
+    let roots = quorumscale_util::tls::TrustStore::with_file(&path).unwrap();
     let mut loader = MapLoader::with_http(
         MapSources { urls: vec![url.clone()], paths: vec![] },
         HttpClient::with_roots(roots, FETCH),

@@ -1,6 +1,6 @@
 //! TLS support for PostgreSQL connections, with standard certificate verification.
 
-use quorumscale_util::http_client;
+use quorumscale_util::tls::TrustStore;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use std::io;
@@ -18,7 +18,7 @@ pub struct Tls(Arc<ClientConfig>);
 
 impl Default for Tls {
     fn default() -> Self {
-        Self(Arc::new(http_client::client_config(http_client::the_machines_roots())))
+        Self(Arc::new(TrustStore::system().client_config()))
     }
 }
 

@@ -167,6 +167,8 @@ fn record_attempt(txn: &mut Transaction, id: u64, attempt: &WebhookAttempt) {
     let now = txn.now();
     edit_queue(txn, id, |txn, queue| {
         if attempt.error.is_none() {
+            let skipped = attempt.first.saturating_sub(queue.first).min(queue.pending());
+            drop_oldest(txn, id, queue, skipped);
             advance(txn, id, queue, attempt.first.saturating_add(attempt.count));
             (queue.failures, queue.retry_at) = (0, None);
             return;

@@ -174,3 +174,17 @@ fn unusable_servers_are_counted() {
     let inactive = json!([{"hostname": "a", "pubkey": key(1), "ipv4_addr_in": "192.0.2.1", "active": false}]);
     assert!(select(&inactive, &Selection::default()).unwrap_err().contains("inactive"));
 }
+
+#[test]
+fn most_of_the_internet_is_an_exit_node() {
+    let routes = |allowed: &str| {
+        let text = format!("[Peer]\nPublicKey = {}\nEndpoint = 192.0.2.1:51820\nAllowedIPs = {allowed}\n", key(2));
+        json!(read_wg_quick(&text, "vpn").unwrap().peers)[0]["routes"].clone()
+    };
+    let public = "0.0.0.0/5, 8.0.0.0/7, 11.0.0.0/8, 12.0.0.0/6, 16.0.0.0/4, 32.0.0.0/3, 64.0.0.0/2, 128.0.0.0/3, \
+                  160.0.0.0/5, 168.0.0.0/6, 176.0.0.0/4, 200.0.0.0/5, 208.0.0.0/4";
+    // The apps append the DNS servers.
+    assert_eq!(routes(&format!("{public}, 10.64.0.1/32, 1.1.1.1/32, ::/0")), json!(["0.0.0.0/0", "::/0"]));
+    assert_eq!(routes("10.0.0.0/8, 2000::/3"), json!(["10.0.0.0/8", "::/0"]));
+    assert_eq!(routes("10.0.0.0/8, fc00::/7"), json!(["10.0.0.0/8", "fc00::/7"]));
+}

@@ -272,17 +272,33 @@ impl<'t> Peer<'t> {
         }
     }
 
-    /// Returns the routes. The Windows app writes a default route as two halves, which clients would otherwise accept
-    /// as subnet routes without choosing an exit node.
+    /// Returns the routes. Apps write a default route as two halves, or as many prefixes that exclude some addresses.
+    /// Clients would accept those as subnet routes without choosing an exit node.
     fn routes(&self) -> BTreeSet<IpNet> {
-        let whole = |route: &IpNet| {
-            let halves = self.allowed_ips.iter().filter(|half| half.prefix_len() == 1 && half.is_sibling(route));
-            route.supernet().filter(|_| halves.count() == 2)
-        };
-        self.allowed_ips
-            .iter()
-            .map(|route| if route.prefix_len() == 1 { whole(route).unwrap_or(*route) } else { *route })
-            .collect()
+        let mut routes: BTreeSet<IpNet> = self.allowed_ips.iter().copied().collect();
+        let merged = IpNet::aggregate(&routes.iter().copied().collect());
+        // Only an eighth of the IPv6 address space is global unicast.
+        for (default, internet) in [(IpNet::V4(Default::default()), 0.75), (IpNet::V6(Default::default()), 0.1)] {
+            let parts = merged.iter().filter(|route| default.contains(*route));
+            let share: f64 = parts.map(|route| 0.5_f64.powi(route.prefix_len().into())).sum();
+            if share >= internet && !routes.contains(&default) {
+                // A private network within another route was added deliberately, and remains a subnet route.
+                let listed = routes.clone();
+                let is_nested = |route: &IpNet| {
+                    std::iter::successors(route.supernet(), IpNet::supernet).any(|outer| listed.contains(&outer))
+                };
+                routes.retain(|route| !default.contains(route) || is_nested(route) && is_private(route));
+                routes.insert(default);
+            }
+        }
+        routes
+    }
+}
+
+fn is_private(route: &IpNet) -> bool {
+    match route.addr() {
+        IpAddr::V4(address) => address.is_private(),
+        IpAddr::V6(address) => address.is_unique_local(),
     }
 }
 

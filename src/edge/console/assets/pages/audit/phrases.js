@@ -103,6 +103,7 @@ export const PHRASES = {
   "node.attributes": "{actor} changed the posture attributes of {subject}",
   "node.backfillips": "{actor} assigned or removed {subject} to match the tailnet's prefixes",
   "node.delete": "{actor} deleted the machine {subject}",
+  "node.disconnect": "{subject} was disconnected by its user",
   "node.expire": [
     "{actor} changed the key expiry of {subject}",
     [/^now$/, "{actor} expired the key of {subject}"],

@@ -1,6 +1,11 @@
 //! An HTTP and HTTPS client with time and size limits. It does not follow redirects.
 
+mod proxy;
+#[cfg(test)]
+mod tests;
+
 use crate::outbound::{Outbound, RestrictedAddress};
+use crate::tls::TrustStore;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::header::InvalidHeaderValue;
@@ -10,11 +15,9 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use rustls::RootCertStore;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, InvalidDnsNameError, ServerName};
+use proxy::Proxies;
+use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -23,8 +26,18 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
-/// The system CA bundle on Debian and its derivatives.
-const SYSTEM_ROOTS: &str = "/etc/ssl/certs/ca-certificates.crt";
+/// The longest `Retry-After` delay that is honored.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(10 * 60);
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+/// The server that a URL names.
+struct Origin<'u> {
+    is_https: bool,
+    host: &'u str,
+    port: u16,
+}
 
 /// An HTTP client that verifies servers against a set of CAs.
 pub struct HttpClient {
@@ -32,6 +45,7 @@ pub struct HttpClient {
     limits: RequestLimits,
     /// Restricts the addresses that the client connects to.
     guard: Option<Outbound>,
+    proxies: Proxies,
 }
 
 /// Per-request limits.
@@ -94,6 +108,11 @@ pub enum RequestError {
     Restricted(RestrictedAddress),
     #[error("connecting: {0}")]
     Connect(io::Error),
+    /// The value is omitted, because it may contain a password.
+    #[error("{0} is not the URL of an HTTP proxy: use the form http://HOST:PORT")]
+    InvalidProxy(&'static str),
+    #[error("proxy {address}: {reason}: check {variable}, or add the destination to NO_PROXY")]
+    Proxy { variable: &'static str, address: String, reason: Box<RequestError> },
     #[error("TLS: {0}")]
     Tls(io::Error),
     #[error("HTTP: {0}")]
@@ -122,16 +141,16 @@ impl HttpClient {
     /// Creates a client that trusts Mozilla's CAs. It also trusts the local ones (`SSL_CERT_FILE` or the system
     /// bundle), because many servers use a private CA.
     pub fn new(limits: RequestLimits) -> Self {
-        Self::with_roots(the_machines_roots(), limits)
+        Self::with_roots(TrustStore::system(), limits)
     }
 
     /// Returns a client that trusts these CAs.
-    pub fn with_roots(roots: RootCertStore, limits: RequestLimits) -> Self {
-        Self { tls: http1_tls(roots), limits, guard: None }
+    pub fn with_roots(roots: TrustStore, limits: RequestLimits) -> Self {
+        Self { tls: http1_tls(roots), limits, guard: None, proxies: Proxies::from_env() }
     }
 
     pub(crate) fn guarded(tls: Arc<rustls::ClientConfig>, limits: RequestLimits, guard: Outbound) -> Self {
-        Self { tls, limits, guard: Some(guard) }
+        Self { tls, limits, guard: Some(guard), proxies: Proxies::from_env() }
     }
 
     /// Sends a GET request and returns the response body. Any status other than 200 is an error.
@@ -191,33 +210,92 @@ impl HttpClient {
     where
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
     {
-        let url = request.uri();
-        let https = match url.scheme_str() {
+        let url = request.uri().clone();
+        let route = self.connect(&url).await?;
+        let mut request = to_origin(request)?;
+        let stream = match route {
+            Route::Server(stream) => stream,
+            Route::Proxy(stream, authorization) => {
+                proxy::address(&mut request, authorization)?;
+                stream
+            }
+        };
+        exchange(stream, request, self.limits.time).await
+    }
+
+    fn connect<'a>(&'a self, url: &'a Uri) -> BoxFuture<'a, Result<Route, RequestError>> {
+        Box::pin(async move {
+            let origin = Origin::of(url)?;
+            let Some(proxy) = self.proxies.select(url)? else {
+                let stream = match &self.guard {
+                    Some(guard) => guard.connect(origin.host, origin.port).await?,
+                    None => origin.connect().await?,
+                };
+                return origin.secure(Box::new(stream), &self.tls).await.map(Route::Server);
+            };
+            if let Some(guard) = &self.guard {
+                guard.check_proxied(origin.host).await.map_err(RequestError::Restricted)?;
+            }
+            let stream = proxy.connect(&origin, &self.tls).await?;
+            match origin.is_https {
+                true => origin.secure(stream, &self.tls).await.map(Route::Server),
+                false => Ok(Route::Proxy(stream, proxy.authorization())),
+            }
+        })
+    }
+}
+
+/// A connection, and who reads the requests on it.
+enum Route {
+    Server(Box<dyn Stream>),
+    /// Includes the proxy's credentials.
+    Proxy(Box<dyn Stream>, Option<HeaderValue>),
+}
+
+impl<'u> Origin<'u> {
+    fn of(url: &'u Uri) -> Result<Self, RequestError> {
+        let is_https = match url.scheme_str() {
             Some("https") => true,
             Some("http") => false,
             _ => return Err(RequestError::UnsupportedScheme),
         };
-        let authority = url.authority().ok_or(RequestError::MissingHost)?;
-        let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
-        let port = authority.port_u16().unwrap_or(if https { 443 } else { 80 });
-        let stream = match &self.guard {
-            Some(guard) => guard.connect(&host, port).await?,
-            None => TcpStream::connect((host.as_str(), port)).await.map_err(RequestError::Connect)?,
-        };
-        if !https {
-            return exchange(stream, request, self.limits.time).await;
+        let host = url.host().ok_or(RequestError::MissingHost)?.trim_matches(['[', ']']);
+        Ok(Self { is_https, host, port: url.port_u16().unwrap_or(if is_https { 443 } else { 80 }) })
+    }
+
+    async fn connect(&self) -> Result<TcpStream, RequestError> {
+        TcpStream::connect((self.host, self.port)).await.map_err(RequestError::Connect)
+    }
+
+    /// Starts TLS if the URL requires it.
+    async fn secure(
+        &self,
+        stream: Box<dyn Stream>,
+        tls: &Arc<rustls::ClientConfig>,
+    ) -> Result<Box<dyn Stream>, RequestError> {
+        if !self.is_https {
+            return Ok(stream);
         }
-        let name =
-            ServerName::try_from(host.clone()).map_err(|error| RequestError::InvalidServerName { host, error })?;
-        let connector = TlsConnector::from(self.tls.clone());
-        let stream = connector.connect(name, stream).await.map_err(RequestError::Tls)?;
-        exchange(stream, request, self.limits.time).await
+        let name = ServerName::try_from(self.host.to_owned())
+            .map_err(|error| RequestError::InvalidServerName { host: self.host.into(), error })?;
+        Ok(Box::new(TlsConnector::from(tls.clone()).connect(name, stream).await.map_err(RequestError::Tls)?))
     }
 }
 
 impl StreamingResponse {
     pub fn status(&self) -> StatusCode {
         self.response.status()
+    }
+
+    /// Returns how long the server asks clients to wait, which is zero if it doesn't say.
+    pub fn retry_after(&self) -> Duration {
+        let header = |name| self.response.headers().get(name)?.to_str().ok();
+        let date = |name| jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(header(name)?).ok();
+        let seconds = header(header::RETRY_AFTER).and_then(|text| text.parse().ok()).map(Duration::from_secs);
+        // The server's clock may differ from ours.
+        let now = date(header::DATE).unwrap_or_else(jiff::Timestamp::now);
+        let delay = seconds.or_else(|| date(header::RETRY_AFTER)?.duration_since(now).try_into().ok());
+        delay.unwrap_or_default().min(MAX_RETRY_AFTER)
     }
 
     /// Returns the next chunk of the body, or `None` at the end.
@@ -238,54 +316,27 @@ impl HttpError {
 
 /// Returns the TLS configuration of [`HttpClient::new`].
 pub(crate) fn local_tls() -> Arc<rustls::ClientConfig> {
-    http1_tls(the_machines_roots())
+    http1_tls(TrustStore::system())
 }
 
-fn http1_tls(roots: RootCertStore) -> Arc<rustls::ClientConfig> {
-    let mut tls = client_config(roots);
+fn http1_tls(roots: TrustStore) -> Arc<rustls::ClientConfig> {
+    let mut tls = roots.client_config();
     tls.alpn_protocols = vec![b"http/1.1".to_vec()];
     Arc::new(tls)
 }
 
-/// Returns a TLS configuration that checks servers' certificates against these CAs.
-pub fn client_config(roots: RootCertStore) -> rustls::ClientConfig {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .expect("ring should support the default TLS versions")
-        .with_root_certificates(roots)
-        .with_no_client_auth()
-}
-
-/// Returns Mozilla's CAs plus the local ones (`SSL_CERT_FILE` or the system bundle).
-pub fn the_machines_roots() -> RootCertStore {
-    let file = std::env::var_os("SSL_CERT_FILE").map_or_else(|| PathBuf::from(SYSTEM_ROOTS), PathBuf::from);
-    roots_with(&file).unwrap_or_else(|_| mozilla_roots())
-}
-
-/// Returns the Mozilla root certificates plus the CA certificates in `file`.
-pub fn roots_with(file: &Path) -> io::Result<RootCertStore> {
-    let certificates = crate::text_file::read_bytes(file)?;
-    let mut roots = mozilla_roots();
-    // Such files often contain a few certificates that cannot be parsed as roots.
-    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&certificates).filter_map(Result::ok));
-    Ok(roots)
-}
-
-/// Returns Mozilla's list of CAs.
-pub fn mozilla_roots() -> RootCertStore {
-    RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned())
-}
-
-async fn exchange<S, B>(stream: S, request: Request<B>, idle: Duration) -> Result<StreamingResponse, RequestError>
+async fn exchange<B>(
+    stream: Box<dyn Stream>,
+    request: Request<B>,
+    idle: Duration,
+) -> Result<StreamingResponse, RequestError>
 where
-    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
 {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
     // Aborts the connection task when the response is dropped or this function is canceled.
     let connection = AbortOnDropHandle::new(tokio::spawn(connection));
-    let response = sender.send_request(to_origin(request)?).await.map_err(RequestError::Http)?;
+    let response = sender.send_request(request).await.map_err(RequestError::Http)?;
     Ok(StreamingResponse { response, idle, _connection: connection })
 }
 

@@ -1,0 +1,116 @@
+//! Selects a proxy from the standard environment variables, and connects through it.
+
+use super::{Origin, RequestError, Stream};
+use bytes::Bytes;
+use http::{HeaderValue, Request, Uri, header};
+use http_body_util::Empty;
+use hyper::client::conn::http1;
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use hyper_util::rt::TokioIo;
+use std::net::IpAddr;
+use std::sync::Arc;
+use tokio_util::task::AbortOnDropHandle;
+
+/// The name and value of an environment variable.
+type Variable = (&'static str, String);
+
+pub struct Proxies {
+    http: Option<Variable>,
+    https: Option<Variable>,
+    exceptions: String,
+}
+
+pub struct Proxy {
+    variable: &'static str,
+    server: Intercept,
+}
+
+impl Proxies {
+    pub fn from_env() -> Self {
+        Self::read(|name| std::env::var(name).ok())
+    }
+
+    pub fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
+        let first = |names: [&'static str; 2]| {
+            names.into_iter().find_map(|name| Some((name, variable(name).filter(|value| !value.is_empty())?)))
+        };
+        Self {
+            http: first(["HTTP_PROXY", "http_proxy"]),
+            https: first(["HTTPS_PROXY", "https_proxy"]),
+            exceptions: first(["NO_PROXY", "no_proxy"]).unwrap_or_default().1,
+        }
+    }
+
+    /// Returns the proxy for a URL, or `None` for a direct connection.
+    pub fn select(&self, url: &Uri) -> Result<Option<Proxy>, RequestError> {
+        let origin = Origin::of(url)?;
+        let Some((variable, value)) = (if origin.is_https { &self.https } else { &self.http }) else { return Ok(None) };
+        if is_loopback(origin.host) || self.is_exception(url) {
+            return Ok(None);
+        }
+        let server =
+            Matcher::builder().all(value).build().intercept(url).filter(|server| Origin::of(server.uri()).is_ok());
+        Ok(Some(Proxy { variable, server: server.ok_or(RequestError::InvalidProxy(variable))? }))
+    }
+
+    fn is_exception(&self, url: &Uri) -> bool {
+        // The matcher treats an invalid proxy like an exception, so it gets a placeholder. Its wildcard omits addresses.
+        self.exceptions.trim() == "*"
+            || Matcher::builder().all("proxy.invalid").no(&self.exceptions).build().intercept(url).is_none()
+    }
+}
+
+/// At a proxy, these hosts would mean the proxy's own machine.
+fn is_loopback(host: &str) -> bool {
+    host.trim_end_matches('.').rsplit('.').next().is_some_and(|label| label.eq_ignore_ascii_case("localhost"))
+        || host.parse::<IpAddr>().is_ok_and(|address| address.to_canonical().is_loopback())
+}
+
+impl Proxy {
+    pub fn authorization(&self) -> Option<HeaderValue> {
+        self.server.basic_auth().cloned()
+    }
+
+    /// Connects to the proxy. For HTTPS, also opens a tunnel to `destination`.
+    pub async fn connect(
+        &self,
+        destination: &Origin<'_>,
+        tls: &Arc<rustls::ClientConfig>,
+    ) -> Result<Box<dyn Stream>, RequestError> {
+        let proxy = Origin::of(self.server.uri())?;
+        let connecting = async {
+            let stream = proxy.secure(Box::new(proxy.connect().await?), tls).await?;
+            if destination.is_https { self.tunnel(stream, &authority(destination)).await } else { Ok(stream) }
+        };
+        connecting.await.map_err(|reason| RequestError::Proxy {
+            variable: self.variable,
+            address: authority(&proxy),
+            reason: Box::new(reason),
+        })
+    }
+
+    async fn tunnel(&self, stream: Box<dyn Stream>, authority: &str) -> Result<Box<dyn Stream>, RequestError> {
+        let request = Request::connect(authority).header(header::HOST, authority).body(Empty::<Bytes>::new());
+        let mut request = request.map_err(RequestError::InvalidRequest)?;
+        request.headers_mut().extend(self.authorization().map(|value| (header::PROXY_AUTHORIZATION, value)));
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
+        let _connection = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
+        let response = sender.send_request(request).await.map_err(RequestError::Http)?;
+        if !response.status().is_success() {
+            return Err(RequestError::Status(response.status()));
+        }
+        Ok(Box::new(TokioIo::new(hyper::upgrade::on(response).await.map_err(RequestError::Http)?)))
+    }
+}
+
+fn authority(Origin { host, port, .. }: &Origin) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// Converts a plain HTTP request from origin form to the absolute form that proxies expect.
+pub fn address<B>(request: &mut Request<B>, authorization: Option<HeaderValue>) -> Result<(), RequestError> {
+    let url = Uri::builder().scheme("http").authority(request.headers()[header::HOST].as_bytes());
+    *request.uri_mut() = url.path_and_query(request.uri().to_string()).build().map_err(RequestError::InvalidRequest)?;
+    request.headers_mut().extend(authorization.map(|value| (header::PROXY_AUTHORIZATION, value)));
+    Ok(())
+}

@@ -1,0 +1,93 @@
+use super::*;
+use crate::tls::tests::{SelfSigned, self_signed};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+
+const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(20), body: 100 };
+const EMPTY: &str = "200 OK\r\ncontent-length: 0";
+
+fn proxies(url: &str, exceptions: &str) -> Proxies {
+    Proxies::read(|name| Some(if name == "NO_PROXY" { exceptions } else { url }.into()))
+}
+
+/// Returns a client, and the listener of its proxy.
+async fn proxied(trust: TrustStore) -> (HttpClient, TcpListener) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxies = proxies(&format!("http://user:hunter2@{}", listener.local_addr().unwrap()), "");
+    (HttpClient { proxies, ..HttpClient::with_roots(trust, LIMITS) }, listener)
+}
+
+/// Answers a request, and returns its head.
+async fn answer(mut stream: impl Stream, response: &str) -> String {
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        head.push(stream.read_u8().await.unwrap().into());
+    }
+    stream.write_all(format!("HTTP/1.1 {response}\r\n\r\n").as_bytes()).await.unwrap();
+    stream.flush().await.unwrap();
+    head
+}
+
+async fn answer_next(listener: &TcpListener, response: &str) -> String {
+    answer(listener.accept().await.unwrap().0, response).await
+}
+
+#[tokio::test]
+async fn requests_go_through_the_proxy() {
+    const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpodW50ZXIy";
+    let SelfSigned { trust, acceptor, .. } = self_signed(vec![]);
+    let (client, proxy) = proxied(trust).await;
+    let (result, head) = tokio::join!(client.get("http://hooks.test/a?b"), answer_next(&proxy, EMPTY));
+    result.unwrap();
+    assert!(head.starts_with("GET http://hooks.test/a?b ") && head.contains(CREDENTIALS), "{head}");
+
+    let (result, (outer, inner)) = tokio::join!(client.get("https://hooks.test/a"), async {
+        let mut stream = proxy.accept().await.unwrap().0;
+        (answer(&mut stream, "200 OK").await, answer(acceptor.accept(stream).await.unwrap(), EMPTY).await)
+    });
+    result.unwrap();
+    assert!(outer.starts_with("CONNECT hooks.test:443 ") && outer.contains(CREDENTIALS), "{outer}");
+    assert!(inner.starts_with("GET /a ") && !inner.contains(CREDENTIALS), "{inner}");
+
+    let (result, _) = tokio::join!(client.get("https://hooks.test/"), answer_next(&proxy, "407 No"));
+    let error = result.unwrap_err().to_string();
+    assert!(error.contains("407") && error.contains("HTTPS_PROXY") && !error.contains("hunter2"), "{error}");
+}
+
+#[tokio::test]
+async fn address_check_applies_behind_a_proxy() {
+    let (client, proxy) = proxied(TrustStore::default()).await;
+    let client = HttpClient { guard: Some(Outbound::default()), ..client };
+    for host in ["0.0.0.0", "2130706433", "localhost"] {
+        let result = client.get(&format!("http://{host}:{}/", proxy.local_addr().unwrap().port())).await;
+        assert!(matches!(result, Err(RequestError::Restricted(_))), "{host}: {result:?}");
+    }
+    tokio::join!(client.get("http://192.0.2.1/"), answer_next(&proxy, EMPTY)).0.unwrap();
+}
+
+#[test]
+fn exceptions_and_loopback_are_direct() {
+    let is_proxied = |proxy: &str, exceptions: &str, host: &str| {
+        proxies(proxy, exceptions).select(&format!("https://{host}/").parse().unwrap()).map(|proxy| proxy.is_some())
+    };
+    for (host, expected) in
+        [("a.corp.test", false), ("acorp.test", true), ("10.1.1.1", false), ("192.0.2.1", true), ("[::1]", false)]
+    {
+        assert_eq!(is_proxied("proxy:3128", "corp.test, 10.0.0.0/8", host).unwrap(), expected, "{host}");
+        assert!(!is_proxied("proxy:3128", "*", host).unwrap(), "{host}");
+    }
+    for proxy in ["socks5://proxy", "not a URL"] {
+        assert!(matches!(is_proxied(proxy, "", "a.test"), Err(RequestError::InvalidProxy("HTTPS_PROXY"))));
+    }
+}
+
+#[tokio::test]
+async fn retry_after_is_a_bounded_delay_or_date() {
+    let (client, server) = proxied(TrustStore::default()).await;
+    for (value, seconds) in [("7", 7), ("86400", 600), ("soon", 0), ("Mon, 01 Jan 2001 00:00:30 GMT", 30)] {
+        let request = Request::get("http://hooks.test/").body(Full::default()).unwrap();
+        let head = format!("429 Busy\r\ndate: Mon, 01 Jan 2001 00:00:00 GMT\r\nretry-after: {value}");
+        let (response, _) = tokio::join!(client.stream(request, LIMITS.time), answer_next(&server, &head));
+        assert_eq!(response.unwrap().retry_after().as_secs(), seconds, "{value}");
+    }
+}

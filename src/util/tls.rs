@@ -1,0 +1,243 @@
+//! The cryptography of public TLS listeners, and the certificates that outgoing connections trust.
+
+use crate::processor::IS_FAST;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The CA bundles of Debian, Red Hat (two), SUSE and Alpine.
+const SYSTEM_BUNDLES: [&str; 5] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// Returns the provider for listeners. Recent clients offer a post-quantum key share first, and declining it would cost
+/// them a round trip.
+pub fn server_provider() -> Arc<CryptoProvider> {
+    let mut provider = ring::default_provider();
+    if *IS_FAST {
+        provider.kx_groups.insert(0, rustls_graviola::kx::X25519MLKEM768);
+    }
+    Arc::new(provider)
+}
+
+/// A set of trusted certificates. The default has Mozilla's CAs.
+#[derive(Debug)]
+pub struct TrustStore {
+    roots: RootCertStore,
+    /// The certificates from files, which a server may also present as its own.
+    local: Vec<CertificateDer<'static>>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+/// `SSL_CERT_FILE` or `SSL_CERT_DIR` names something unusable.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use {variable} {}: {error}: correct or unset the variable", path.display())]
+pub struct TrustError {
+    variable: &'static str,
+    path: PathBuf,
+    error: io::Error,
+}
+
+impl Default for TrustStore {
+    fn default() -> Self {
+        Self {
+            roots: webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect(),
+            local: Vec::new(),
+            algorithms: ring::default_provider().signature_verification_algorithms,
+        }
+    }
+}
+
+impl TrustStore {
+    /// Returns [`TrustStore::load`]'s store, and logs its problems.
+    pub fn system() -> Self {
+        let (store, problems) = Self::load();
+        problems.iter().for_each(|problem| tracing::warn!("{problem}"));
+        store
+    }
+
+    /// Adds `SSL_CERT_DIR`, and `SSL_CERT_FILE` or else the system bundle, to Mozilla's CAs.
+    pub fn load() -> (Self, Vec<TrustError>) {
+        let (mut store, mut problems) = (Self::default(), Vec::new());
+        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+        if let Some(path) = variable("SSL_CERT_FILE").map(PathBuf::from) {
+            problems.extend(store.add(&path).err().map(|error| TrustError { variable: "SSL_CERT_FILE", path, error }));
+        } else {
+            // A minimal container has no bundle.
+            SYSTEM_BUNDLES.iter().find(|bundle| store.add(bundle.as_ref()).is_ok());
+        }
+        for path in variable("SSL_CERT_DIR").iter().flat_map(std::env::split_paths) {
+            match path.read_dir() {
+                // Such directories also hold other files.
+                Ok(entries) => entries.flatten().for_each(|entry| drop(store.add(&entry.path()))),
+                Err(error) => problems.push(TrustError { variable: "SSL_CERT_DIR", path, error }),
+            }
+        }
+        (store, problems)
+    }
+
+    /// Returns Mozilla's CAs plus the certificates in `file`.
+    pub fn with_file(file: &Path) -> io::Result<Self> {
+        let mut store = Self::default();
+        store.add(file).map(|()| store)
+    }
+
+    fn add(&mut self, file: &Path) -> io::Result<()> {
+        let text = crate::text_file::read_bytes(file)?;
+        let certificates: Vec<_> = CertificateDer::pem_slice_iter(&text).flatten().collect();
+        // Bundles often contain a few certificates that cannot be parsed as roots.
+        let (added, _) = self.roots.add_parsable_certificates(certificates.iter().cloned());
+        if added == 0 && !text.is_empty() {
+            return Err(io::Error::other("the file contains no PEM certificate"));
+        }
+        self.local.extend(certificates);
+        Ok(())
+    }
+
+    /// Returns a configuration that verifies servers against this store.
+    pub fn client_config(self) -> ClientConfig {
+        ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("ring should support the default TLS versions")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(self))
+            .with_no_client_auth()
+    }
+}
+
+/// Checks the validity period and name of a certificate that is itself trusted. `openssl req -x509` marks its output as
+/// a CA and puts the host only in the common name, and the Web PKI rules allow neither.
+fn verify_local(certificate: &CertificateDer<'_>, name: &ServerName<'_>, now: UnixTime) -> Result<(), Error> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|_| CertificateError::BadEncoding)?;
+    let now = now.as_secs().cast_signed();
+    if now < parsed.validity().not_before.timestamp() {
+        return Err(CertificateError::NotValidYet.into());
+    }
+    if now > parsed.validity().not_after.timestamp() {
+        return Err(CertificateError::Expired.into());
+    }
+    let mut common_names = parsed.subject().iter_common_name().filter_map(|name| name.as_str().ok());
+    if matches!(parsed.subject_alternative_name(), Ok(None))
+        && common_names.any(|common| common.eq_ignore_ascii_case(&name.to_str()))
+    {
+        return Ok(());
+    }
+    verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
+}
+
+impl ServerCertVerifier for TrustStore {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        if self.local.contains(certificate) {
+            verify_local(certificate, name, now)?;
+        } else {
+            let parsed = ParsedCertificate::try_from(certificate)?;
+            verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, chain, now, self.algorithms.all)?;
+            verify_server_name(&parsed, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        rustls::crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        rustls::crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use rustls::{NamedGroup, ServerConfig};
+    use std::time::Duration;
+    use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+    /// A server with a certificate like those from `openssl req -x509 -subj /CN=hooks.test`.
+    pub struct SelfSigned {
+        certificate: CertificateDer<'static>,
+        pub trust: TrustStore,
+        pub acceptor: TlsAcceptor,
+    }
+
+    pub fn self_signed(alternative_names: Vec<String>) -> SelfSigned {
+        let mut params = rcgen::CertificateParams::new(alternative_names).unwrap();
+        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        params.distinguished_name.push(rcgen::DnType::CommonName, "hooks.test");
+        let key = rcgen::KeyPair::generate().unwrap();
+        let certificate = params.self_signed(&key).unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, certificate.pem()).unwrap();
+        let config =
+            ServerConfig::builder_with_provider(server_provider()).with_safe_default_protocol_versions().unwrap();
+        let config = config
+            .with_no_client_auth()
+            .with_single_cert(vec![certificate.der().clone()], key.serialize_der().try_into().unwrap());
+        SelfSigned {
+            certificate: certificate.der().clone(),
+            trust: TrustStore::with_file(file.path()).unwrap(),
+            acceptor: Arc::new(config.unwrap()).into(),
+        }
+    }
+
+    #[test]
+    fn trusted_certificate_needs_the_right_name_and_time() {
+        let (plain, named) = (self_signed(vec![]), self_signed(vec!["other.test".into()]));
+        let accepts = |store: &SelfSigned, server: &SelfSigned, name: &str, now| {
+            store.trust.verify_server_cert(&server.certificate, &[], &name.try_into().unwrap(), &[], now).is_ok()
+        };
+        let now = UnixTime::now();
+        assert!(accepts(&plain, &plain, "hooks.test", now) && accepts(&named, &named, "other.test", now));
+        assert!(!accepts(&plain, &plain, "other.test", now));
+        assert!(!accepts(&named, &named, "hooks.test", now), "alternative names override the common name");
+        assert!(!accepts(&plain, &named, "other.test", now), "another certificate");
+        for seconds in [0, 1 << 40] {
+            assert!(!accepts(&plain, &plain, "hooks.test", UnixTime::since_unix_epoch(Duration::from_secs(seconds))));
+        }
+    }
+
+    #[tokio::test]
+    async fn listeners_accept_a_post_quantum_key_share() {
+        let SelfSigned { trust, acceptor, .. } = self_signed(vec![]);
+        let config =
+            ClientConfig::builder_with_provider(server_provider()).with_safe_default_protocol_versions().unwrap();
+        let config = config.dangerous().with_custom_certificate_verifier(Arc::new(trust)).with_no_client_auth();
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let connecting = TlsConnector::from(Arc::new(config)).connect("hooks.test".try_into().unwrap(), near);
+        let (client, _server) = tokio::try_join!(connecting, acceptor.accept(far)).unwrap();
+        let group = client.get_ref().1.negotiated_key_exchange_group().unwrap().name();
+        assert_eq!(group, if *IS_FAST { NamedGroup::X25519MLKEM768 } else { NamedGroup::X25519 });
+    }
+}
