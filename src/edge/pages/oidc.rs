@@ -141,6 +141,7 @@ async fn callback(
                 ));
             let mut response = page.into_response();
             set_cookie(&mut response, &confirmation.cookie);
+            set_cookie(&mut response, &confirmation.reload_cookie);
             response
         }
         Ok(CallbackOutcome::SessionApproved) => Page::new("Approved", "SSH session authorized")

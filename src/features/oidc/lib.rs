@@ -24,7 +24,7 @@
 //!
 //! 1. `oidc/claims.rs` reads the claim named by `groups_claim` from the ID token and the user information.
 //! 2. `oidc/user_access.rs` renames each group to `group:NAME@PROVIDER` and derives the user's role.
-//! 3. A login (`oidc/login.rs`) or a periodic refresh (`oidc/refresh.rs`) writes both with
+//! 3. A login (`oidc/login/mod.rs`) or a periodic refresh (`oidc/refresh.rs`) writes both with
 //!    [`Command::SetUserAccess`](quorumscale_state::Command::SetUserAccess). Every replica then has them in the user's
 //!    [`UserAccess`](quorumscale_state::UserAccess).
 //! 4. `PolicyUser::of` in `policy/tailnet.rs` copies the groups into the policy's view of the user on every change.

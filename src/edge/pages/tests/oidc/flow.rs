@@ -134,8 +134,12 @@ async fn callback_is_single_use_and_browser_bound() {
     assert_eq!(other.callback(world.site(1), &query).await.status, 403);
     assert_eq!(world.fake.redeemed(), 0, "the code must not be redeemed for another browser");
     assert_eq!(browser.callback(world.site(1), &query).await.status, 200);
-    let again = browser.callback(world.site(1), &query).await;
+    let mut forged = browser.clone();
+    forged.cookies.last_mut().unwrap().1.push('x');
+    let again = forged.callback(world.site(1), &query).await;
     assert!(again.status == 400 && again.text.contains("already been used"), "{}", again.text);
+    let reloaded = browser.callback(world.site(2), &query).await;
+    assert!(browser.submit(world.site(3), &reloaded).await.text.contains("Node registered"));
     assert_eq!(world.fake.redeemed(), 1);
 
     for (query, status) in [

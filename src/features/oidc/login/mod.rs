@@ -1,5 +1,7 @@
 //! The steps of a login.
 
+mod reload;
+
 use super::access_rules::{self, AccessDenied};
 use super::claims::Claims;
 use super::error::LoginError;
@@ -99,6 +101,8 @@ pub struct Confirmation {
     /// The token that the form must submit.
     pub token: String,
     pub cookie: Cookie,
+    /// Lets the browser load the page again.
+    pub reload_cookie: Cookie,
 }
 
 /// The result of a confirmed registration.
@@ -211,6 +215,9 @@ impl Oidc {
         // A code can be redeemed only once, so check for a quorum first. If there is none, the code stays valid and a
         // proxy can retry the 503 on another replica.
         self.environment.cluster.linearizable().await?;
+        if let Some(token) = self.earlier_confirmation(&attempt, params.cookies) {
+            return self.show_confirmation(&attempt, token.into()).await;
+        }
         let _permit = self.provider_requests.try_acquire().map_err(|_| LoginError::TooMany(5))?;
         if !self.used.take(attempt, self.now(), sealed_state.deadline) {
             return Err(LoginError::Used);
@@ -231,7 +238,9 @@ impl Oidc {
             self.store_access(&user, access, token, None, params.ip).await?;
         }
         match sealed_state.purpose {
-            LoginPurpose::Registration(id) => self.prepare_confirmation(idp, id, user, &claims).await,
+            LoginPurpose::Registration(id) => {
+                self.show_confirmation(&attempt, self.confirmation_token(idp, id, &user, &claims)).await
+            }
             LoginPurpose::SshSession(id) => self.approve_session(&id, &user, params.ip).await,
             LoginPurpose::Console(login) => {
                 let cookie = self.sign_in(user, params.ip).await?;
@@ -392,18 +401,21 @@ impl Oidc {
 
     /// Prepares the confirmation page. A login link can be sent to anyone, so users must see the machine before it is
     /// registered to them.
-    async fn prepare_confirmation(
-        &self,
-        idp: &DiscoveredProvider,
-        id: AuthId,
-        user: User,
-        claims: &Claims,
-    ) -> Result<CallbackOutcome, LoginError> {
+    async fn show_confirmation(&self, callback: &LoginAttempt, token: String) -> Result<CallbackOutcome, LoginError> {
+        let (attempt, SealedConfirmation { id, user, .. }) =
+            self.confirmations.open(&token).ok_or(LoginError::ForeignState)?;
         let view = self.environment.cluster.linearizable().await?;
         let login = self.login(&view, &id)?;
         if login.verdict != LoginDecision::Waiting {
             return Ok(CallbackOutcome::Decided(id));
         }
+        let user = User::clone(view.user(user).ok_or(LoginError::Gone)?);
+        let cookie = self.cookie(&self.confirmations, &attempt, confirm_path(&id), true);
+        let reload_cookie = self.reload_cookie(callback, &token);
+        Ok(CallbackOutcome::Confirm(Box::new(Confirmation { login, user, token, cookie, reload_cookie })))
+    }
+
+    fn confirmation_token(&self, idp: &DiscoveredProvider, id: AuthId, user: &User, claims: &Claims) -> String {
         let confirmation = SealedConfirmation {
             id,
             user: user.id,
@@ -411,9 +423,7 @@ impl Oidc {
             expiry: idp.rules.use_expiry_from_token.then_some(claims.expiry),
             deadline: self.now() + self.lifetime(),
         };
-        let (attempt, token) = self.confirmations.seal(&confirmation);
-        let cookie = self.cookie(&self.confirmations, &attempt, confirm_path(&confirmation.id), true);
-        Ok(CallbackOutcome::Confirm(Box::new(Confirmation { login, user, token, cookie })))
+        self.confirmations.seal(&confirmation).1
     }
 
     /// Registers the machine after the user has submitted the confirmation form.
