@@ -89,7 +89,7 @@ fn main() -> Result<()> {
             if optimization == Optimization::Selective && link_installed(&directory).unwrap_or(false) {
                 return Ok(());
             }
-provide(&config, optimization, &directory)?;
+            provide(&config, optimization, &directory)?;
             directory
         }
     };
@@ -115,7 +115,9 @@ fn link_installed(directory: &Path) -> Result<bool> {
     compiler.args(library.include_paths.iter().map(|path| format!("-I{}", path.display())));
     compiler.args(library.link_paths.iter().map(|path| format!("-L{}", path.display())));
     if !compiler.status()?.success() || !Command::new(&probe).current_dir(directory).status()?.success() {
-        println!("cargo:warning=compiling RocksDB, because the installed one cannot be loaded or lacks LZ4 or Zstandard");
+        println!(
+            "cargo:warning=compiling RocksDB, because the installed one cannot be loaded or lacks LZ4 or Zstandard"
+        );
         return Ok(false);
     }
     println!("cargo:warning=using the installed RocksDB {}", library.version);

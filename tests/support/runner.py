@@ -21,6 +21,8 @@ CORES = len(os.sched_getaffinity(0))
 # Waiting tests can all become busy at once, and must still meet their deadlines.
 MAX_JOBS = min(4 * CORES, 32)
 MIN_IDLE_SHARE = 0.15
+# These start 1,000 clients at once, whose requests time out if other tests share the processors.
+RUN_ALONE = {"registrations::registrations_survive_leader_kill", "registrations::single_use_key_admits_one_of_1000"}
 ADJUST_INTERVAL_SECONDS = 0.25
 TIMEOUT_SECONDS = 900
 
@@ -131,12 +133,13 @@ def idle_seconds() -> float:
 def run(tests: list[Test], durations: dict[str, float], max_jobs: int) -> dict[str, str]:
     """Runs the tests, longest first, and returns the output of those that failed."""
     queue = sorted(tests, key=lambda test: durations.get(str(test), 10 if test.program == "e2e" else 0))
+    queue.sort(key=lambda test: test.name in RUN_ALONE)
     prefix, limit = namespace_command(), JobLimit(max_jobs)
     jobs: list[Job] = []
     failures = {}
     try:
         while queue or jobs:
-            while queue and len(jobs) < limit.current(len(jobs)):
+            while queue and len(jobs) < limit.current(len(jobs)) and not (jobs and jobs[0].test.name in RUN_ALONE):
                 jobs.append(Job(queue.pop(), prefix))
             time.sleep(0.005)
             for job in [job for job in jobs if job.is_over()]:
