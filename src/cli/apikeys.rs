@@ -43,7 +43,7 @@ struct Create {
     /// Role of the key: admin, network-admin or auditor
     #[arg(long, value_name = "string", default_value = "admin")]
     role: String,
-    /// Person or service that uses the key, shown in the audit log
+    /// Person or service that uses the key; if it names a user, the key ends with their access
     #[arg(long, value_name = "string", default_value = "")]
     owner: String,
 }

@@ -30,7 +30,7 @@ pub async fn check(config: &Config) -> FileReport {
     report.check_policy(config).await;
     report.check_extra_records(config).await;
     report.check_relay_maps(config).await;
-    report.warnings.extend(quorumscale_util::tls::TrustStore::load().1.iter().map(ToString::to_string));
+    report.warnings.extend(quorumscale_util::http_client::environment_warnings());
     report
 }
 

@@ -10,7 +10,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 /// The CA bundles of Debian, Red Hat (two), SUSE and Alpine.
 const SYSTEM_BUNDLES: [&str; 5] = [
@@ -63,7 +63,8 @@ impl TrustStore {
     /// Returns [`TrustStore::load`]'s store, and logs its problems.
     pub fn system() -> Self {
         let (store, problems) = Self::load();
-        problems.iter().for_each(|problem| tracing::warn!("{problem}"));
+        static LOGGED: Once = Once::new();
+        LOGGED.call_once(|| problems.iter().for_each(|problem| tracing::warn!("{problem}")));
         store
     }
 
@@ -113,6 +114,17 @@ impl TrustStore {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(self))
             .with_no_client_auth()
+    }
+}
+
+/// Describes a failed handshake.
+pub(crate) fn explain(error: &io::Error) -> String {
+    match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        // A self-signed CA certificate is reported as `Other`.
+        Some(Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::Other(_))) => {
+            "the certificate is not trusted: add it or its CA to SSL_CERT_FILE or the system bundle".into()
+        }
+        _ => error.to_string(),
     }
 }
 

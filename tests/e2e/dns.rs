@@ -122,7 +122,8 @@ async fn invalid_dns_input_changes_nothing() {
         cluster.refuses(1, &format!("dns {line}"), error);
     }
     cluster.refuses(1, "nodes rename -i 1 a", "a DNS record has the name");
-    cluster.refuses(1, "nodes rename -i 1 b", "a CNAME record points to b.net.example.com");
+    // An admin can assign the name that a CNAME record points to.
+    cluster.cli(1, "nodes rename -i 1 b");
     cluster.refuses(1, "nodes rename -i 1 wpad", "reserved");
     reserved(&cluster, 1, "old", true).await;
     assert_eq!(listed(), before);

@@ -95,4 +95,10 @@ async fn client_secret_works_as_auth_key() {
     let key = format!("--authkey={secret}?ephemeral=false&baseURL={url}");
     daemon.up(&url, &[&key, "--advertise-tags=tag:operator"]).expect("the node joins");
     assert_eq!(cluster.nodes(3)[0]["tags"], json!(["tag:operator"]));
+
+    // Tailscale's GitHub Action appends its own query to the secret.
+    let key = format!("--authkey={secret}?baseURL={url}&preauthorized=true&baseURL=?preauthorized=true&ephemeral=true");
+    let job = Tailscaled::start().await;
+    job.up(&url, &[&key, "--advertise-tags=tag:operator"]).expect("the job joins");
+    assert_eq!(cluster.nodes(3)[1]["tags"], json!(["tag:operator"]));
 }

@@ -66,7 +66,9 @@ fn urls(reader: &mut Reader) -> Vec<String> {
         rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && !rest.contains(' '))
     });
     // Like Headscale, skip invalid URLs instead of refusing to start.
-    invalid.iter().for_each(|url| reader.ignore_item(format!("derp.urls {url:?} is not a URL")));
+    invalid.iter().for_each(|url| {
+        reader.ignore_item(format!("derp.urls {url:?} is not a URL that starts with http:// or https://"))
+    });
     valid
 }
 

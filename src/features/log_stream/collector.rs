@@ -26,7 +26,7 @@ pub enum CollectorError {
     Status(StatusCode, Duration),
 }
 
-/// What is remembered between the requests to a collector.
+/// The state that requests to a collector share.
 pub struct Collector {
     scheme: Scheme,
     /// A GUID, which Splunk requires if the token uses indexer acknowledgment.

@@ -69,6 +69,7 @@ impl Sender {
         if result.as_ref().is_err_and(DeliveryError::may_be_caused_by_event)
             && let Some((number, later, status)) = self.send_later_event(id).await
         {
+            tracing::warn!(webhook = id, count = number.saturating_sub(first), oldest = ?payload.kinds, "dropping webhook events that the receiver rejects");
             (first, payload, result) = (number, later, Ok(status));
         }
         let requested_delay = match result {

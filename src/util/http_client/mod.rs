@@ -6,6 +6,8 @@ mod tests;
 
 use crate::outbound::{Outbound, RestrictedAddress};
 use crate::tls::TrustStore;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::header::InvalidHeaderValue;
@@ -113,7 +115,9 @@ pub enum RequestError {
     InvalidProxy(&'static str),
     #[error("proxy {address}: {reason}: check {variable}, or add the destination to NO_PROXY")]
     Proxy { variable: &'static str, address: String, reason: Box<RequestError> },
-    #[error("TLS: {0}")]
+    #[error("the user name or password was refused ({0})")]
+    ProxyCredentials(StatusCode),
+    #[error("TLS: {}", crate::tls::explain(.0))]
     Tls(io::Error),
     #[error("HTTP: {0}")]
     Http(hyper::Error),
@@ -245,7 +249,7 @@ impl HttpClient {
     }
 }
 
-/// A connection, and who reads the requests on it.
+/// A connection to the server, or to a proxy that forwards plain HTTP.
 enum Route {
     Server(Box<dyn Stream>),
     /// Includes the proxy's credentials.
@@ -310,8 +314,15 @@ impl StreamingResponse {
 
 impl HttpError {
     fn at(url: &Uri, reason: RequestError) -> Self {
-        Self { host: url.authority().map(ToString::to_string).unwrap_or_default(), reason: Arc::new(reason) }
+        let host = url.authority().and_then(|authority| authority.as_str().rsplit('@').next());
+        Self { host: host.unwrap_or_default().into(), reason: Arc::new(reason) }
     }
+}
+
+/// Returns the problems with the environment variables that clients use.
+pub fn environment_warnings() -> Vec<String> {
+    let certificates = TrustStore::load().1.into_iter().map(|problem| problem.to_string());
+    certificates.chain(Proxies::from_env().problems().map(|problem| problem.to_string())).collect()
 }
 
 /// Returns the TLS configuration of [`HttpClient::new`].
@@ -344,7 +355,10 @@ where
 fn to_origin<B>(request: Request<B>) -> Result<Request<B>, RequestError> {
     let (mut head, body) = request.into_parts();
     let authority = head.uri.authority().map(|a| a.as_str()).unwrap_or_default();
-    let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
+    let (credentials, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+    if !credentials.is_empty() {
+        head.headers.entry(header::AUTHORIZATION).or_insert(basic_authorization(credentials)?);
+    }
     let host =
         HeaderValue::from_str(host).map_err(|error| RequestError::InvalidHostHeader { host: host.into(), error })?;
     head.headers.insert(header::HOST, host);
@@ -353,6 +367,16 @@ fn to_origin<B>(request: Request<B>) -> Result<Request<B>, RequestError> {
     let path = head.uri.path_and_query().cloned().unwrap_or_else(|| PathAndQuery::from_static("/"));
     head.uri = path.into();
     Ok(Request::from_parts(head, body))
+}
+
+/// Converts the `USER:PASSWORD` part of a URL to a header value.
+fn basic_authorization(credentials: &str) -> Result<HeaderValue, RequestError> {
+    let separator = (!credentials.contains(':')).then_some(b':');
+    let decoded: Vec<u8> = percent_encoding::percent_decode_str(credentials).chain(separator).collect();
+    let mut value = HeaderValue::try_from(format!("Basic {}", BASE64.encode(decoded)))
+        .map_err(|_| RequestError::InvalidCredential)?;
+    value.set_sensitive(true);
+    Ok(value)
 }
 
 fn request(options: &HttpRequest<'_>) -> Result<Request<Bytes>, RequestError> {

@@ -53,6 +53,13 @@ impl Proxies {
         Ok(Some(Proxy { variable, server: server.ok_or(RequestError::InvalidProxy(variable))? }))
     }
 
+    /// Returns the errors that proxied requests would fail with.
+    pub fn problems(&self) -> impl Iterator<Item = RequestError> {
+        ["http://any.invalid", "https://any.invalid"]
+            .into_iter()
+            .filter_map(|url| self.select(&Uri::from_static(url)).err())
+    }
+
     fn is_exception(&self, url: &Uri) -> bool {
         // The matcher treats an invalid proxy like an exception, so it gets a placeholder. Its wildcard omits addresses.
         self.exceptions.trim() == "*"
@@ -96,6 +103,9 @@ impl Proxy {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
         let _connection = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
         let response = sender.send_request(request).await.map_err(RequestError::Http)?;
+        if matches!(response.status().as_u16(), 401 | 407) {
+            return Err(RequestError::ProxyCredentials(response.status()));
+        }
         if !response.status().is_success() {
             return Err(RequestError::Status(response.status()));
         }

@@ -37,9 +37,10 @@ async fn requests_go_through_the_proxy() {
     const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpodW50ZXIy";
     let SelfSigned { trust, acceptor, .. } = self_signed(vec![]);
     let (client, proxy) = proxied(trust).await;
-    let (result, head) = tokio::join!(client.get("http://hooks.test/a?b"), answer_next(&proxy, EMPTY));
+    let (result, head) = tokio::join!(client.get("http://a:b%40@hooks.test/a?b"), answer_next(&proxy, EMPTY));
     result.unwrap();
     assert!(head.starts_with("GET http://hooks.test/a?b ") && head.contains(CREDENTIALS), "{head}");
+    assert!(head.contains("\nauthorization: Basic YTpiQA=="), "{head}");
 
     let (result, (outer, inner)) = tokio::join!(client.get("https://hooks.test/a"), async {
         let mut stream = proxy.accept().await.unwrap().0;
@@ -77,6 +78,7 @@ fn exceptions_and_loopback_are_direct() {
         assert!(!is_proxied("proxy:3128", "*", host).unwrap(), "{host}");
     }
     for proxy in ["socks5://proxy", "not a URL"] {
+        assert_eq!(proxies(proxy, "").problems().count(), 2);
         assert!(matches!(is_proxied(proxy, "", "a.test"), Err(RequestError::InvalidProxy("HTTPS_PROXY"))));
     }
 }

@@ -239,7 +239,7 @@ pub fn request(method: &str, path: &str) -> axum::http::request::Builder {
 pub async fn send(api: &Router, request: Request<Body>) -> TestResponse {
     let response = api.clone().oneshot(request).await.unwrap();
     let (parts, body) = response.into_parts();
-    let bytes = axum::body::to_bytes(body, 1 << 20).await.unwrap();
+    let bytes = axum::body::to_bytes(body, 16 << 20).await.unwrap();
     TestResponse { status: parts.status, headers: parts.headers, text: String::from_utf8(bytes.to_vec()).unwrap() }
 }
 

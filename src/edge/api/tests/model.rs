@@ -13,7 +13,7 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 
-const SEEDS: u64 = 8;
+const SEEDS: u64 = 12;
 const STEPS: usize = 300;
 const USERS: usize = 3;
 const KEYS: &str = "/api/v2/tailnet/-/keys";
@@ -176,7 +176,7 @@ impl Model {
         let caller = self.pick(|_| true).unwrap_or_default();
         let user = self.rng.random_range(0..USERS);
         let role = *[Role::Admin, Role::Admin, Role::NetworkAdmin, Role::Auditor].choose(&mut self.rng).unwrap();
-        match self.rng.random_range(0..22) {
+        match self.rng.random_range(0..20) {
             0..=1 => self.log_in_at_provider(user).await,
             2 => self.change_user_at_provider(user).await,
             3 => self.disable_or_enable(caller, user).await,
@@ -188,7 +188,6 @@ impl Model {
             13..=14 => self.create_or_expire_auth_key(caller, user).await,
             15..=16 => self.log_in_with_auth_key().await,
             17..=18 => self.decide_about_node(caller, user).await,
-            19..=20 => self.change_feature(caller).await,
             _ => self.probe(caller).await,
         }
         self.settle();
@@ -421,6 +420,10 @@ async fn access_matches_the_model() {
         }
         for caller in 0..model.credentials.len() {
             model.probe(caller).await;
+        }
+        for caller in 0..model.credentials.len() {
+            model.api = model.world.network();
+            model.change_feature(caller).await;
         }
         seen.append(&mut model.seen);
     }

@@ -24,7 +24,13 @@ fn changes(txn: &Transaction, command: &Command) -> Vec<AuditChange> {
         Command::EditSettings { edit } => {
             let of_key =
                 |key| compare::<StoredSettings>(txn, AuditTarget::Settings, key, |it| json!({key: setting(&it.value)}));
-            edit.values.keys().flat_map(of_key).collect()
+            let replaced = edit.removed_nameservers.iter().map(|server| AuditChange {
+                target: AuditTarget::Settings,
+                field: "dns.nameservers".into(),
+                before: server.address.as_str().into(),
+                after: Value::Null,
+            });
+            edit.values.keys().flat_map(of_key).chain(replaced).collect()
         }
         Command::CreateOauthClient { id, .. }
         | Command::UpdateOauthClient { id, .. }

@@ -9,15 +9,16 @@ type Rules = [(Role, &'static str, &'static str)];
 
 #[rustfmt::skip]
 const V1: &Rules = &[
-    (Member, "", "getConsoleSession signOut listUsers searchUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
-        expirePreAuthKey deletePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
-        getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus"),
+    (Member, "", "getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
+        expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
+        getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
+        listPendingAuth listInbox isLockEnabled"),
     (Auditor, "", "listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
-        verifyCluster listConsoleSessions getFunnel listFunnelNodes listInbox listApiKeys getIdTokenIssuer \
-        getLockStatus isLockEnabled listReservations listNodeAttributes getNodeClientUpdate getNodePeers \
+        verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \
+        getLockStatus listReservations listNodeAttributes getNodePeers \
         listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
         explainRoute explainService explainTag previewRules listPolicies getPolicyVersion diffPolicies getPolicy \
-        checkPolicy getSessionRecording listServices getService getDns listSettings listUserRoles"),
+        checkPolicy getSessionRecording listServices getService getDns listSettings listUserRoles searchUsers"),
     (NetworkAdmin, "", "approveRoutes rejectRoutes setApprovedRoutes setNodeAddresses reserveAddresses \
         releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
@@ -25,14 +26,14 @@ const V1: &Rules = &[
     (Admin, "", "createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \
         getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
         expireApiKey deleteApiKey deleteApiKeyById rotateIdTokenKey allowLockInit revokeLockInit setNodeAttribute \
-        deleteNodeAttribute enableNodeExpiry resetNodeName authApprove authReject registerNode debugCreateNode \
-        updateNodeClient setTags setNodeOwner approveNode backfillNodeIPs listPendingAuth addWireguardPeers \
+        deleteNodeAttribute enableNodeExpiry deletePreAuthKey authApprove authReject registerNode debugCreateNode \
+        updateNodeClient setTags setNodeOwner approveNode backfillNodeIPs addWireguardPeers \
         parseWireguardFile import importSettings createUser renameUser disableUser enableUser deleteUser setUserRole"),
 ];
 
 /// Members may call these for their own resources, but auditors and network admins may not call them at all.
-const SELF_SERVICE: &str = "createPreAuthKey expirePreAuthKey deletePreAuthKey deleteNode expireNode renameNode \
-    authRegister getAuthStatus";
+const SELF_SERVICE: &str = "createPreAuthKey expirePreAuthKey deleteNode expireNode renameNode \
+    authRegister getAuthStatus resetNodeName listPendingAuth";
 
 #[rustfmt::skip]
 const V2: &Rules = &[
