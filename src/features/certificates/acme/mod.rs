@@ -1,9 +1,9 @@
 //! Obtains the main listener's certificate from an ACME CA such as Let's Encrypt.
 //!
-//! The leader orders the certificate ([`order`]), any replica responds to the CA's challenges ([`challenge`]), and all
+//! The leader orders the certificate (`order`), any replica responds to the CA's challenges (`challenge`), and all
 //! replicas serve the same certificate. The order and its failures are stored in the replicated state, so the backoff
-//! ([`schedule`]) survives leader changes and restarts. The certificate is renewed when the CA recommends it
-//! ([`renewal_info`]).
+//! (`schedule`) survives leader changes and restarts. The certificate is renewed when the CA recommends it
+//! (`renewal_info`).
 
 mod certificate_cache;
 mod challenge;
