@@ -105,7 +105,9 @@ pub struct FieldChange {
     /// `node:ID`, `user:ID`, `client:ID` or `settings`.
     pub target: String,
     pub field: String,
+    /// The previous value, of any JSON type.
     pub before: Value,
+    /// The new value, of any JSON type.
     pub after: Value,
 }
 

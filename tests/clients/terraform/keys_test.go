@@ -71,6 +71,8 @@ func TestOAuthClient(t *testing.T) {
 		}
 		failsWith(t, http.StatusForbidden, signIn().DNS().SetSearchPaths(ctx, []string{}))
 
+		// Times have whole seconds.
+		time.Sleep(time.Second)
 		var updated time.Time
 		update := func(request attributes) error {
 			changed, err := client.Keys().SetOAuthClient(ctx, key.ID, request)
