@@ -297,6 +297,7 @@ impl StreamingResponse {
         let date = |name| jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(header(name)?).ok();
         let seconds = header(header::RETRY_AFTER).and_then(|text| text.parse().ok()).map(Duration::from_secs);
         // The server's clock may differ from ours.
+        #[allow(clippy::disallowed_methods, reason = "the delay is bounded, so a wrong clock is harmless")]
         let now = date(header::DATE).unwrap_or_else(jiff::Timestamp::now);
         let delay = seconds.or_else(|| date(header::RETRY_AFTER)?.duration_since(now).try_into().ok());
         delay.unwrap_or_default().min(MAX_RETRY_AFTER)
