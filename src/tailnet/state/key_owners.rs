@@ -1,4 +1,4 @@
-//! The user whom an API key's owner label names. The key works only while that user has access.
+//! The owners of API keys. A key works only while its owner has access.
 
 use super::{ApiKey, State, User, UserId};
 
@@ -10,7 +10,7 @@ impl User {
 }
 
 impl State {
-    /// Returns the user who owns a key. The owner of a key from an earlier release is recorded when that user changes.
+    /// Returns the owner of a key. A key without a stored owner gets one when that user changes.
     pub(crate) fn key_owner(&self, key: &ApiKey) -> Option<UserId> {
         let recorded = self.tables.api_key_owners.get(&key.id.0).map(|user| **user);
         recorded.or_else(|| Some(self.user_by_name(&key.owner)?.id)).filter(|_| self.has_feature_format())

@@ -1,4 +1,4 @@
-//! Ties API keys to the users whom their owner labels name, so that a rename cannot separate them.
+//! Links API keys to their owners by ID, so that the link survives a rename.
 
 use super::super::table::{ApiKeyOwners, Users};
 use super::super::*;
