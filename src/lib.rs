@@ -17,6 +17,7 @@
 //! | | `http2` | The HTTP/2 server inside Noise connections |
 //! | | `jwt` | Signs and verifies tokens, and caches issuers' keys |
 //! | | `s3` | A client for S3-compatible storage |
+//! | | `local_api` | A client for `tailscaled`'s LocalAPI |
 //! | `tailnet` | [`state`] | The replicated state and the commands that change it; no I/O |
 //! | | [`policy`] | Which nodes can reach which, and the warnings that they show; no I/O |
 //! | | `inventory` | Searches, sorts and counts nodes; no I/O |

@@ -24,6 +24,10 @@ enum Command {
     ///
     /// This does not run the policy's tests, which need users and nodes. Use "policy check" to run them on a server.
     Policy(PolicyFile),
+    /// Validate a DERP map for derp.paths
+    DerpMap(DataFile),
+    /// Validate a file for dns.extra_records_path
+    ExtraRecords(DataFile),
     /// Validate the configuration and the files it references, as the server does at startup
     All(Configuration),
 }
@@ -42,6 +46,19 @@ struct PolicyFile {
     file: PathBuf,
 }
 
+#[derive(Debug, Args)]
+struct DataFile {
+    /// File in YAML, JSON or HuJSON format
+    #[arg(short, long, value_name = "string", required = true)]
+    file: PathBuf,
+}
+
+impl DataFile {
+    fn error(&self, reason: impl std::fmt::Display) -> Error {
+        Error::message(format!("{}: {reason}", self.file.display()))
+    }
+}
+
 const VALID: &str = "Configuration is valid\n";
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
@@ -55,6 +72,17 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             configuration.apply_to(context);
             server::configtest(context).await?;
             context.terminal.print(VALID)
+        }
+        Command::DerpMap(args) => {
+            let text = quorumscale_util::text_file::read(&args.file).map_err(|error| args.error(error))?;
+            quorumscale_derp::check_map(&text).map_err(|error| args.error(error))?;
+            context.terminal.print("DERP map is valid\n")
+        }
+        Command::ExtraRecords(args) => {
+            match quorumscale_dns::RecordsFile::read(&args.file).await.map_err(|error| args.error(error))?.warning() {
+                Some(warning) => Err(args.error(warning)),
+                None => context.terminal.print("Extra records are valid\n"),
+            }
         }
         Command::Policy(args) => {
             let text = policy::read(&args.file)?;

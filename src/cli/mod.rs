@@ -52,6 +52,7 @@ mod recorder;
 mod recordings;
 mod reference;
 mod relative_time;
+mod s3;
 mod server;
 mod services;
 mod settings;

@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use super::error::Error;
-use super::setup::source::location;
+use super::s3::S3Args;
 use clap::{Args, value_parser};
 use quorumscale_policy::RECORDER_PORT;
 use quorumscale_recorder::{Archive, Bucket, Limits, Listen, Options};
@@ -48,12 +48,8 @@ pub(super) struct StorageArgs {
     /// $AWS_SECRET_ACCESS_KEY
     #[arg(long, value_name = "url")]
     s3: Option<String>,
-    /// URL of the S3-compatible storage (default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, or Amazon S3)
-    #[arg(long, value_name = "url", requires = "s3")]
-    s3_endpoint: Option<String>,
-    /// Region of the bucket (default: $AWS_REGION, $AWS_DEFAULT_REGION, or us-east-1)
-    #[arg(long, value_name = "string", requires = "s3")]
-    s3_region: Option<String>,
+    #[command(flatten)]
+    access: S3Args,
 }
 
 impl StorageArgs {
@@ -71,8 +67,7 @@ impl StorageArgs {
     }
 
     fn bucket(&self, context: &Context<'_>) -> Result<Option<Bucket>, Error> {
-        let Some(url) = &self.s3 else { return Ok(None) };
-        let location = location(context, ("--s3", url), &self.s3_endpoint, &self.s3_region)?;
+        let Some(location) = self.access.location(context, "--s3", self.s3.as_deref())? else { return Ok(None) };
         Bucket::new(&location).map(Some).map_err(|error| Error::message(error.to_string()))
     }
 }

@@ -204,6 +204,16 @@ impl Cluster {
         Box::pin(self.replica.writer.write_any(RequestContext::default(), command.into()))
     }
 
+    /// Like [`Self::write_feature`], for a command that is audited.
+    #[doc(hidden)]
+    pub fn write_audited(
+        &self,
+        ctx: RequestContext,
+        command: FeatureCommand,
+    ) -> BoxFuture<'_, Result<Done, WriteError>> {
+        Box::pin(self.replica.writer.write_any(ctx, command.into()))
+    }
+
     /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
     /// callers leave newer fields out until it does.
     pub fn supports(&self, format: u32) -> bool {

@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 const MAX_FILE: u64 = 4 << 20;
 /// The number of problems, and of similar warnings, to show. The rest are counted.
 const MAX_LISTED: usize = 10;
+/// The settings that other keys in a file require, but that the cluster may store instead.
+const STORED_ELSEWHERE: [&str; 3] = ["dns.authoritative.name_servers", "dns.base_domain", "cluster.backup.key"];
 
 /// The process state that loading depends on. Passing it in lets tests run without a subprocess.
 #[derive(Clone, Debug)]
@@ -35,6 +37,13 @@ impl Environment {
         let mut directories: Vec<PathBuf> = vec![package.clone(), "/etc/headscale".into()];
         directories.extend(env.get("HOME").map(|home| Path::new(home).join(".headscale")));
         directories.push(".".into());
+        let variable = |name: &str| env.get(name).filter(|value| !value.is_empty());
+        let home = variable("XDG_CONFIG_HOME")
+            .map(PathBuf::from)
+            .or(variable("HOME").map(|home| Path::new(home).join(".config")));
+        let shared = std::env::split_paths(variable("XDG_CONFIG_DIRS").map_or("/etc/xdg", String::as_str));
+        directories
+            .extend(home.into_iter().chain(shared).map(|base| base.join("headscale")).filter(|path| path.is_dir()));
         Self { env, directories, root: is_root(), package: Some(package) }
     }
 
@@ -144,11 +153,25 @@ pub fn load(named: Option<&Path>, environment: &Environment) -> Result<LoadedCon
         ));
         build::summary(&config).into_iter().for_each(|line| reader.info(line));
     }
-    let (notes, problems) = reader.finish();
+    let omitted: Vec<_> =
+        STORED_ELSEWHERE.into_iter().filter(|key| !reader.is_set(key) && has_cluster(&config)).collect();
+    let ((mut notes, found_problems), mut problems) = (reader.finish(), Vec::new());
+    for problem in found_problems {
+        match omitted.iter().find(|key| problem.split([' ', ':']).next() == Some(key)) {
+            Some(key) => notes.push(Notice::Info(format!("{key} is not set here, so the cluster must store it"))),
+            None => problems.push(problem),
+        }
+    }
     match problems.is_empty() {
         true => Ok(LoadedConfig { config, notes: capped(notes) }),
         false => Err(LoadError::Values { origin: origin(file.as_deref()), problems }),
     }
+}
+
+/// Returns true if the replica has run before, or joins an existing cluster.
+fn has_cluster(Config { data_dir, cluster, .. }: &Config) -> bool {
+    data_dir.join("store").exists()
+        || !cluster.peers.is_empty() && cluster.peers.iter().all(|peer| peer.id != cluster.id)
 }
 
 /// The settings that the CLI needs to reach a server.

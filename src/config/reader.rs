@@ -168,6 +168,8 @@ impl Reader {
                         continue;
                     }
                 },
+                // An empty variable counts as unset, so this is how to clear a key.
+                _ if text == "\"\"" => Value::Text(String::new()),
                 _ => Value::Text(text.into()),
             };
             self.values.insert(own.into(), RawValue { value, written_as: Some(variable) });

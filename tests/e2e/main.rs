@@ -17,6 +17,7 @@ mod client_access;
 mod client_messages;
 mod client_updates;
 mod command_line;
+mod compatibility;
 mod console;
 mod cut_off;
 mod debug_pages;

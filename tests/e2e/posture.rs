@@ -122,3 +122,40 @@ async fn console_edits_attributes() {
     cluster.cli(1, "nodes attributes set -i 1 custom:score -5");
     browser.shows("custom:score", TIMEOUT).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn public_address_applies_to_connected_nodes() {
+    let cluster = Cluster::start(1).await;
+    cluster.set_policy(1, POLICY);
+    let (_laptop, db) = (join(&cluster, 1, "laptop").await, join(&cluster, 1, "db").await);
+    let policy = |test: &str| {
+        let policy = POLICY.replace("custom:oncall == true", &format!("ip:publicAddress {test}"));
+        policy.replacen('{', r#"{"ipsets": {"ipset:office": ["127.0.0.0/8"]},"#, 1)
+    };
+    cluster.set_policy(1, &policy("IN ['192.0.2.1', 'ipset:office']"));
+    db.prints(NETMAP, LAPTOP).await;
+    assert!(cluster.cli(1, "nodes attributes list -i 1").contains("ip:publicAddress"));
+    cluster.set_policy(1, &policy("!= '127.0.0.0/8'"));
+    db.omits(NETMAP, LAPTOP).await;
+    for (test, error) in [("== 'office'", "expected an IP address"), ("> '10.0.0.1'", "have no order")] {
+        cluster.refuses(1, &format!("policy set -f {}", cluster.file("bad.json", &policy(test))), error);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_targets_see_the_listed_groups() {
+    const WHOIS: &[&str] = &["whois", "--json", "100.64.0.1"];
+    let (cluster, laptop) = (Cluster::start(1).await, Tailscaled::start().await);
+    laptop.join(&cluster.url(1), "laptop", &cluster.create_user(1, "alice"), &[]);
+    let policy = r#"{"tagOwners": {"tag:db": []}, "groups": {"group:dev": ["alice@"], "group:ops": ["alice@"]},
+        "nodeAttrs": [{"target": ["tag:db"], "app": {"tailscale.com/visible-groups": [{"groups": ["*"]}]}}]}"#;
+    cluster.set_policy(1, policy);
+    let db = join(&cluster, 1, "db").await;
+    db.prints(WHOIS, "group:ops").await;
+    laptop.omits(WHOIS, "group:").await;
+    cluster.set_policy(1, &policy.replace('*', "group:dev"));
+    db.omits(WHOIS, "group:ops").await;
+    db.prints(WHOIS, "group:dev").await;
+    cluster.cli(1, "users rename -i 1 --new-name carol");
+    db.omits(WHOIS, "group:").await;
+}

@@ -172,3 +172,20 @@ async fn benchmark_propagation() {
     times.sort();
     println!("time for a setting to reach clients on all replicas: median {:?}, slowest {:?}", times[10], times[20]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_provides_settings_that_the_file_requires() {
+    const KEY: &str = "dns.authoritative.name_servers";
+    let mut cluster = Cluster::start(1).await;
+    cluster.cli(1, "settings set dns.base_domain net.example.com --force");
+    cluster.stop(1).await;
+    let path = cluster.replica_dir(1).join("config.yaml");
+    let mut file: serde_json::Value = serde_saphyr::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
+    file["dns"] = serde_json::json!({"authoritative": {"listen_addr": format!("{}:5354", cluster.address(1))}});
+    std::fs::write(path, file.to_string()).unwrap();
+    cluster.start_replica(1);
+    let is_missing = || cluster.status(1).map(|status| status.to_string().contains(&format!("{KEY}: must list")));
+    eventually("the status names the setting", TIMEOUT, || is_missing() == Some(true)).await;
+    cluster.cli(1, &format!("settings set {KEY} vpn.example.com"));
+    eventually("the setting applies", TIMEOUT, || is_missing() == Some(false)).await;
+}

@@ -3,6 +3,7 @@
 use super::error::RequestError;
 use super::url::Url;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
+use quorumscale_util::http_client::{Stream, connect_directly};
 use quorumscale_util::tls::TrustStore;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -10,8 +11,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpStream, UnixStream};
+use tokio::net::UnixStream;
 use tokio::time::Instant;
 
 /// The initial and maximum delay between attempts to connect to the socket.
@@ -22,10 +22,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A connection of any kind.
 pub(super) type AnyStream = Box<dyn Stream>;
-
-/// The traits that HTTP needs from a connection.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 /// Creates connections.
 pub(super) struct Connector {
@@ -62,7 +58,7 @@ impl Connector {
 
     /// Connects to a server. Uses a short timeout if `has_fallback` is set.
     pub(super) async fn server(&self, url: &Url, has_fallback: bool) -> Result<AnyStream, RequestError> {
-        let connecting = TcpStream::connect((url.host.as_str(), url.port));
+        let connecting = connect_directly(&url.host, url.port);
         let connected = match has_fallback {
             false => connecting.await,
             true => tokio::time::timeout(CONNECT_TIMEOUT, connecting)
@@ -76,7 +72,6 @@ impl Connector {
                 _ => RequestError::Connect { authority, error },
             }
         })?;
-        let _ = stream.set_nodelay(true);
         if !url.https {
             return Ok(Box::new(stream));
         }

@@ -7,9 +7,8 @@ use bytes::Bytes;
 use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
-use hyper_util::rt::TokioIo;
+use quorumscale_util::http_client::{ConnectionGuard, exchange};
 use std::future::Future;
-use tokio::task::JoinHandle;
 
 /// The size limit of an error response.
 const MAX_ERROR_BODY: usize = 1 << 20;
@@ -18,7 +17,7 @@ const MAX_ERROR_BODY: usize = 1 << 20;
 pub(in crate::cli) struct Download {
     body: Incoming,
     time_limit: std::time::Duration,
-    connection: JoinHandle<Result<(), hyper::Error>>,
+    _connection: ConnectionGuard,
 }
 
 impl Download {
@@ -33,12 +32,6 @@ impl Download {
                 return Ok(Some(data));
             }
         }
-    }
-}
-
-impl Drop for Download {
-    fn drop(&mut self) {
-        self.connection.abort();
     }
 }
 
@@ -95,16 +88,13 @@ impl Client {
         stream: AnyStream,
         request: Request<Full<Bytes>>,
     ) -> Result<Result<Download, Response>, RequestError> {
-        let (mut sender, connection) =
-            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
-        let connection = tokio::spawn(connection);
-        let (head, body) = sender.send_request(request).await.map_err(RequestError::Http)?.into_parts();
+        let (response, _connection) = exchange(stream, request).await.map_err(RequestError::Http)?;
+        let (head, body) = response.into_parts();
         if head.status == StatusCode::OK {
-            return Ok(Ok(Download { body, time_limit: self.timeout, connection }));
+            return Ok(Ok(Download { body, time_limit: self.timeout, _connection }));
         }
         let body = Limited::new(body, MAX_ERROR_BODY).collect().await;
         let body = body.map_err(RequestError::Body)?.to_bytes();
-        connection.abort();
         Ok(Err(Response { status: head.status, headers: head.headers, body }))
     }
 }

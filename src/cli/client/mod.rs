@@ -16,8 +16,8 @@ use bytes::Bytes;
 use connect::{AnyStream, Connector};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt, Full, Limited};
-use hyper_util::rt::TokioIo;
 use quorumscale_config::CliConfig;
+use quorumscale_util::http_client;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
@@ -294,15 +294,11 @@ impl NoResponse {
 }
 
 async fn exchange(stream: AnyStream, request: Request<Full<Bytes>>) -> Result<Response, NoResponse> {
-    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-    let (mut sender, connection) = handshake.map_err(|error| NoResponse::not_applied(RequestError::Http(error)))?;
-    let connection = tokio::spawn(connection);
-    let response =
-        sender.send_request(request).await.map_err(|error| NoResponse::maybe_applied(RequestError::Http(error)))?;
+    let sent = http_client::exchange(stream, request).await;
+    let (response, _connection) = sent.map_err(|error| NoResponse::maybe_applied(RequestError::Http(error)))?;
     let (head, body) = response.into_parts();
     let body = Limited::new(body, MAX_RESPONSE).collect().await;
     let body = body.map_err(|error| NoResponse::maybe_applied(RequestError::Body(error)))?.to_bytes();
-    connection.abort();
     Ok(Response { status: head.status, headers: head.headers, body })
 }
 

@@ -3,7 +3,7 @@
 use crate::duration;
 use crate::reader::Reader;
 use quorumscale_cluster_types::backup::{BackupSchedule, EncryptionKey, KeySource};
-use quorumscale_s3::{InvalidS3Location, S3Credentials, S3Location};
+use quorumscale_s3::{InvalidS3Location, S3Credentials, S3Location, S3Options};
 use quorumscale_util::sensitive::Sensitive;
 use std::path::Path;
 use std::str::FromStr;
@@ -18,6 +18,8 @@ const KEEP: &str = "cluster.backup.keep";
 const URL: &str = "cluster.backup.s3.url";
 const ENDPOINT: &str = "cluster.backup.s3.endpoint";
 const REGION: &str = "cluster.backup.s3.region";
+const ADDRESSING_STYLE: &str = "cluster.backup.s3.addressing_style";
+const USE_ROLE: &str = "cluster.backup.s3.use_role";
 const ACCESS_KEY_ID: &str = "cluster.backup.s3.access_key_id";
 const SECRET_ACCESS_KEY: &str = "cluster.backup.s3.secret_access_key";
 
@@ -89,17 +91,21 @@ fn s3(reader: &mut Reader) -> Option<S3Location> {
     let (url, endpoint, region) = (s3_part(reader, URL), s3_part(reader, ENDPOINT), s3_part(reader, REGION));
     let access_key_id = reader.non_empty(ACCESS_KEY_ID);
     let secret_access_key = reader.non_empty(SECRET_ACCESS_KEY).map(|text| Sensitive::new(text.trim().to_owned()));
+    let addressing = reader.parsed(ADDRESSING_STYLE, "must be auto, path or virtual").unwrap_or_default();
+    let options = S3Options { addressing, uses_role: reader.flag(USE_ROLE) };
     let Some(url) = url else {
         let has_others =
             endpoint.is_some() || region.is_some() || access_key_id.is_some() || secret_access_key.is_some();
-        if has_others && reader.non_empty(URL).is_none() {
+        if (has_others || options != S3Options::default()) && reader.non_empty(URL).is_none() {
             reader.warn(format!("cluster.backup.s3 has no effect: {URL} is not set"));
         }
         return None;
     };
     for (key, is_set) in [(ACCESS_KEY_ID, access_key_id.is_some()), (SECRET_ACCESS_KEY, secret_access_key.is_some())] {
-        if !is_set {
-            reader.problem(key, "", format!("must be set when {URL} is set"));
+        if is_set && options.uses_role {
+            reader.problem(key, "", format!("cannot be combined with {USE_ROLE}: remove one of them"));
+        } else if !is_set && !options.uses_role {
+            reader.problem(key, "", format!("must be set when {URL} is set, unless {USE_ROLE} is true"));
         }
     }
     let credentials = S3Credentials {
@@ -107,7 +113,8 @@ fn s3(reader: &mut Reader) -> Option<S3Location> {
         secret_access_key: secret_access_key.unwrap_or_default(),
         session_token: None,
     };
-    Some(S3Location { url, endpoint, region: region.unwrap_or_default(), credentials })
+    let location = S3Location { url, endpoint, region: region.unwrap_or_default(), credentials };
+    location.with_options(options).map_err(|reason| reader.problem(ADDRESSING_STYLE, "virtual", reason)).ok()
 }
 
 fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, key: &str) -> Option<T> {
@@ -159,6 +166,8 @@ mod tests {
             ("enabled: true".into(), "cluster.backup.key: must be set when cluster.backup.enabled is"),
             ("key: hunter2".into(), "cluster.backup.key: must be 64 hexadecimal digits"),
             ("key_path: /k, s3: {url: 's3://backups'}".into(), "cluster.backup.s3.secret_access_key: must be set"),
+            (format!("key_path: /k, s3: {{{S3}, use_role: true}}"), "cannot be combined with cluster.backup.s3.use"),
+            ("s3: {addressing_style: host}".into(), "must be auto, path or virtual"),
             ("s3: {url: backups}".into(), "cluster.backup.s3.url \"backups\": must be a URL such as s3://"),
             ("s3: {endpoint: 'minio:9000'}".into(), "endpoint \"minio:9000\": must be an http:// or https:// URL"),
             ("s3: {endpoint: 'https://id:hunter2@minio'}".into(), "endpoint: must not contain credentials"),

@@ -164,13 +164,13 @@ pub(super) fn check_proxies(reader: &mut Reader, config: &Config) {
 pub(crate) fn prefixes(reader: &mut Reader) -> Prefixes {
     let default_v4: Ipv4Net = default_of("prefixes.v4").parse().expect("the prefix is valid");
     let default_v6: Ipv6Net = default_of("prefixes.v6").parse().expect("the prefix is valid");
-    let defaults = !reader.is_set("prefixes.v4") && !reader.is_set("prefixes.v6");
+    let (has_v4, has_v6) = (reader.is_set("prefixes.v4"), reader.is_set("prefixes.v6"));
     let v4 = reader.parsed::<Ipv4Net>("prefixes.v4", "must be an IPv4 network, such as 100.64.0.0/10");
     let v6 = reader.parsed::<Ipv6Net>("prefixes.v6", "must be an IPv6 network, such as fd7a:115c:a1e0::/48");
     let (v4, v6) = (v4.map(|net| net.trunc()), v6.map(|net| net.trunc()));
     let both_empty = reader.text("prefixes.v4").unwrap_or_default().is_empty()
         && reader.text("prefixes.v6").unwrap_or_default().is_empty();
-    if !defaults && both_empty {
+    if has_v4 && has_v6 && both_empty {
         let reason =
             "no IPv4 or IPv6 prefix configured, minimum one prefix is required: set prefixes.v4 or prefixes.v6";
         reader.problem("prefixes", "", reason);
@@ -199,8 +199,8 @@ pub(crate) fn prefixes(reader: &mut Reader) -> Prefixes {
             Allocation::Sequential
         }
     };
-    if defaults {
-        return Prefixes { v4: Some(default_v4), v6: Some(default_v6), allocation };
+    if both_empty {
+        return Prefixes { v4: (!has_v4).then_some(default_v4), v6: (!has_v6).then_some(default_v6), allocation };
     }
     Prefixes { v4, v6, allocation }
 }

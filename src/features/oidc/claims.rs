@@ -171,7 +171,9 @@ impl Claims {
             Some(email) if !email.eq_ignore_ascii_case(&self.email) => {
                 (self.email, self.email_verified) = (email.into(), verified);
             }
-            _ => self.email_verified = verified.or(self.email_verified),
+            Some(_) => self.email_verified = verified.or(self.email_verified),
+            // A document without an address cannot vouch for another document's.
+            None => self.email_verified = verified.filter(|verified| !verified).or(self.email_verified),
         }
         // An empty list in the UserInfo response does not override the groups in the ID token.
         if let Some(groups) = profile.claim(groups_claim).and_then(group_names)
@@ -341,5 +343,12 @@ mod tests {
         ] {
             assert_eq!(user(claimed, issuer), Err(jwt::ClaimError::Issuer(claimed.into()).into()));
         }
+    }
+
+    #[test]
+    fn verification_needs_the_address_in_the_same_document() {
+        let mut claims = Claims { email: "a@example.com".into(), ..Claims::default() };
+        claims.merge(&serde_json::from_str(r#"{"sub": "7", "email_verified": true}"#).unwrap(), "groups");
+        assert_eq!(claims.email_verified, None);
     }
 }

@@ -36,6 +36,9 @@ impl TailnetSettings {
     fn publish(&self, view: &State, sender: &watch::Sender<Arc<Config>>) {
         let stored = self.stored(view);
         let mut resolved = self.resolve(&stored);
+        // A replica may start without a setting that its file requires, in case the cluster stores it.
+        let missing =
+            self.resolve(&SettingValues::new()).problems.into_iter().find(|it| resolved.problems.contains(it));
         // The cluster's core settings apply even if this replica's configuration file differs.
         let record: SettingValues =
             view.settings().map(|record| super::core_record::values(record)).unwrap_or_default();
@@ -50,7 +53,8 @@ impl TailnetSettings {
             tracing::error!("{note}");
             return self.cluster.set_note(NOTE, Some(note));
         }
-        self.cluster.set_note(NOTE, None);
+        self.cluster
+            .set_note(NOTE, missing.map(|problem| format!("{problem}. Set it with \"quorumscale settings set\"")));
         if **sender.borrow() != resolved.config {
             tracing::info!(version = view.settings_version(), "applying the cluster's settings");
             sender.send_replace(Arc::new(resolved.config));

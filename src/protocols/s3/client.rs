@@ -3,6 +3,7 @@
 
 use super::error::Cause;
 use super::payload::Payload;
+use super::role::Role;
 use super::{S3Error, S3Location, S3Url};
 use bytes::Bytes;
 use http::{Method, Request, header};
@@ -31,8 +32,13 @@ const CONTENT_MD5: &str = "content-md5";
 pub struct S3Client {
     http: HttpClient,
     bucket: Bucket,
-    credentials: Credentials,
+    identity: Identity,
     service: String,
+}
+
+enum Identity {
+    AccessKey(Credentials),
+    Role(Role),
 }
 
 impl S3Client {
@@ -51,11 +57,12 @@ impl S3Client {
             cause: Cause::Unreachable(format!("the endpoint {error}")),
         })?;
         let (id, secret) = (keys.access_key_id.as_str(), keys.secret_access_key.as_str());
-        let credentials = match &keys.session_token {
-            Some(token) => Credentials::new_with_token(id, secret, token.as_str()),
-            None => Credentials::new(id, secret),
+        let identity = match &keys.session_token {
+            _ if location.url.options.uses_role => Identity::Role(Role::from_env(&location.region.0)),
+            Some(token) => Identity::AccessKey(Credentials::new_with_token(id, secret, token.as_str())),
+            None => Identity::AccessKey(Credentials::new(id, secret)),
         };
-        Ok(Self { http, bucket, credentials, service })
+        Ok(Self { http, bucket, identity, service })
     }
 
     /// Returns the names of the objects directly under `prefix` that begin with `start`.
@@ -64,7 +71,8 @@ impl S3Client {
         let listed = async {
             let (mut names, mut token) = (Vec::new(), None::<String>);
             for _ in 0..MAX_PAGES {
-                let mut action = self.bucket.list_objects_v2(Some(&self.credentials));
+                let credentials = self.credentials().await?;
+                let mut action = self.bucket.list_objects_v2(Some(&credentials));
                 action.with_prefix(start.key());
                 action.with_delimiter("/");
                 action.with_max_keys(PAGE);
@@ -111,7 +119,8 @@ impl S3Client {
         mut progress: impl FnMut(u64),
     ) -> Result<(), S3Error> {
         let downloaded = async {
-            let url = self.bucket.get_object(Some(&self.credentials), object.key()).sign(VALIDITY);
+            let credentials = self.credentials().await?;
+            let url = self.bucket.get_object(Some(&credentials), object.key()).sign(VALIDITY);
             let mut response = self.send(Method::GET, url.as_str(), None).await?;
             let (mut received, mut waited) = (0, Duration::ZERO);
             loop {
@@ -136,16 +145,27 @@ impl S3Client {
 
     /// Deletes the object `name` under `prefix`. A missing object is not an error.
     pub async fn delete(&self, prefix: &S3Url, name: &str) -> Result<(), S3Error> {
-        let url = self.bucket.delete_object(Some(&self.credentials), prefix.join(name).key()).sign(VALIDITY);
-        let sent = self.send(Method::DELETE, url.as_str(), None).await;
-        match sent.map_err(|cause| self.error("delete old backups from", prefix, cause)) {
+        let sent = async {
+            let credentials = self.credentials().await?;
+            let url = self.bucket.delete_object(Some(&credentials), prefix.join(name).key()).sign(VALIDITY);
+            self.send(Method::DELETE, url.as_str(), None).await
+        };
+        match sent.await.map_err(|cause| self.error("delete old backups from", prefix, cause)) {
             Err(error) if !error.is_missing_object() => Err(error),
             _ => Ok(()),
         }
     }
 
+    async fn credentials(&self) -> Result<Credentials, Cause> {
+        match &self.identity {
+            Identity::AccessKey(key) => Ok(key.clone()),
+            Identity::Role(role) => Box::pin(role.credentials()).await,
+        }
+    }
+
     async fn put_object(&self, object: &S3Url, payload: Payload) -> Result<(), Cause> {
-        let mut action = self.bucket.put_object(Some(&self.credentials), object.key());
+        let credentials = self.credentials().await?;
+        let mut action = self.bucket.put_object(Some(&credentials), object.key());
         action.headers_mut().insert(CONTENT_MD5, payload.md5.clone());
         self.send(Method::PUT, action.sign(VALIDITY).as_str(), Some(payload)).await.map(drop)
     }

@@ -17,6 +17,8 @@ pub struct S3Error {
 pub(super) enum Cause {
     #[error("{0}; check the endpoint, the network, and that the storage is running")]
     Unreachable(String),
+    #[error("cannot get role credentials: {0}; attach a role to this machine, or use an access key")]
+    Role(String),
     #[error("{code} (HTTP {}); {}", .status.as_u16(), remedy(*.status, .code))]
     Refused { status: StatusCode, code: String },
     #[error("AccessDenied (HTTP 403); allow the access key to put objects there, and check this server's clock")]
@@ -32,7 +34,7 @@ pub(super) enum Cause {
 impl Cause {
     /// Extracts the error code from a response.
     pub(super) fn refused(status: StatusCode, body: &str) -> Self {
-        let code = body.split_once("<Code>").and_then(|(_, rest)| rest.split_once("</Code>")).map(|(code, _)| code);
+        let code = element(body, "Code");
         let code = code.filter(|code| code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric()));
         Self::Refused { status, code: code.or(status.canonical_reason()).unwrap_or("error").to_owned() }
     }
@@ -48,6 +50,11 @@ impl S3Error {
     pub fn is_missing_object(&self) -> bool {
         matches!(&self.cause, Cause::Refused { code, .. } if code == "NoSuchKey")
     }
+}
+
+/// Returns the text of the first XML element with this name.
+pub(super) fn element<'x>(xml: &'x str, name: &str) -> Option<&'x str> {
+    Some(xml.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0.trim())
 }
 
 fn remedy(status: StatusCode, code: &str) -> &'static str {

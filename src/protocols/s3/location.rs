@@ -33,6 +33,39 @@ pub struct S3Url {
     bucket: String,
     /// Has no leading or trailing slash, and may be empty.
     path: String,
+    /// Kept here because [`S3Location`] is released, and cannot get more fields.
+    pub(super) options: S3Options,
+}
+
+/// How to access a bucket.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct S3Options {
+    pub addressing: AddressingStyle,
+    /// Uses the machine's role instead of the access key.
+    pub uses_role: bool,
+}
+
+/// Where a request names the bucket.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum AddressingStyle {
+    #[default]
+    Auto,
+    Path,
+    /// In the host name.
+    Virtual,
+}
+
+impl FromStr for AddressingStyle {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "auto" => Ok(Self::Auto),
+            "path" => Ok(Self::Path),
+            "virtual" => Ok(Self::Virtual),
+            _ => Err("must be auto, path or virtual"),
+        }
+    }
 }
 
 /// The HTTP or HTTPS URL of a storage service.
@@ -41,7 +74,7 @@ pub struct S3Endpoint(String);
 
 /// The region that requests are signed for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct S3Region(String);
+pub struct S3Region(pub(super) String);
 
 /// Why a part of an [`S3Location`] is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -62,6 +95,19 @@ pub enum InvalidS3Location {
 }
 
 impl S3Location {
+    /// Sets the options. Fails if the bucket would have to be a subdomain of an IP address.
+    #[doc(hidden)]
+    pub fn with_options(mut self, options: S3Options) -> Result<Self, &'static str> {
+        let service = self.service().parse::<http::Uri>().unwrap_or_default();
+        let is_address =
+            service.host().is_some_and(|host| host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok());
+        if is_address && options.addressing == AddressingStyle::Virtual {
+            return Err("needs an endpoint with a host name: use path for an IP address");
+        }
+        self.url.options = options;
+        Ok(self)
+    }
+
     /// Returns the URL of the storage service.
     pub(super) fn service(&self) -> String {
         let region = &self.region.0;
@@ -79,7 +125,10 @@ impl S3Location {
             .endpoint
             .as_ref()
             .map_or(!self.url.bucket.contains('.'), |endpoint| endpoint.needs_bucket_in_host(&self.url.bucket));
-        let style = if has_own_host { UrlStyle::VirtualHost } else { UrlStyle::Path };
+        let style = match (self.url.options.addressing, has_own_host) {
+            (AddressingStyle::Virtual, _) | (AddressingStyle::Auto, true) => UrlStyle::VirtualHost,
+            (AddressingStyle::Path, _) | (AddressingStyle::Auto, false) => UrlStyle::Path,
+        };
         bucket(&self.service(), style, &self.url.bucket, &self.region.0)
     }
 }
@@ -98,7 +147,7 @@ impl S3Url {
     /// Returns the URL of the object `name` under this prefix.
     pub fn join(&self, name: &str) -> Self {
         let path = if self.path.is_empty() { name.to_owned() } else { format!("{}/{name}", self.path) };
-        Self { bucket: self.bucket.clone(), path }
+        Self { bucket: self.bucket.clone(), path, options: self.options }
     }
 }
 
@@ -122,7 +171,7 @@ impl FromStr for S3Url {
         if has_bad_segment || path.len() > MAX_PATH || path.contains(char::is_control) {
             return Err(InvalidS3Location::Path);
         }
-        Ok(Self { bucket: bucket.into(), path: path.into() })
+        Ok(Self { bucket: bucket.into(), path: path.into(), options: S3Options::default() })
     }
 }
 
@@ -212,7 +261,7 @@ mod tests {
 
     #[test]
     fn url_style_depends_on_the_service() {
-        let base = |url: &str, endpoint: Option<&str>| {
+        let styled = |url: &str, endpoint: Option<&str>, addressing| {
             let location = S3Location {
                 url: url.parse().unwrap(),
                 endpoint: endpoint.map(|endpoint| endpoint.parse().unwrap()),
@@ -223,8 +272,16 @@ mod tests {
                     session_token: None,
                 },
             };
-            location.bucket().unwrap().base_url().to_string()
+            let location = location.with_options(S3Options { addressing, uses_role: false }).ok()?;
+            Some(location.bucket().unwrap().base_url().to_string())
         };
+        let base = |url: &str, endpoint: Option<&str>| styled(url, endpoint, AddressingStyle::Auto).unwrap();
+        assert_eq!(
+            styled("s3://vpn", Some("https://s3.test"), AddressingStyle::Virtual).unwrap(),
+            "https://vpn.s3.test/"
+        );
+        assert_eq!(styled("s3://vpn", Some("http://[::1]"), AddressingStyle::Virtual), None);
+        assert!(styled("s3://vpn", None, AddressingStyle::Path).unwrap().ends_with(".com/vpn/"));
         assert_eq!(base("s3://vpn", None), "https://vpn.s3.eu-west-1.amazonaws.com/");
         for host in ["oss-cn-hangzhou.aliyuncs.com", "cos.ap-guangzhou.myqcloud.com"] {
             assert_eq!(base("s3://vpn", Some(&format!("https://{host}"))), format!("https://vpn.{host}/"));

@@ -91,8 +91,11 @@ pub fn json(bytes: &[u8]) -> Result<ParsedMap, ParseError> {
     part(value)
 }
 
-/// Parses a YAML map. Errors include the position and the cause.
+/// Parses a map in YAML or HuJSON. Errors include the position and the cause.
 pub fn yaml(text: &str) -> Result<ParsedMap, ParseError> {
+    if let Ok(value @ Value::Object(_)) = jsonc_parser::parse_to_serde_value(text, &Default::default()) {
+        return part(value);
+    }
     // Without this, the region code "no" (Norway) and the name "n" would be read as booleans. A snippet could
     // contain a secret if the wrong file was given.
     let options = serde_saphyr::options! {

@@ -69,7 +69,7 @@ impl ExtraRecord {
     }
 }
 
-/// Parses a JSON list of records. Field names are case-insensitive. Records that clients would ignore are logged and
+/// Parses a JSON or YAML list of records. Field names are case-insensitive. Records that clients would ignore are logged and
 /// skipped without affecting the others.
 pub fn parse_extra_records(text: &str) -> Result<Vec<ExtraRecord>, RecordError> {
     let file = parse(text)?;
@@ -107,7 +107,7 @@ impl RecordsFile {
 fn parse(text: &str) -> Result<RecordsFile, RecordError> {
     // The file is edited by hand, so comments and trailing commas are allowed.
     let json: Value = jsonc_parser::parse_to_serde_value(text, &jsonc_parser::ParseOptions::default())
-        .map_err(|error| RecordError::Json(error.to_string()))?;
+        .or_else(|error| yaml(text).ok_or_else(|| RecordError::Json(error.to_string())))?;
     let Value::Array(items) = json else { return Err(RecordError::NotAList) };
     let mut file = RecordsFile::default();
     for (number, item) in items.iter().enumerate() {
@@ -127,6 +127,17 @@ fn parse(text: &str) -> Result<RecordsFile, RecordError> {
         }
     }
     Ok(file)
+}
+
+/// Parses a YAML list. Text that starts like JSON is left out, because YAML would misread some mistakes in it.
+fn yaml(text: &str) -> Option<Value> {
+    let options = serde_saphyr::options! {
+        strict_booleans: true,
+        budget: serde_saphyr::budget! { max_total_scalar_bytes: 2 * MAX_FILE as usize },
+    };
+    serde_saphyr::from_str_with_options(text, options)
+        .ok()
+        .filter(|value: &Value| value.is_array() && !text.trim_start().starts_with('['))
 }
 
 /// Returns the valid records in a file, as [`RecordsFile::read`] does.

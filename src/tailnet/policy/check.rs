@@ -9,10 +9,6 @@ use super::{Budget, MAX_TEXT, Policy, PolicyError, parse};
 use quorumscale_state::{Replica, State};
 use std::collections::BTreeSet;
 
-/// The command format of the first release that understands all current syntax. An older replica would fail to parse
-/// such a policy, and keep the previous one or hide all nodes.
-const NEW_SYNTAX_FORMAT: u32 = 10;
-
 /// The result of validating a policy.
 #[derive(Clone, Debug)]
 pub struct Diagnosis {
@@ -102,18 +98,20 @@ impl Policy {
 
     /// Returns whether every replica's release understands this policy.
     pub fn is_supported_by_replicas(&self, state: &State) -> bool {
-        !self.uses_new_syntax || outdated_replica(state).is_none()
+        outdated_replica(state, self.format).is_none()
     }
 }
 
-fn outdated_replica(state: &State) -> Option<&Replica> {
-    state.replicas().map(AsRef::as_ref).find(|replica| replica.command_format < NEW_SYNTAX_FORMAT)
+fn outdated_replica(state: &State, format: u32) -> Option<&Replica> {
+    state.replicas().map(AsRef::as_ref).find(|replica| replica.command_format < format)
 }
 
 /// Rejects syntax that a replica doesn't understand, and warns about regions that replace a replica's relay.
 fn check_replicas(document: &Document, state: &State) {
     let findings = &mut *document.findings.borrow_mut();
-    if let Some(((offset, feature), replica)) = findings.new_syntax.as_ref().zip(outdated_replica(state)) {
+    let unsupported =
+        findings.new_syntax.iter().find_map(|(format, used)| Some((used, outdated_replica(state, *format)?)));
+    if let Some(((offset, feature), replica)) = unsupported {
         let Replica { id, version, .. } = replica;
         let message = format!("{feature:?} cannot be used here while replica {id} runs {version}; upgrade it first");
         findings.errors.add(*offset, None, message);

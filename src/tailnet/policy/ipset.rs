@@ -3,6 +3,7 @@
 use super::alias::Alias;
 use super::ranges::Range;
 use ipnet::{IpNet, Ipv4Subnets, Ipv6Subnets};
+use std::cmp::Ordering;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::OnceLock;
 
@@ -10,7 +11,7 @@ use std::sync::OnceLock;
 pub(super) const MAX_RANGES: usize = 1000;
 
 /// An entry of `ipsets`. All rules that name it share one copy.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, Eq)]
 pub(super) struct IpSet {
     /// The ranges that come from addresses, prefixes and hosts.
     pub plain: AddressSet,
@@ -18,6 +19,24 @@ pub(super) struct IpSet {
     pub internet: AddressSet,
     /// Computed on first use, because one range can have hundreds of prefixes.
     members: OnceLock<Vec<Alias>>,
+}
+
+impl Ord for IpSet {
+    fn cmp(&self, other: &Self) -> Ordering {
+        (&self.plain, &self.internet).cmp(&(&other.plain, &other.internet))
+    }
+}
+
+impl PartialOrd for IpSet {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for IpSet {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
 }
 
 impl IpSet {
@@ -40,7 +59,7 @@ impl IpSet {
 }
 
 /// A set of addresses, stored as sorted, non-adjacent ranges.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct AddressSet {
     /// Each range is `(is_ipv6, first, last)`.
     ranges: Vec<(bool, u128, u128)>,

@@ -90,6 +90,7 @@ mod users;
 #[cfg(test)]
 mod variation_tests;
 mod view;
+mod visible_groups;
 mod wire_filter;
 mod wire_ssh;
 
@@ -103,7 +104,7 @@ pub use diff::{ClassDiff, ViewDiff};
 pub use funnel::{FunnelDenied, FunnelTarget};
 pub use network_options::NetworkOptions;
 pub use peer_visibility::PeerVisibility;
-pub use posture::reported_attributes;
+pub use posture::{PUBLIC_ADDRESS, reported_attributes};
 pub use recording::{NO_RECORDER_MESSAGE, RECORDER_PORT, RecorderAction, RuleRecording, SessionRecording};
 pub use source::SourceList;
 pub use ssh::{NO_RECORDER_URL, SshAnswer};
@@ -137,8 +138,12 @@ pub struct Policy {
     randomize_client_port: bool,
     disable_ipv4: bool,
     options: Arc<NetworkOptions>,
-    /// Whether release 0.2.0 would reject or misread the text.
-    uses_new_syntax: bool,
+    /// The command format of the first release that understands the text, or 0 if all do.
+    format: u32,
+    /// Whether a posture tests `ip:publicAddress`.
+    tests_public_address: bool,
+    /// Whether any node may see the groups of users.
+    shows_groups: bool,
     warnings: Vec<Diagnostic>,
     /// Whether any rule has a source posture.
     has_postures: bool,
@@ -268,7 +273,9 @@ impl Policy {
 
     /// Returns whether both policies read the same posture attributes from a node.
     fn reads_same_attributes(&self, other: &Self) -> bool {
-        self.has_postures == other.has_postures && self.tested_attributes == other.tested_attributes
+        self.has_postures == other.has_postures
+            && self.tests_public_address == other.tests_public_address
+            && self.tested_attributes == other.tested_attributes
     }
 
     /// Returns a policy that hides all nodes from each other and defines no tags.

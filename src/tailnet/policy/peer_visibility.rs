@@ -149,7 +149,8 @@ impl PolicyView {
         let (exit, range) = (is_exit(&route), Range::from(route));
         let mut access = RouteAccess::default();
         for compiled in router.rules.iter().map(|index| &program.rules[*index]) {
-            if !compiled.source().is_some_and(|source| from.is_from(source)) {
+            let is_app_only = matches!(compiled.effect, super::program::RuleEffect::Capabilities(_));
+            if exit && is_app_only || !compiled.source().is_some_and(|source| from.is_from(source)) {
                 continue;
             }
             for target in compiled.targets.iter().filter(|target| target.is_at(&router.bits)) {

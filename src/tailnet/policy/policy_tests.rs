@@ -129,6 +129,7 @@ impl Policy {
     }
 
     /// Groups the tests that can share one classification of the nodes.
+    #[allow(clippy::mutable_key_type, reason = "an IP set's cache doesn't affect its order")]
     fn tests_by_posture_attrs(&self) -> BTreeMap<Option<&MachineAttributes>, Vec<TestId>> {
         let packets =
             self.tests.iter().enumerate().map(|(number, test)| (&test.posture_attrs, TestId::Packets(number)));

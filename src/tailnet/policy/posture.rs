@@ -2,6 +2,7 @@
 //! custom attributes.
 
 use super::Policy;
+use super::ipset::IpSet;
 use quorumscale_state::{Node, PostureValue, State};
 use serde_json::Value;
 use std::cmp::Ordering;
@@ -9,14 +10,18 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// The attributes that clients report, as spelled in policies.
-pub(super) const ATTRIBUTES: [&str; 6] = [
+/// The address from which a node connects to the cluster.
+pub const PUBLIC_ADDRESS: &str = "ip:publicAddress";
+
+/// The built-in attributes, as spelled in policies.
+pub(super) const ATTRIBUTES: [&str; 7] = [
     "node:os",
     "node:osVersion",
     "node:tsAutoUpdate",
     "node:tsReleaseTrack",
     "node:tsStateEncrypted",
     "node:tsVersion",
+    PUBLIC_ADDRESS,
 ];
 
 /// Conditions that must all hold.
@@ -68,6 +73,8 @@ pub(super) enum AttributeValue {
     Bool(bool),
     /// The value of a custom attribute. Unlike reported values, two of these are equal only if they are identical.
     Custom(PostureValue),
+    /// An address, a prefix or an IP set, in its original spelling. It equals each address that it contains.
+    Addresses(String, Arc<IpSet>),
 }
 
 /// The posture attributes of a node.
@@ -84,6 +91,9 @@ impl MachineAttributes {
     /// Returns the attributes of a node that the policy can test.
     pub fn of(state: &State, node: &Node, policy: &Policy) -> Self {
         let mut all = Self::reported(node);
+        if let Some(address) = state.public_address(node.id).filter(|_| policy.tests_public_address) {
+            all.0.insert(PUBLIC_ADDRESS.into(), AttributeValue::Text(address.to_string()));
+        }
         for (name, attribute) in state.posture_attributes(node.id) {
             if policy.tested_attributes.get(name).is_some_and(|config| config.trusts(attribute)) {
                 all.0.insert(name.to_string(), AttributeValue::Custom(attribute.value.clone()));
@@ -173,7 +183,9 @@ impl fmt::Display for Condition {
 impl fmt::Display for AttributeValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Text(text) | Self::Custom(PostureValue::Text(text)) => write!(f, "'{}'", text.escape_debug()),
+            Self::Text(text) | Self::Addresses(text, _) | Self::Custom(PostureValue::Text(text)) => {
+                write!(f, "'{}'", text.escape_debug())
+            }
             Self::Number(text) => f.write_str(text),
             Self::Bool(flag) => write!(f, "{flag}"),
             Self::Custom(value) => write!(f, "{value}"),
@@ -191,7 +203,7 @@ impl AttributeValue {
     /// Converts the value to JSON. Returns `None` for a number that JSON cannot express, such as `1.2.3`.
     pub fn to_json(&self) -> Option<Value> {
         match self {
-            Self::Text(text) => Some(text.as_str().into()),
+            Self::Text(text) | Self::Addresses(text, _) => Some(text.as_str().into()),
             Self::Number(text) => text.parse().ok().map(Value::Number),
             Self::Bool(flag) => Some((*flag).into()),
             Self::Custom(value) => Some(value.clone().into()),
@@ -202,12 +214,16 @@ impl AttributeValue {
         match self {
             Self::Text(text) | Self::Number(text) | Self::Custom(PostureValue::Text(text)) => 1 + text.len() / 32,
             Self::Bool(_) | Self::Custom(_) => 1,
+            Self::Addresses(_, set) => 1 + set.len() / 32,
         }
     }
 
     fn equals(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Text(a), Self::Text(b)) => a == b || is_version(a) && is_version(b) && versions(a, b).is_eq(),
+            (Self::Text(address), Self::Addresses(_, set)) => {
+                address.parse().is_ok_and(|ip| set.plain.contains(ip) || set.internet.contains(ip))
+            }
             (Self::Bool(a), Self::Bool(b)) => a == b,
             (Self::Custom(a), Self::Custom(b)) => a == b,
             (Self::Text(a) | Self::Number(a), Self::Text(b) | Self::Number(b)) => a == b || versions(a, b).is_eq(),

@@ -4,8 +4,8 @@ use std::cell::Cell;
 
 /// Longer names get no suggestion.
 const MAX_NAME: usize = 100;
-/// The number of comparisons for one policy, which may have very many names and very many errors.
-const MAX_COMPARISONS: usize = 100_000;
+/// The number of character comparisons for one policy, which may have very many names and very many errors.
+const MAX_COMPARISONS: usize = 10_000_000;
 
 /// Finds near misses, within a limit on the total work.
 #[derive(Debug, Default)]
@@ -23,33 +23,26 @@ impl Speller {
         let distinctive = name.rsplit(':').next().unwrap_or(name).trim_end_matches('@');
         let max_edits = if distinctive.len() > 5 { 2 } else { 1 };
         let mut nearest = None;
-        for candidate in candidates.into_iter().take(MAX_COMPARISONS - self.comparisons.get()) {
-            self.comparisons.set(self.comparisons.get() + 1);
+        for candidate in candidates {
+            self.comparisons.set(self.comparisons.get() + MAX_NAME);
+            if self.comparisons.get() > MAX_COMPARISONS {
+                break;
+            }
             if candidate == name {
                 return None;
             }
             let limit = nearest.map_or(max_edits + 1, |(edits, _)| edits);
-            if let Some(edits) = (0..limit).find(|edits| is_within(name.as_bytes(), candidate.as_bytes(), *edits)) {
+            if name.len().abs_diff(candidate.len()) >= limit {
+                continue;
+            }
+            self.comparisons.set(self.comparisons.get() + name.len() * candidate.len());
+            let edits = strsim::osa_distance(&name.to_ascii_lowercase(), &candidate.to_ascii_lowercase());
+            if edits < limit {
                 nearest = Some((edits, candidate));
             }
         }
         nearest.map(|(_, candidate)| candidate)
     }
-}
-
-/// Returns whether at most `edits` insertions, deletions, replacements and swaps turn `a` into `b`, ignoring case.
-fn is_within(a: &[u8], b: &[u8], edits: usize) -> bool {
-    if a.len().abs_diff(b.len()) > edits {
-        return false;
-    }
-    let common = a.iter().zip(b).take_while(|(a, b)| a.eq_ignore_ascii_case(b)).count();
-    let (a, b) = (&a[common..], &b[common..]);
-    if a.is_empty() || b.is_empty() {
-        return true;
-    }
-    let is_swap = matches!((a, b), ([a0, a1, ..], [b0, b1, ..]) if a0 == b1 && a1 == b0);
-    let mut skips = [(1, 1), (1, 0), (0, 1)].into_iter().chain(is_swap.then_some((2, 2)));
-    edits > 0 && skips.any(|(in_a, in_b)| is_within(&a[in_a..], &b[in_b..], edits - 1))
 }
 
 #[cfg(test)]

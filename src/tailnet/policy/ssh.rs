@@ -94,6 +94,7 @@ pub(super) fn evaluate(entries: &[SshEntry], source: &Device, local_user: &str) 
 }
 
 pub(super) fn local_part(user: &PolicyUser, domain: &str) -> Option<String> {
-    let (local, _) = user.email.rsplit_once('@')?;
+    // An SSH server may take a number for a UID, such as root's.
+    let (local, _) = user.email.rsplit_once('@').filter(|(local, _)| !local.bytes().all(|b| b.is_ascii_digit()))?;
     (domain_of(&user.email).as_deref() == Some(domain)).then(|| local.to_owned())
 }

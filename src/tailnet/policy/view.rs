@@ -38,6 +38,8 @@ pub struct PolicyView {
     pub(super) classes: Classes,
     /// A list of the users, without nodes. Views share it until a user changes.
     users: Arc<OnceLock<Tailnet>>,
+    /// Shared in the same way.
+    pub(super) groups: Arc<OnceLock<super::visible_groups::GroupsByUser>>,
     /// Caches which routes of each router are reachable from each class.
     pub(super) route_access: Mutex<RouteAccessByClass>,
     /// The nodes whose appearance may depend on the viewer.
@@ -58,7 +60,14 @@ impl PolicyView {
     }
 
     fn of(policy: Arc<Policy>, classes: Classes) -> Self {
-        Self { policy, classes, users: Arc::default(), route_access: Mutex::default(), special: OnceLock::new() }
+        Self {
+            policy,
+            classes,
+            users: Arc::default(),
+            groups: Arc::default(),
+            route_access: Mutex::default(),
+            special: OnceLock::new(),
+        }
     }
 
     /// Returns a view with the given changes to users, nodes and services, or `None` if they do not affect the policy.
@@ -69,13 +78,15 @@ impl PolicyView {
         services: impl Iterator<Item = (ServiceName, Option<PolicyService>)>,
     ) -> Option<Self> {
         let mut users = users.peekable();
-        let list = if users.peek().is_none() { self.users.clone() } else { Arc::default() };
+        let (list, groups) =
+            if users.peek().is_none() { (self.users.clone(), self.groups.clone()) } else { Default::default() };
         let mut classes = self.classes.clone();
         let changed = classes.update(users, devices, services);
         changed.then(|| Self {
             policy: self.policy.clone(),
             classes,
             users: list,
+            groups,
             route_access: Mutex::default(),
             special: OnceLock::new(),
         })
@@ -91,6 +102,12 @@ impl PolicyView {
             names.hosts.values().map(|net| (*net).into()).chain(of_sources).chain(program.selectors.ranges());
         ranges.any(|range: super::ranges::Range| is_gained(&|ip| range.contains(ip)))
             || names.ipsets.values().any(|set| is_gained(&|ip| set.plain.contains(ip)))
+    }
+
+    /// Returns true if a posture tests `ip:publicAddress`. Only then are the nodes' addresses recorded.
+    #[doc(hidden)]
+    pub fn tests_public_address(&self) -> bool {
+        self.policy.tests_public_address
     }
 
     /// Returns whether `tagOwners` defines the tag.

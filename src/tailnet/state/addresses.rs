@@ -71,6 +71,11 @@ pub(super) fn is_special(address: IpAddr) -> bool {
     (CHROME_OS.0..=CHROME_OS.1).contains(&bits) || bits == MAGIC_DNS_V4 || bits == MAGIC_DNS_V6
 }
 
+/// Returns true if the address stands for an IPv4 address behind a subnet router.
+pub(super) fn is_4via6(address: Ipv6Addr) -> bool {
+    address.segments().starts_with(&[0xfd7a, 0x115c, 0xa1e0, 0xb1a])
+}
+
 /// The assignable addresses of a prefix: all except the first and the last.
 struct Range {
     first: u128,

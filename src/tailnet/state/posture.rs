@@ -186,9 +186,17 @@ impl State {
         self.tables.posture_attributes.get(&node)?.get(name)
     }
 
-    /// Returns the nodes whose custom attributes differ between two states. The cost is proportional to the differences.
+    /// Returns the address that a node last connected from while a posture tested it.
+    #[doc(hidden)]
+    pub fn public_address(&self, node: NodeId) -> Option<std::net::IpAddr> {
+        self.tables.public_addresses.get(&node).map(|address| **address)
+    }
+
+    /// Returns the nodes whose stored attributes differ between two states. The cost is proportional to the differences.
     pub fn nodes_with_differing_attributes(&self, other: &Self) -> Vec<NodeId> {
         let differences = self.tables.posture_attributes.diff(&other.tables.posture_attributes);
-        differences.into_iter().map(|(node, ..)| node).collect()
+        let moved =
+            self.tables.public_addresses.diff(&other.tables.public_addresses).into_iter().map(|(node, ..)| node);
+        differences.into_iter().map(|(node, ..)| node).chain(moved).collect()
     }
 }

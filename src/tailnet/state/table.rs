@@ -232,6 +232,8 @@ tables! {
     93 RetiredTags retired_tags: ByKey<String, AuthKeyId>, index::none, write_set::none;
     94 FormerNames former_names: ByKey<String, former_names::FormerName>, former_names::reindex, write_set::none;
     95 AuditDetails audit_details: ByKey<u64, audit_detail::AuditDetail>, audit_detail::reindex, write_set::none;
+    96 PublicAddresses public_addresses: ById<NodeId, std::net::IpAddr>, index::none, write_set::posture;
+    97 ImpliedRoutes implied_routes: ById<NodeId, IpNet>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

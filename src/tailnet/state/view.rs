@@ -395,7 +395,26 @@ impl State {
 
     /// Returns the node's routes that are both advertised and approved, including exit routes.
     pub fn effective_routes(&self, node: &Node) -> Vec<IpNet> {
-        apply::routes::effective_routes(node)
+        let mut routes = apply::routes::effective_routes(node);
+        routes.retain(|route| !self.is_node_address(route));
+        routes
+    }
+
+    /// Returns true for a single address in the nodes' ranges. Serving it as a route would divert a node's traffic.
+    fn is_node_address(&self, route: &IpNet) -> bool {
+        route.prefix_len() == route.max_prefix_len()
+            && self.settings().is_some_and(|settings| match route.addr().to_canonical() {
+                IpAddr::V4(ip) => settings.prefix_v4.is_some_and(|prefix| prefix.contains(&ip)),
+                IpAddr::V6(ip) => {
+                    settings.prefix_v6.is_some_and(|prefix| prefix.contains(&ip)) && !addresses::is_4via6(ip)
+                }
+            })
+    }
+
+    /// Returns the exit route that was approved only because the other one was listed.
+    #[doc(hidden)]
+    pub fn implied_route(&self, node: NodeId) -> Option<IpNet> {
+        self.tables.implied_routes.get(&node).map(|route| **route)
     }
 
     /// Returns the nodes that advertise this subnet route and are approved for it, sorted by ID.

@@ -1,5 +1,6 @@
 //! An HTTP and HTTPS client with time and size limits. It does not follow redirects.
 
+mod connection;
 mod proxy;
 #[cfg(test)]
 mod tests;
@@ -9,30 +10,25 @@ use crate::tls::TrustStore;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
+pub(crate) use connection::connect_to_any;
+pub use connection::{ConnectionGuard, Stream, connect_directly, exchange};
 use futures::future::BoxFuture;
 use http::header::InvalidHeaderValue;
 use http::uri::{InvalidUri, PathAndQuery};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Body, Incoming};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 use proxy::Proxies;
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-use tokio_util::task::AbortOnDropHandle;
 
 /// The longest `Retry-After` delay that is honored.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(10 * 60);
-
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 /// The server that a URL names.
 struct Origin<'u> {
@@ -86,7 +82,7 @@ pub struct StreamingResponse {
     response: Response<Incoming>,
     /// The timeout for each chunk.
     idle: Duration,
-    _connection: AbortOnDropHandle<hyper::Result<()>>,
+    _connection: ConnectionGuard,
 }
 
 /// Why a request failed. The message never includes the request's URL, which may be signed.
@@ -111,7 +107,7 @@ pub enum RequestError {
     #[error("connecting: {0}")]
     Connect(io::Error),
     /// The value is omitted, because it may contain a password.
-    #[error("{0} is not the URL of an HTTP proxy: use the form http://HOST:PORT")]
+    #[error("{0} is not the URL of a proxy: use the form http://HOST:PORT or socks5://HOST:PORT")]
     InvalidProxy(&'static str),
     #[error("proxy {address}: {reason}: check {variable}, or add the destination to NO_PROXY")]
     Proxy { variable: &'static str, address: String, reason: Box<RequestError> },
@@ -151,6 +147,11 @@ impl HttpClient {
     /// Returns a client that trusts these CAs.
     pub fn with_roots(roots: TrustStore, limits: RequestLimits) -> Self {
         Self { tls: http1_tls(roots), limits, guard: None, proxies: Proxies::from_env() }
+    }
+
+    /// Ignores the proxy variables, for services that only this machine can reach.
+    pub fn without_proxy(self) -> Self {
+        Self { proxies: Proxies::read(|_| None), ..self }
     }
 
     pub(crate) fn guarded(tls: Arc<rustls::ClientConfig>, limits: RequestLimits, guard: Outbound) -> Self {
@@ -224,7 +225,8 @@ impl HttpClient {
                 stream
             }
         };
-        exchange(stream, request, self.limits.time).await
+        let (response, _connection) = exchange(stream, request).await.map_err(RequestError::Http)?;
+        Ok(StreamingResponse { response, idle: self.limits.time, _connection })
     }
 
     fn connect<'a>(&'a self, url: &'a Uri) -> BoxFuture<'a, Result<Route, RequestError>> {
@@ -241,7 +243,7 @@ impl HttpClient {
                 guard.check_proxied(origin.host).await.map_err(RequestError::Restricted)?;
             }
             let stream = proxy.connect(&origin, &self.tls).await?;
-            match origin.is_https {
+            match origin.is_https || proxy.is_socks() {
                 true => origin.secure(stream, &self.tls).await.map(Route::Server),
                 false => Ok(Route::Proxy(stream, proxy.authorization())),
             }
@@ -268,7 +270,7 @@ impl<'u> Origin<'u> {
     }
 
     async fn connect(&self) -> Result<TcpStream, RequestError> {
-        TcpStream::connect((self.host, self.port)).await.map_err(RequestError::Connect)
+        connect_directly(self.host, self.port).await.map_err(RequestError::Connect)
     }
 
     /// Starts TLS if the URL requires it.
@@ -335,21 +337,6 @@ fn http1_tls(roots: TrustStore) -> Arc<rustls::ClientConfig> {
     let mut tls = roots.client_config();
     tls.alpn_protocols = vec![b"http/1.1".to_vec()];
     Arc::new(tls)
-}
-
-async fn exchange<B>(
-    stream: Box<dyn Stream>,
-    request: Request<B>,
-    idle: Duration,
-) -> Result<StreamingResponse, RequestError>
-where
-    B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
-{
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
-    // Aborts the connection task when the response is dropped or this function is canceled.
-    let connection = AbortOnDropHandle::new(tokio::spawn(connection));
-    let response = sender.send_request(request).await.map_err(RequestError::Http)?;
-    Ok(StreamingResponse { response, idle, _connection: connection })
 }
 
 /// Converts a request to origin form, with only the path in the request line and the host in a header.

@@ -1,15 +1,16 @@
 //! Selects a proxy from the standard environment variables, and connects through it.
 
-use super::{Origin, RequestError, Stream};
+use super::{Origin, RequestError, Stream, exchange};
 use bytes::Bytes;
 use http::{HeaderValue, Request, Uri, header};
 use http_body_util::Empty;
-use hyper::client::conn::http1;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::proxy::SocksV5;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioIo;
 use std::net::IpAddr;
 use std::sync::Arc;
-use tokio_util::task::AbortOnDropHandle;
+use tower::ServiceExt;
 
 /// The name and value of an environment variable.
 type Variable = (&'static str, String);
@@ -34,9 +35,10 @@ impl Proxies {
         let first = |names: [&'static str; 2]| {
             names.into_iter().find_map(|name| Some((name, variable(name).filter(|value| !value.is_empty())?)))
         };
+        let all = || first(["ALL_PROXY", "all_proxy"]);
         Self {
-            http: first(["HTTP_PROXY", "http_proxy"]),
-            https: first(["HTTPS_PROXY", "https_proxy"]),
+            http: first(["HTTP_PROXY", "http_proxy"]).or_else(all),
+            https: first(["HTTPS_PROXY", "https_proxy"]).or_else(all),
             exceptions: first(["NO_PROXY", "no_proxy"]).unwrap_or_default().1,
         }
     }
@@ -48,9 +50,8 @@ impl Proxies {
         if is_loopback(origin.host) || self.is_exception(url) {
             return Ok(None);
         }
-        let server =
-            Matcher::builder().all(value).build().intercept(url).filter(|server| Origin::of(server.uri()).is_ok());
-        Ok(Some(Proxy { variable, server: server.ok_or(RequestError::InvalidProxy(variable))? }))
+        let proxy = Matcher::builder().all(value).build().intercept(url).map(|server| Proxy { variable, server });
+        proxy.filter(|proxy| proxy.origin().is_ok()).map(Some).ok_or(RequestError::InvalidProxy(variable))
     }
 
     /// Returns the errors that proxied requests would fail with.
@@ -78,14 +79,33 @@ impl Proxy {
         self.server.basic_auth().cloned()
     }
 
-    /// Connects to the proxy. For HTTPS, also opens a tunnel to `destination`.
+    pub fn is_socks(&self) -> bool {
+        matches!(self.server.uri().scheme_str(), Some("socks5" | "socks5h"))
+    }
+
+    fn origin(&self) -> Result<Origin<'_>, RequestError> {
+        let url = self.server.uri();
+        match url.host().filter(|_| self.is_socks()) {
+            Some(host) => Ok(Origin {
+                is_https: false,
+                host: host.trim_matches(['[', ']']),
+                port: url.port_u16().unwrap_or(1080),
+            }),
+            None => Origin::of(url),
+        }
+    }
+
+    /// Connects to the proxy. For HTTPS and SOCKS, also opens a tunnel to `destination`.
     pub async fn connect(
         &self,
         destination: &Origin<'_>,
         tls: &Arc<rustls::ClientConfig>,
     ) -> Result<Box<dyn Stream>, RequestError> {
-        let proxy = Origin::of(self.server.uri())?;
+        let proxy = self.origin()?;
         let connecting = async {
+            if self.is_socks() {
+                return self.socks(&proxy, destination).await;
+            }
             let stream = proxy.secure(Box::new(proxy.connect().await?), tls).await?;
             if destination.is_https { self.tunnel(stream, &authority(destination)).await } else { Ok(stream) }
         };
@@ -96,13 +116,22 @@ impl Proxy {
         })
     }
 
+    async fn socks(&self, proxy: &Origin<'_>, destination: &Origin<'_>) -> Result<Box<dyn Stream>, RequestError> {
+        let url =
+            |origin: &Origin| format!("http://{}", authority(origin)).parse::<Uri>().map_err(RequestError::InvalidUrl);
+        let mut connector = SocksV5::new(url(proxy)?, HttpConnector::new());
+        if let Some((user, password)) = self.server.raw_auth() {
+            connector = connector.with_auth(user.into(), password.into());
+        }
+        let stream = connector.oneshot(url(destination)?).await;
+        Ok(Box::new(stream.map_err(|error| RequestError::Connect(std::io::Error::other(error)))?.into_inner()))
+    }
+
     async fn tunnel(&self, stream: Box<dyn Stream>, authority: &str) -> Result<Box<dyn Stream>, RequestError> {
         let request = Request::connect(authority).header(header::HOST, authority).body(Empty::<Bytes>::new());
         let mut request = request.map_err(RequestError::InvalidRequest)?;
         request.headers_mut().extend(self.authorization().map(|value| (header::PROXY_AUTHORIZATION, value)));
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
-        let _connection = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
-        let response = sender.send_request(request).await.map_err(RequestError::Http)?;
+        let (response, _connection) = exchange(stream, request).await.map_err(RequestError::Http)?;
         if matches!(response.status().as_u16(), 401 | 407) {
             return Err(RequestError::ProxyCredentials(response.status()));
         }

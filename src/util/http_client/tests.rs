@@ -77,7 +77,7 @@ fn exceptions_and_loopback_are_direct() {
         assert_eq!(is_proxied("proxy:3128", "corp.test, 10.0.0.0/8", host).unwrap(), expected, "{host}");
         assert!(!is_proxied("proxy:3128", "*", host).unwrap(), "{host}");
     }
-    for proxy in ["socks5://proxy", "not a URL"] {
+    for proxy in ["socks4://proxy", "not a URL"] {
         assert_eq!(proxies(proxy, "").problems().count(), 2);
         assert!(matches!(is_proxied(proxy, "", "a.test"), Err(RequestError::InvalidProxy("HTTPS_PROXY"))));
     }
@@ -92,4 +92,22 @@ async fn retry_after_is_a_bounded_delay_or_date() {
         let (response, _) = tokio::join!(client.stream(request, LIMITS.time), answer_next(&server, &head));
         assert_eq!(response.unwrap().retry_after().as_secs(), seconds, "{value}");
     }
+}
+
+#[tokio::test]
+async fn all_proxy_may_name_a_socks_server() {
+    let (client, proxy) = proxied(TrustStore::default()).await;
+    let url = format!("socks5h://{}", proxy.local_addr().unwrap());
+    let client = HttpClient { proxies: Proxies::read(|name| (name == "ALL_PROXY").then(|| url.clone())), ..client };
+    let (result, head) = tokio::join!(client.get("http://hooks.test/a"), async {
+        let (mut stream, mut request) = (proxy.accept().await.unwrap().0, [0; 17]);
+        stream.read_exact(&mut [0; 3]).await.unwrap();
+        stream.write_all(&[5, 0]).await.unwrap();
+        stream.read_exact(&mut request).await.unwrap();
+        assert_eq!(&request, b"\x05\x01\0\x03\x0ahooks.test\0\x50");
+        stream.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).await.unwrap();
+        answer(stream, EMPTY).await
+    });
+    result.unwrap();
+    assert!(head.starts_with("GET /a "), "{head}");
 }

@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::http_client::{HttpClient, RequestError, RequestLimits, local_tls};
+use crate::http_client::{HttpClient, RequestError, RequestLimits, connect_to_any, local_tls};
 use crate::live::Live;
 use http::Uri;
 use ipnet::IpNet;
@@ -117,7 +117,7 @@ impl Outbound {
     pub(crate) async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
         let resolved = tokio::net::lookup_host((host, port)).await.map_err(RequestError::Connect)?;
         let permitted = self.permitted(resolved).map_err(RequestError::Restricted)?;
-        TcpStream::connect(permitted.as_slice()).await.map_err(RequestError::Connect)
+        connect_to_any(permitted).await.map_err(RequestError::Connect)
     }
 
     /// Checks a host that a proxy will resolve. The proxy may choose any address, so all of them must be permitted. A

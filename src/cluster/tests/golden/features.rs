@@ -47,6 +47,10 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
         FeatureCommand::SetWithdrawal { replica, withdrawal }.into(),
         FeatureCommand::ReportConditions { group, begun, ended: vec!["old".into()] }.into(),
         FeatureCommand::PermitTakeover { node: session.node, permit }.into(),
+        FeatureCommand::RecordPublicAddresses(vec![(session.node, [192, 0, 2, 7].into())]).into(),
+        FeatureCommand::WithOwnedTags { policy_version: state.policy_version(), command: Box::new(Command::Tick) }
+            .into(),
+        Command::SetApprovedRoutes { id: session.node, routes: ["0.0.0.0/0".parse().unwrap()].into() }.into(),
         FeatureCommand::FlagDuplicate { session }.into(),
         Command::Tick.into(),
         FeatureCommand::CorrectClock { observer: replica }.into(),

@@ -9,7 +9,7 @@ use crate::rest::request::{ReadState, WriteContext};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_policy::reported_attributes;
+use quorumscale_policy::{PUBLIC_ADDRESS, reported_attributes};
 use quorumscale_state::{
     Command, NodeId, PostureEdit, PostureName, PostureSetting, PostureUpdate, PostureValue, State as View, Time,
 };
@@ -89,12 +89,14 @@ impl NodeAttributes {
             updated_at: Some(attribute.updated.to_string()),
             value: attribute.value.clone().into(),
         });
-        let reported = reported_attributes(node).into_iter().map(|(name, value)| NodeAttribute {
+        let address = view.public_address(id).filter(|_| policy.tests_public_address());
+        let address = address.map(|address| (PUBLIC_ADDRESS.to_owned(), address.to_string().into()));
+        let reported = address.into_iter().chain(reported_attributes(node)).map(|(name, value)| NodeAttribute {
             comment: String::new(),
             expiry: None,
             ignored: false,
+            set_by_node: name != PUBLIC_ADDRESS,
             name,
-            set_by_node: true,
             updated_at: None,
             value,
         });

@@ -309,8 +309,12 @@ async fn approve_routes(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(node): Path<String>,
-    Body(body): Body<SetRoutes>,
+    Body(mut body): Body<SetRoutes>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
+    // Unlike Tailscale's API, Headscale's lists both exit routes after a request with one of them.
+    if body.routes.iter().any(|route| route.ends_with("/0")) {
+        body.routes.extend(["0.0.0.0/0".into(), "::/0".into()]);
+    }
     let id = node_id(&node)?;
     edit::set_routes(&options, ctx, id, &body.routes).await?;
     NodeAnswer::of(&options.cluster.view(), id)

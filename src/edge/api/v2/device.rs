@@ -176,7 +176,7 @@ impl<'v> Renderer<'v> {
         let net: Value =
             node.hostinfo.net_info.as_ref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default();
         Details {
-            routes: Routes::of(node),
+            routes: Routes::of(self.view, node),
             ssh_enabled: host["sshHostKeys"][0].is_string(),
             distro: Distro { name: text("Distro"), version: text("DistroVersion"), code_name: text("DistroCodeName") },
             client_connectivity: Connectivity {
@@ -221,10 +221,12 @@ impl Device {
 }
 
 impl Routes {
-    pub fn of(node: &Node) -> Self {
+    pub fn of(view: &quorumscale_state::State, node: &Node) -> Self {
+        // Terraform compares this list with the one that it sent.
+        let listed = node.approved_routes.iter().filter(|route| view.implied_route(node.id) != Some(**route));
         Self {
             advertised_routes: node.hostinfo.routable_ips.iter().map(ToString::to_string).collect(),
-            enabled_routes: node.approved_routes.iter().map(ToString::to_string).collect(),
+            enabled_routes: listed.map(ToString::to_string).collect(),
         }
     }
 }

@@ -282,7 +282,7 @@ async fn update_status(
 }
 
 async fn show_routes(Path(id): Path<String>, ReadState(view): ReadState) -> Result<Json<Routes>, ApiError> {
-    Ok(Json(Routes::of(device(&view, &id)?)))
+    Ok(Json(Routes::of(&view, device(&view, &id)?)))
 }
 
 async fn set_routes(
@@ -293,7 +293,8 @@ async fn set_routes(
 ) -> Result<Json<Routes>, ApiError> {
     let node = device(&*options.cluster.linearizable().await?, &id)?.id;
     edit::set_routes(&options, ctx, node, &body.routes).await?;
-    Ok(Json(Routes::of(device(&options.cluster.view(), &id)?)))
+    let view = options.cluster.view();
+    Ok(Json(Routes::of(&view, device(&view, &id)?)))
 }
 
 fn device<'v>(view: &'v View, id: &str) -> Result<&'v Arc<Node>, ApiError> {

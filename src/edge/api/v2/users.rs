@@ -80,7 +80,7 @@ impl Account {
         Self {
             id: user.id.to_string(),
             display_name: display_name.clone(),
-            login_name: user.name.clone(),
+            login_name: if user.email.is_empty() { &user.name } else { &user.email }.clone(),
             profile_pic_url: user.profile_pic_url.clone(),
             tailnet_id: super::TAILNET_ID,
             created: timestamp(user.created),

@@ -5,6 +5,7 @@ use super::ClientMachine;
 use super::login_url::{self, ViaFormerUrl};
 use super::lookup_limiter::{LookupLimiter, RetryLater};
 use super::node_lookup::find;
+use super::public_address::{Connected, PublicAddresses};
 use super::register::bad_request;
 use super::report_order::ReportOrder;
 use super::stream_limiter::{StreamLimiter, StreamPermit};
@@ -34,6 +35,7 @@ pub(super) struct MapHandler {
     pub streams: StreamLimiter,
     pub lookups: LookupLimiter,
     pub reports: ReportOrder,
+    pub addresses: Arc<PublicAddresses>,
 }
 
 /// Handles a map request.
@@ -129,6 +131,7 @@ impl MapHandler {
             find(&self.cluster, &request.node_key, |_, node| is_ours(node)).await.map_err(WriteError::from)?;
         // A node without access still gets a map, from which its client learns to log in or to wait for approval.
         let node = node.filter(|node| is_ours(node)).ok_or(MapError::NotFound)?;
+        let connected = self.addresses.connect(node.id, peer.ip).await?;
         super::ip_forwarding::report(&self.cluster, &node, &request).await;
         let options = StreamOptions {
             cap_ver: request.version,
@@ -145,7 +148,7 @@ impl MapHandler {
             }
             let sent = update(&node, request);
             let update = if guard.may_be_stale() { without_stale_fields(&node, sent) } else { sent };
-            let response = self.stream(update, options, connection, permit).await?;
+            let response = self.stream(update, options, connection, (permit, connected)).await?;
             self.hub.report_lock_head(node.id, lock_head);
             return Ok(response);
         }
@@ -175,11 +178,11 @@ impl MapHandler {
         update: NodeUpdate,
         options: StreamOptions,
         connection: ConnectionInfo<'_>,
-        permit: StreamPermit,
+        guards: (StreamPermit, Connected),
     ) -> Result<Response, MapError> {
         let frames = self.hub.open(update, options, connection.activity, connection.host).await?;
         let frames = frames.map(move |frame| {
-            let _held = &permit;
+            let _held = &guards;
             Ok::<Bytes, Infallible>(frame)
         });
         Ok(Body::from_stream(frames).into_response())

@@ -47,8 +47,11 @@ impl World {
             offline_grace: Duration::ZERO,
             messages: Default::default(),
         });
-        let world =
-            Self { router: maps(&cluster, &hub, Default::default(), "https://login.example.com".into()), cluster, hub };
+        let world = Self {
+            router: maps(&cluster, &hub, Default::default(), Default::default(), "https://login.example.com".into()),
+            cluster,
+            hub,
+        };
         world.join().await;
         world
     }
@@ -329,7 +332,7 @@ async fn streams_are_limited_per_machine() {
 async fn unknown_node_maps_are_rate_limited() {
     let limits = quorumscale_limits::Limits { lookups_per_minute: 5, ..Default::default() };
     let mut world = World::new().await;
-    world.router = maps(&world.cluster, &world.hub, limits, "https://login.example.com".into());
+    world.router = maps(&world.cluster, &world.hub, Default::default(), limits, "https://login.example.com".into());
     let (unregistered, other_address) = (MachineKey([77; 32]), MachineKey([78; 32]));
     for _ in 0..5 {
         assert_eq!(world.map(unregistered, json!({})).await.status, StatusCode::NOT_FOUND);

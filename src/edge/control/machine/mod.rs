@@ -19,6 +19,7 @@ mod lookup_limiter;
 mod map;
 mod node_lookup;
 mod ping;
+mod public_address;
 mod publish_command;
 mod publish_limiter;
 mod register;
@@ -88,7 +89,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
     let routes = registrations(registrar)
         .merge(ssh_actions(sessions))
         .merge(ssh_recording::router(cluster, options.policies.clone(), options.journal.clone()))
-        .merge(maps(cluster, &options.hub, options.limits, options.server_url.clone()))
+        .merge(maps(cluster, &options.hub, options.policies.clone(), options.limits, options.server_url.clone()))
         .merge(ping_routes(&options.hub))
         .merge(set_device_attr::router(cluster, options.policies.clone(), options.limits))
         .merge(certificates(cluster, options.policies.clone(), Live::new(move || hub.certificates()), options.limits))
@@ -109,10 +110,18 @@ fn ssh_actions(sessions: SshSessions) -> Router {
     Router::new().route("/machine/ssh/action/{src}/to/{dst}", get(ssh::endpoint)).with_state(Arc::new(sessions))
 }
 
-fn maps(cluster: &Cluster, hub: &Hub, limits: Limits, server_url: quorumscale_util::live::Live<String>) -> Router {
+fn maps(
+    cluster: &Cluster,
+    hub: &Hub,
+    policies: Arc<quorumscale_policy::CompiledPolicies>,
+    limits: Limits,
+    server_url: Live<String>,
+) -> Router {
     let lookups = LookupLimiter::new(cluster, limits, "maps");
     let (streams, reports) = Default::default();
-    let maps = MapHandler { server_url, cluster: cluster.clone(), hub: hub.clone(), streams, lookups, reports };
+    let addresses = public_address::PublicAddresses::spawn(cluster, policies);
+    let maps =
+        MapHandler { addresses, server_url, cluster: cluster.clone(), hub: hub.clone(), streams, lookups, reports };
     Router::new().route("/machine/map", post(map::endpoint)).with_state(Arc::new(maps))
 }
 

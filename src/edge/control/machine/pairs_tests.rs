@@ -90,6 +90,7 @@ impl World {
             &cluster,
             &hub,
             Default::default(),
+            Default::default(),
             "http://127.0.0.1:8080".into(),
         ));
         let world = Self { cluster, router, _hub: hub };

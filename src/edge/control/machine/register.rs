@@ -21,8 +21,9 @@ use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::{
-    AdoptedKey, AuthId, Command, Done, LoginDecision, MAX_LOGINS, MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin,
-    Owner, PendingLogin, Refused, Registration, State, Tag, Time, login_source,
+    AdoptedKey, AuthId, Command, Done, FEATURE_FORMAT, FeatureCommand, LoginDecision, MAX_LOGINS,
+    MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin, Owner, PendingLogin, Refused, Registration, State, Tag, Time,
+    login_source,
 };
 use quorumscale_tailcfg::{AuthKeyText, NodeKey, RegisterRequest, RegisterResponse, RequestError};
 use quorumscale_util::live::Live;
@@ -323,7 +324,7 @@ impl Registrar {
         let registration = Registration {
             expiry: request.expiry.map(Time::from_jiff),
             seed: rand::random(),
-            v4_pools: self.pools(&key),
+            v4_pools: self.pools(&key, &hostinfo.request_tags),
             lock,
             ephemeral: request.ephemeral,
             ..Registration::new(peer.machine_key, request.node_key, hostinfo, request.version)
@@ -347,10 +348,15 @@ impl Registrar {
         key: &AuthKey,
         registration: Registration,
     ) -> Result<Done, WriteError> {
+        let owned_at = self.policy_granting_tags(key, &registration.hostinfo.request_tags);
         let write = async |registration: Registration| {
             let actor = format!("pre-auth key {}", key.prefix);
             let command = Command::RegisterWithKey { prefix: key.prefix.clone(), hash: key.hash, registration };
-            self.cluster.write_once(origin(peer, actor), command).await
+            let Some(policy_version) = owned_at else {
+                return self.cluster.write_once(origin(peer, actor), command).await;
+            };
+            let command = FeatureCommand::WithOwnedTags { policy_version, command: Box::new(command) };
+            self.cluster.write_audited(origin(peer, actor), command).await
         };
         match write(registration.clone()).await {
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {
@@ -358,6 +364,15 @@ impl Registrar {
             }
             written => written,
         }
+    }
+
+    /// Returns the policy's version if a node requests tags with a personal key, and the key's user owns all of them.
+    fn policy_granting_tags(&self, key: &AuthKey, requested: &[String]) -> Option<u64> {
+        let view = (!requested.is_empty() && self.cluster.supports(FEATURE_FORMAT)).then(|| self.cluster.view())?;
+        let Owner::User(user) = view.pre_auth_key_by_prefix(&key.prefix)?.owner else { return None };
+        let policy = self.policies.in_force(&view);
+        let owns = |tag: &String| tag.parse().is_ok_and(|tag| policy.may_own(&view, user, &tag));
+        requested.iter().all(owns).then(|| view.policy_version())
     }
 
     /// Returns true if the key looks usable in the local view. The write makes the final decision. A registered machine
@@ -384,9 +399,13 @@ impl Registrar {
         Err(RegisterError::Busy { text, seconds })
     }
 
-    /// Returns the IP pools that the policy assigns to the key's owner.
-    fn pools(&self, key: &AuthKey) -> Vec<Ipv4Net> {
+    /// Returns the IP pools that the policy assigns to a new node's owner.
+    fn pools(&self, key: &AuthKey, requested: &[String]) -> Vec<Ipv4Net> {
         let view = self.cluster.view();
+        if self.policy_granting_tags(key, requested).is_some() {
+            let tags = requested.iter().filter_map(|tag| tag.parse().ok()).collect();
+            return self.policies.in_force(&view).ip_pools(&Owner::Tags(tags));
+        }
         let stored = view.pre_auth_key_by_prefix(&key.prefix);
         stored.map(|stored| self.policies.in_force(&view).ip_pools(&stored.owner)).unwrap_or_default()
     }

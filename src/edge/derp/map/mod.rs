@@ -190,6 +190,10 @@ async fn read(http: &HttpClient, source: &MapSource) -> Result<(ParsedMap, Bytes
 }
 
 async fn read_file(path: &Path) -> std::io::Result<String> {
+    // Opening a pipe would block.
+    if std::os::unix::fs::FileTypeExt::is_fifo(&tokio::fs::metadata(path).await?.file_type()) {
+        return Err(std::io::Error::other("the path is a pipe: use a regular file"));
+    }
     let mut bytes = Vec::new();
     let file = tokio::fs::File::open(path).await?;
     file.take(MAX_MAP as u64 + 1).read_to_end(&mut bytes).await?;

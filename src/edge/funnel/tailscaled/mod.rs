@@ -1,13 +1,10 @@
 //! Supervises the stock `tailscaled` through which this replica reaches nodes.
 
 mod confine;
-mod http;
-mod local_api;
 mod process;
 mod session;
 
-pub use http::{HttpError, upgrade};
-pub use local_api::{LocalApi, Upgraded};
+pub use quorumscale_local_api::{HttpError, LocalApi, Upgraded, upgrade};
 
 use crate::report::Health;
 use crate::{Environment, meters};

@@ -2,8 +2,8 @@
 
 use super::DaemonError;
 use super::confine::confine;
-use super::local_api::SOCKET;
 use quorumscale_config::FunnelConfig;
+use quorumscale_local_api::SOCKET;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read};
 use std::os::unix::fs::PermissionsExt;

@@ -2,11 +2,11 @@
 //!
 //! The node logs in interactively and the replica approves that login, so there is no auth key that could leak.
 
-use super::local_api::{LocalApi, Status};
 use super::{DaemonError, HttpError};
 use crate::Environment;
 use crate::report::Health;
 use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_local_api::{LocalApi, Status};
 use quorumscale_state::{AuthId, Command, FunnelEdit, Origin, State};
 use std::convert::Infallible;
 use std::time::{Duration, Instant};

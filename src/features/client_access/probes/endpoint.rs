@@ -2,16 +2,15 @@
 
 use futures::future::select_ok;
 use http::{Request, header};
-use hyper_util::rt::TokioIo;
 use quorumscale_config::{Config, ServerUrl};
 use quorumscale_state::Relay;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
+use quorumscale_util::http_client::{Stream, connect_directly, exchange};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
@@ -89,7 +88,7 @@ impl Endpoint {
     }
 
     pub async fn probe(&self) -> Result<(), ProbeError> {
-        let (kind, reason) = match timeout(TIMEOUT, TcpStream::connect((self.address.as_str(), self.port))).await {
+        let (kind, reason) = match timeout(TIMEOUT, connect_directly(&self.address, self.port)).await {
             Err(_) => (FailureKind::Other, "connection timed out".into()),
             Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
                 (FailureKind::Refused, error.kind().to_string())
@@ -105,22 +104,17 @@ impl Endpoint {
     }
 
     async fn exchange(&self, stream: TcpStream) -> io::Result<()> {
-        stream.set_nodelay(true)?;
         if !self.tls {
             return self.request(stream).await;
         }
         self.request(TLS.connect(self.host.clone().try_into().map_err(io::Error::other)?, stream).await?).await
     }
 
-    async fn request(&self, stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
+    async fn request(&self, stream: impl Stream + 'static) -> io::Result<()> {
         let request = Request::get(&self.path).header(header::HOST, authority(&self.host, self.port));
         let request =
             request.header(header::USER_AGENT, "quorumscale-probe").body(String::new()).map_err(io::Error::other)?;
-        let (mut sender, connection) =
-            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-        // The connection closes when the sender and the response are dropped.
-        let status = async move { sender.send_request(request).await.map(|response| response.status()) };
-        match tokio::join!(status, connection).0.map_err(io::Error::other)? {
+        match exchange(Box::new(stream), request).await.map_err(io::Error::other)?.0.status() {
             status if status.is_success() => Ok(()),
             status => Err(io::Error::other(format!("status {status}"))),
         }

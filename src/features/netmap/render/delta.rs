@@ -71,6 +71,7 @@ impl Renderer {
         let mut with_dns = policy && !message.is_empty() || message.exits_changed;
         // `tailscale status` also shows only the profiles that the client had when it last rebuilt its map.
         add_profiles(&context, changes, sent, &mut message);
+        super::groups::add(&context, may_differ || !changes.users.is_empty(), sent, &mut message);
         with_dns |= !message.profiles.is_empty() || message.owner_returned;
         if changes.derp_map || changes.replicas || options_changed {
             self.add_replicas(&context, sent, &mut message);

@@ -92,6 +92,7 @@ impl Renderer {
             exits: IdSet::default(),
             ingresses: Box::default(),
             users: IdSet::default(),
+            groups: Default::default(),
             own_fingerprint: node::own_fingerprint(&fields, &visibility, features, &attributes, &own_services),
             own: fields,
             rules: context.policy.rules(),
@@ -127,6 +128,7 @@ impl Renderer {
             tailnet_lock: state.lock_log().map(|log| TkaInfo::Head(log.head().to_string())),
             ..Message::default()
         };
+        super::groups::add(&context, false, &mut sent, &mut message);
         self.add_display_messages(&context, &mut sent, &mut message);
         Some((message, blocks, sent))
     }

@@ -7,6 +7,7 @@ mod dns;
 mod frame_cache;
 mod full_map;
 mod funnel;
+mod groups;
 mod message;
 mod node;
 mod node_cache;

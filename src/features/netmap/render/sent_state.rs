@@ -25,6 +25,8 @@ pub struct SentState {
     pub ingresses: Box<[NodeId]>,
     /// The users whose profiles were sent. Between messages, the stream's mailbox holds this set.
     pub users: IdSet,
+    /// The fingerprints of the groups in those profiles that have any.
+    pub groups: std::collections::BTreeMap<u64, u64>,
     /// The client's own node.
     pub own: NodeFields,
     /// The result of [`super::node::own_fingerprint`].

@@ -5,6 +5,7 @@ use super::super::app_connectors::APP_CONNECTORS;
 use super::super::document_rules::NodeAttr;
 use super::super::funnel;
 use super::super::hujson::Document;
+use super::super::visible_groups::{self, VISIBLE_GROUPS};
 use super::expansion::Expansion;
 use super::fields::Fields;
 use super::names::resolve;
@@ -133,10 +134,15 @@ fn app<'a>(
             continue;
         }
         document.uses_new_syntax(value, &name);
+        if name == VISIBLE_GROUPS {
+            values.iter().for_each(|entry| visible_groups::check(document, entry));
+            app.insert(name, values.iter().map(json).collect());
+            continue;
+        }
         match check_capability(&name) {
             Ok(()) => _ = app.insert(name, values.iter().map(json).collect()),
             Err(RuleError::ReservedCapability(_)) => {
-                let hint = document.suggest(&name, [APP_CONNECTORS]);
+                let hint = document.suggest(&name, [APP_CONNECTORS, VISIBLE_GROUPS]);
                 document.warn(value, format_args!("nodeAttrs: app {name:?} is not supported and has no effect{hint}"));
             }
             Err(error) => document.error(value, format_args!("nodeAttrs: {error}")),

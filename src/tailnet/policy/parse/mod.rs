@@ -98,6 +98,8 @@ fn sections<'a>(
     if let Some(value) = sections.take("postures") {
         names.postures = postures::postures(document, &names, value);
         policy.tested_attributes = postures::tested_attributes(&names);
+        let mut conditions = names.postures.values().flat_map(|posture| posture.iter());
+        policy.tests_public_address = conditions.any(|condition| condition.attribute == super::PUBLIC_ADDRESS);
     }
     if let Some(value) = sections.take("defaultSrcPosture") {
         names.default_postures = postures::named(document, &names, value, "defaultSrcPosture");
@@ -116,6 +118,8 @@ fn sections<'a>(
     }
     if let Some(value) = sections.take("nodeAttrs") {
         policy.attrs = attrs::node_attrs(document, &names, value, expansion)?;
+        policy.shows_groups =
+            policy.attrs.iter().any(|entry| entry.app.contains_key(super::visible_groups::VISIBLE_GROUPS));
     }
     policy.approvers = sections.take("autoApprovers").and_then(|value| rest::approvers(document, &names, value));
     if let Some(value) = sections.take("tests") {
@@ -132,7 +136,7 @@ fn sections<'a>(
     sections.finish();
     let postures = policy.rules.iter().flatten().map(|rule| &rule.postures);
     policy.has_postures = postures.chain(policy.ssh.iter().map(|rule| &rule.postures)).any(|list| !list.is_empty());
-    policy.uses_new_syntax = document.findings.borrow().new_syntax.is_some();
+    policy.format = document.findings.borrow().new_syntax.keys().copied().max().unwrap_or(0);
     policy.add_recorder_access();
     policy.size = expansion.size();
     policy.names = Arc::new(names);

@@ -1,11 +1,13 @@
 //! Parses `postures` and the references to them in rules and tests.
 
-use super::super::alias::Names;
+use super::super::alias::{Names, network};
 use super::super::attr_config::{AttrConfig, AttributeDenied};
 use super::super::hujson::Document;
+use super::super::ipset::IpSet;
 use super::super::posture::{
-    ATTRIBUTES, AttributeTest, AttributeValue, Condition, MachineAttributes, Posture, Postures,
+    ATTRIBUTES, AttributeTest, AttributeValue, Condition, MachineAttributes, PUBLIC_ADDRESS, Posture, Postures,
 };
+use super::super::ranges::Range;
 use super::fields::Fields;
 use jsonc_parser::ast::Value;
 use quorumscale_state::{PostureError, PostureName, PostureValue};
@@ -23,6 +25,10 @@ enum ConditionError {
     MissingList,
     #[error("invalid value {0:?}: expected a quoted string, a number, true or false")]
     InvalidValue(String),
+    #[error("invalid value {0}: expected an IP address, a prefix, or the name of an entry in \"ipsets\"")]
+    InvalidAddress(String),
+    #[error("addresses have no order: use ==, !=, IN or NOT IN")]
+    OrderedAddress,
     #[error(transparent)]
     Custom(#[from] PostureError),
     #[error(transparent)]
@@ -43,7 +49,7 @@ pub(super) fn postures<'a>(
         }
         let mut conditions = Vec::new();
         for (text, span) in document.strings(value, &format!("postures[{name:?}]")) {
-            note_custom(document, span, text.trim());
+            note_attribute(document, span, text.trim());
             match condition(text, names) {
                 Ok(condition) => conditions.push(condition),
                 Err(error) => document.error(span, format_args!("postures[{name:?}]: {text:?}: {error}")),
@@ -89,7 +95,7 @@ pub(super) fn of_test<'a>(fields: &mut Fields<'_, '_, 'a>, document: &Document<'
     let members = fields.take("srcPostureAttrs").map(|value| document.members(value, "\"srcPostureAttrs\""));
     let mut posture_attrs = BTreeMap::new();
     for (name, value) in members.unwrap_or_default() {
-        note_custom(document, value, &name);
+        note_attribute(document, value, &name);
         let Some(custom) = document.ok(value, custom_name(&name)) else { continue };
         let attr_value = match value {
             Value::StringLit(text) => AttributeValue::Text(text.value.as_ref().into()),
@@ -109,10 +115,12 @@ pub(super) fn of_test<'a>(fields: &mut Fields<'_, '_, 'a>, document: &Document<'
     MachineAttributes(posture_attrs)
 }
 
-/// Records that release 0.2.0 would reject text that starts with a custom attribute.
-fn note_custom(document: &Document, span: &Value, text: &str) {
+/// Records which releases would reject text that starts with an attribute.
+fn note_attribute(document: &Document, span: &Value, text: &str) {
     if text.starts_with(PostureName::PREFIX) {
         document.uses_new_syntax(span, text);
+    } else if text.starts_with(PUBLIC_ADDRESS) {
+        document.needs_format(quorumscale_state::FEATURE_FORMAT, span, text);
     }
 }
 
@@ -147,6 +155,7 @@ fn condition(text: &str, names: &Names) -> Result<Condition, ConditionError> {
         }
         _ => comparison(rest)?,
     };
+    let is_ordered = rest.starts_with(['<', '>']);
     for literal in test.values_mut() {
         match &custom {
             Some(name) => {
@@ -154,6 +163,8 @@ fn condition(text: &str, names: &Names) -> Result<Condition, ConditionError> {
                 names.attr_config.get(name).copied().unwrap_or_default().check_type(name, &value)?;
                 *literal = AttributeValue::Custom(value);
             }
+            None if attribute == PUBLIC_ADDRESS && is_ordered => return Err(ConditionError::OrderedAddress),
+            None if attribute == PUBLIC_ADDRESS => *literal = addresses(literal, names)?,
             // Numbers for reported attributes are versions.
             None if matches!(literal, AttributeValue::Number(text) if text.starts_with('-')) => {
                 return Err(ConditionError::InvalidValue(literal.to_string()));
@@ -162,6 +173,14 @@ fn condition(text: &str, names: &Names) -> Result<Condition, ConditionError> {
         }
     }
     Ok(Condition { attribute: attribute.into(), test })
+}
+
+fn addresses(literal: &AttributeValue, names: &Names) -> Result<AttributeValue, ConditionError> {
+    let invalid = || ConditionError::InvalidAddress(literal.to_string());
+    let AttributeValue::Text(text) = literal else { return Err(invalid()) };
+    let prefix =
+        network(text).map(|net| Arc::new(IpSet::new([Range::from(net)].into_iter().collect(), Default::default())));
+    Ok(AttributeValue::Addresses(text.clone(), prefix.or_else(|| names.ipsets.get(text).cloned()).ok_or_else(invalid)?))
 }
 
 fn comparison(text: &str) -> Result<AttributeTest, ConditionError> {

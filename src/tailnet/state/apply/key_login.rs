@@ -31,10 +31,11 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
     let existing = node_for_key(txn, registration, &key)?;
     register::check_node_key(txn, registration.node_key, registration.machine_key, existing.as_deref())?;
     let Some(node) = existing else {
-        check_request_tags(&registration.hostinfo, &key.owner)?;
+        let owner = owned_tags(txn, registration).unwrap_or_else(|| key.owner.clone());
+        check_request_tags(&registration.hostinfo, &owner)?;
         consume_key(txn, &key);
         let options = RegistrationOptions {
-            owner: key.owner.clone(),
+            owner,
             method: RegisterMethod::AuthKey,
             auth_key: Some(key.id),
             ephemeral: key.ephemeral || registration.ephemeral,
@@ -55,7 +56,10 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
             ))),
         };
     }
-    let options = options_for(&node, &key, registration);
+    let mut options = options_for(&node, &key, registration);
+    if let (Owner::User(_), Some(tags)) = (&options.owner, owned_tags(txn, registration)) {
+        options.owner = tags;
+    }
     if active.is_some() && !changes(txn, &node, &options, &machine) {
         return keep_node(txn, &node, &machine);
     }
@@ -65,6 +69,13 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
         login_retry::allow(txn, node.id, &key);
     }
     Ok(Done::Node(node.id))
+}
+
+/// Returns the tags that a node requests, if the key's user owns them.
+fn owned_tags(txn: &Transaction, registration: &Registration) -> Option<Owner> {
+    let requested =
+        Some(&registration.hostinfo.request_tags).filter(|tags| txn.owns_requested_tags && !tags.is_empty())?;
+    requested.iter().map(|tag| tag.parse().ok()).collect::<Option<_>>().map(Owner::Tags)
 }
 
 /// Returns true if an admin gave the node to another user after it logged in with this key. A container presents its

@@ -94,6 +94,17 @@ pub(super) fn apply_feature(state: &mut State, index: u64, header: Proposal<()>,
         FeatureCommand::AsCaller { credential, command } => {
             apply_as(state, index, &header.with_command(*command).0, Some(&credential))
         }
+        FeatureCommand::WithOwnedTags { policy_version, command } => {
+            let proposal = header.clone().with_command(*command).0;
+            run(&|txn| {
+                if policy_version != txn.policy_version() {
+                    return Err(Refused::Stale);
+                }
+                txn.owns_requested_tags = true;
+                run_with_effects(txn, &proposal)
+            })
+        }
+        FeatureCommand::RecordPublicAddresses(addresses) => run(&|txn| posture::record_addresses(txn, &addresses)),
         FeatureCommand::CorrectClock { observer } => run(&|txn| clock::correct(txn, header.time, observer)),
         FeatureCommand::SetWithdrawal { replica, withdrawal } => {
             run(&|txn| client_access::withdraw(txn, replica, &withdrawal))
@@ -232,7 +243,7 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::SetTags { id, tags, policy_version } => nodes::set_tags(txn, *id, tags, *policy_version),
         Command::EditPostureAttributes { edit } => posture::edit(txn, edit),
         Command::RecordClientUpdate { id, from_version } => client_update::record(txn, *id, from_version),
-        Command::SetApprovedRoutes { id, routes } => routes::set_approved(txn, *id, routes),
+        Command::SetApprovedRoutes { id, routes } => routes::replace_approved(txn, *id, routes),
         Command::DecideRoutes { id, routes, approve } => routes::decide(txn, *id, routes, *approve),
         Command::ApproveRoutes { id, owner, routes, policy_version } => {
             routes::approve(txn, *id, owner, routes, *policy_version)

@@ -180,6 +180,8 @@ pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
     super::funnel::forget_node(txn, id);
     txn.delete::<AcmeChallengeTable>(&id);
     txn.delete::<ClientUpdateTable>(&id);
+    txn.delete::<table::PublicAddresses>(&id);
+    txn.delete::<table::ImpliedRoutes>(&id);
     txn.delete::<TakeoverPermits>(&id);
     super::login_retry::end(txn, id);
     super::posture::clear(txn, id);

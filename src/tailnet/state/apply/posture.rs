@@ -60,6 +60,15 @@ fn updated(
     Ok(attributes)
 }
 
+pub(super) fn record_addresses(txn: &mut Transaction, addresses: &[(NodeId, std::net::IpAddr)]) -> Outcome {
+    for &(node, address) in addresses {
+        if txn.node(node).is_some() {
+            txn.put::<table::PublicAddresses>(node, address);
+        }
+    }
+    Ok(Done::Nothing)
+}
+
 /// Deletes all attributes that are due.
 pub(super) fn expire(txn: &mut Transaction) {
     let now = txn.now();

@@ -10,6 +10,15 @@ use std::collections::BTreeSet;
 /// The number of a node's rejections above which those of routes that it no longer advertises are dropped.
 const MAX_REJECTIONS: usize = 1000;
 
+/// Replaces a node's approved routes, and remembers the exit route that the list only implies.
+pub(super) fn replace_approved(txn: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>) -> Outcome {
+    match normalize(routes).difference(routes).find(|route| is_exit(route) && txn.has_feature_format()) {
+        Some(implied) => txn.put::<table::ImpliedRoutes>(id, *implied),
+        None => txn.delete::<table::ImpliedRoutes>(&id),
+    }
+    set_approved(txn, id, routes)
+}
+
 /// Replaces a node's approved routes, which are then no longer rejected.
 pub(super) fn set_approved(txn: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>) -> Outcome {
     let approved = normalize(routes);

@@ -24,6 +24,8 @@ pub(super) struct Transaction<'a> {
     touched: WriteSet,
     /// Who proposed the command. Only the rules of format 11 and later may depend on it.
     pub caller: Caller,
+    /// See [`FeatureCommand::WithOwnedTags`].
+    pub owns_requested_tags: bool,
 }
 
 /// The kinds of callers that the state's rules distinguish.
@@ -76,7 +78,8 @@ impl<'a> Transaction<'a> {
     pub fn begin(state: &'a mut State, index: u64, time: Time, format: u32) -> Self {
         let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock).next(index, time, format);
         let (undo, written, touched) = Default::default();
-        let mut txn = Self { state, undo, index, clock, written, touched, caller: Caller::Other };
+        let mut txn =
+            Self { state, undo, index, clock, written, touched, caller: Caller::Other, owns_requested_tags: false };
         txn.advance_clock();
         txn
     }

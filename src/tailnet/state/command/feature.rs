@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The first format with [`FeatureCommand`]s and the rules of 0.4.0.
 pub const FEATURE_FORMAT: u32 = 11;
 
-/// A command of format 11 or later. Except for [`Self::AsCaller`], these have neither an audit entry nor an idempotency
+/// A command of format 11 or later. Only those that wrap another command have an audit entry and an idempotency
 /// key. They are stored like a [`Command`], and the two must not have a variant name in common.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr, strum::VariantNames)]
 pub enum FeatureCommand {
@@ -27,6 +27,10 @@ pub enum FeatureCommand {
     ReportProviders(ProviderReport),
     /// Applies a command if the credential of its request is still valid.
     AsCaller { credential: Credential, command: Box<Command> },
+    /// Applies a registration whose auth key belongs to an owner of the tags that the node requests.
+    WithOwnedTags { policy_version: u64, command: Box<Command> },
+    /// Records the addresses that nodes connect from.
+    RecordPublicAddresses(Vec<(NodeId, std::net::IpAddr)>),
 }
 
 /// Any command in the log.
@@ -55,6 +59,8 @@ impl FeatureCommand {
             | Self::RecordLoginUrl { .. }
             | Self::PermitTakeover { .. }
             | Self::ReportProviders(_)
+            | Self::WithOwnedTags { .. }
+            | Self::RecordPublicAddresses(_)
             | Self::AsCaller { .. } => 11,
         }
     }

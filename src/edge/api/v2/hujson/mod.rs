@@ -7,34 +7,36 @@ mod syntax;
 mod tests;
 
 pub use canonical::canonical;
-use syntax::{Scanner, Token};
+use jsonc_parser::Scanner;
+use jsonc_parser::tokens::Token;
 
 /// Replaces comments and trailing commas with spaces, so that every value keeps its line.
 pub fn strict_json(text: &str) -> String {
     let mut json = String::with_capacity(text.len());
-    let mut scanner = Scanner::new(text);
-    let mut last_comma = None;
-    loop {
-        json.extend(scanner.gap().chars().map(|c| if c.is_ascii_whitespace() { c } else { ' ' }));
-        let Some(Token(token)) = scanner.token() else { return json };
-        if let Some(at) = last_comma.filter(|_| matches!(token, "]" | "}")) {
+    let mut scanner = Scanner::new(text, &Default::default());
+    let (mut copied, mut last_comma) = (0, None);
+    while let Ok(Some(token)) = scanner.scan() {
+        let part = &text[copied..scanner.token_end()];
+        copied += part.len();
+        if matches!(token, Token::CommentLine(_) | Token::CommentBlock(_)) {
+            json.extend(part.chars().map(|c| if c.is_ascii_whitespace() { c } else { ' ' }));
+            continue;
+        }
+        if let Some(at) = last_comma.filter(|_| matches!(token, Token::CloseBracket | Token::CloseBrace)) {
             json.replace_range(at..=at, " ");
         }
-        last_comma = (token == ",").then_some(json.len());
-        json.push_str(token);
+        json.push_str(part);
+        last_comma = matches!(token, Token::Comma).then(|| json.len() - 1);
     }
+    json + &text[copied..]
 }
 
 /// Returns true if the text has only whitespace and comments.
 pub fn is_blank(text: &str) -> bool {
-    let mut scanner = Scanner::new(text);
-    scanner.gap();
-    scanner.token().is_none()
+    syntax::gap(text) == text
 }
 
 /// Returns true if the text starts with a list.
 pub fn is_list(text: &str) -> bool {
-    let mut scanner = Scanner::new(text);
-    scanner.gap();
-    matches!(scanner.token(), Some(Token("[")))
+    text[syntax::gap(text).len()..].starts_with('[')
 }

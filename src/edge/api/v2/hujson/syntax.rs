@@ -1,63 +1,11 @@
-//! A syntax tree that keeps whitespace and comments. It checks only the structure, not the literals.
+//! Adds the whitespace and comments between values to the parser's syntax tree.
 
 use super::gap::{WHITESPACE, comment_at};
+use jsonc_parser::common::Ranged;
+use jsonc_parser::{ParseOptions, ast, parse_to_ast};
 
 /// Real policies have fewer than ten levels. The limit bounds the recursion.
 const MAX_DEPTH: usize = 64;
-
-/// A literal or a punctuation mark.
-pub struct Token<'t>(pub &'t str);
-
-/// Splits a text into tokens and the gaps between them.
-pub struct Scanner<'t>(&'t str);
-
-impl<'t> Scanner<'t> {
-    pub fn new(text: &'t str) -> Self {
-        Self(text)
-    }
-
-    /// Consumes whitespace and comments.
-    pub fn gap(&mut self) -> &'t str {
-        let mut rest = self.0.trim_start_matches(WHITESPACE);
-        while let Some(comment) = comment_at(rest) {
-            rest = rest[comment.len()..].trim_start_matches(WHITESPACE);
-        }
-        self.take(self.0.len() - rest.len())
-    }
-
-    /// Consumes a token. Returns `None` at the end of the text.
-    pub fn token(&mut self) -> Option<Token<'t>> {
-        let is_word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.');
-        let length = match self.0.chars().next()? {
-            '"' => self.string_length(),
-            first if is_word(first) => self.0.find(|c| !is_word(c)).unwrap_or(self.0.len()),
-            mark => mark.len_utf8(),
-        };
-        Some(Token(self.take(length)))
-    }
-
-    fn string_length(&self) -> usize {
-        let mut bytes = self.0.bytes().enumerate().skip(1);
-        while let Some((at, byte)) = bytes.next() {
-            match byte {
-                b'"' => return at + 1,
-                b'\\' => _ = bytes.next(),
-                _ => {}
-            }
-        }
-        self.0.len()
-    }
-
-    fn eat(&mut self, mark: char) -> bool {
-        self.0.strip_prefix(mark).map(|rest| self.0 = rest).is_some()
-    }
-
-    fn take(&mut self, length: usize) -> &'t str {
-        let (taken, rest) = self.0.split_at(length);
-        self.0 = rest;
-        taken
-    }
-}
 
 /// A value or a member's name, with the gaps around it.
 pub struct Item<'t> {
@@ -90,39 +38,50 @@ pub struct Entry<'t> {
 
 /// Parses a document. Returns `None` if it is malformed or nested too deeply.
 pub fn parse(text: &str) -> Option<Item<'_>> {
-    let mut scanner = Scanner::new(text);
-    let before = scanner.gap();
-    item(&mut scanner, before, 0).filter(|_| scanner.0.is_empty())
+    let options = ParseOptions { allow_missing_commas: false, ..ParseOptions::default() };
+    item(text, 0, &parse_to_ast(text, &Default::default(), &options).ok()?.value?, 0)
 }
 
-fn item<'t>(scanner: &mut Scanner<'t>, before: &'t str, depth: usize) -> Option<Item<'t>> {
-    let value = match scanner.token()?.0 {
-        _ if depth > MAX_DEPTH => return None,
-        "{" => Value::Container(container(scanner, ('{', '}'), depth + 1)?),
-        "[" => Value::Container(container(scanner, ('[', ']'), depth + 1)?),
-        "}" | "]" | "," | ":" => return None,
-        literal => Value::Literal(literal),
-    };
-    Some(Item { before, value, after: scanner.gap() })
+/// Returns the whitespace and comments at the start of `text`.
+pub fn gap(text: &str) -> &str {
+    let mut rest = text.trim_start_matches(WHITESPACE);
+    while let Some(comment) = comment_at(rest) {
+        rest = rest[comment.len()..].trim_start_matches(WHITESPACE);
+    }
+    &text[..text.len() - rest.len()]
 }
 
-fn container<'t>(scanner: &mut Scanner<'t>, brackets: (char, char), depth: usize) -> Option<Container<'t>> {
-    let mut entries = Vec::new();
-    let (tail, has_trailing_comma) = loop {
-        let before = scanner.gap();
-        if scanner.eat(brackets.1) {
-            break (before, !entries.is_empty());
+/// Returns a part of the text with its gaps, of which the first starts at the offset `from`.
+fn literal<'t>(text: &'t str, from: usize, span: &impl Ranged) -> Option<Item<'t>> {
+    let before = text.get(from..span.start()).filter(|before| gap(before) == *before)?;
+    Some(Item { before, value: Value::Literal(&text[span.start()..span.end()]), after: gap(&text[span.end()..]) })
+}
+
+fn item<'t>(text: &'t str, from: usize, value: &ast::Value, depth: usize) -> Option<Item<'t>> {
+    let whole = literal(text, from, value).filter(|_| depth <= MAX_DEPTH)?;
+    let (brackets, members): (_, Vec<_>) = match value {
+        ast::Value::Object(object) => {
+            (('{', '}'), object.properties.iter().map(|it| (Some(&it.name), &it.value)).collect())
         }
-        let mut entry = Entry { name: None, item: item(scanner, before, depth)? };
-        if brackets.0 == '{' {
-            let before = scanner.eat(':').then(|| scanner.gap())?;
-            entry = Entry { name: Some(entry.item), item: item(scanner, before, depth)? };
-        }
-        let tail = if scanner.eat(',') { None } else { Some(std::mem::take(&mut entry.item.after)) };
-        entries.push(entry);
-        if let Some(tail) = tail {
-            break (scanner.eat(brackets.1).then_some(tail)?, false);
-        }
+        ast::Value::Array(array) => (('[', ']'), array.elements.iter().map(|element| (None, element)).collect()),
+        _ => return Some(whole),
     };
-    Some(Container { brackets, entries, has_trailing_comma, tail, is_expanded: false })
+    let past_separator = |end: usize| end + gap(&text[end..]).len() + 1;
+    let (mut entries, mut from) = (Vec::new(), value.start() + 1);
+    for (name, member) in members {
+        entries.push(match name {
+            Some(name) => Entry {
+                name: Some(literal(text, from, name)?),
+                item: item(text, past_separator(name.end()), member, depth + 1)?,
+            },
+            None => Entry { name: None, item: item(text, from, member, depth + 1)? },
+        });
+        from = past_separator(member.end());
+    }
+    let (tail, has_trailing_comma) = match entries.last_mut() {
+        Some(last) if from == value.end() => (std::mem::take(&mut last.item.after), false),
+        last => (gap(text.get(from..)?), last.is_some()),
+    };
+    let container = Container { brackets, entries, has_trailing_comma, tail, is_expanded: false };
+    Some(Item { value: Value::Container(container), ..whole })
 }

@@ -298,6 +298,8 @@ export const LABELS = {
     help: "The URL of a storage service other than Amazon's.",
   },
   "cluster.backup.s3.region": { label: "S3 region", manual: "guides/backups#to-s3-compatible-storage" },
+  "cluster.backup.s3.addressing_style": { label: "S3 addressing style", manual: "guides/backups#to-s3-compatible-storage" },
+  "cluster.backup.s3.use_role": { label: "Use an IAM role", manual: "guides/backups#to-s3-compatible-storage" },
   "cluster.backup.s3.access_key_id": { label: "S3 access key ID", manual: "guides/backups#to-s3-compatible-storage" },
   "cluster.backup.s3.secret_access_key": {
     label: "S3 secret access key",

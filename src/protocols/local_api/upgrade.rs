@@ -1,5 +1,5 @@
-//! The small subset of HTTP/1 that `tailscaled` and the peer API need. Unlike an HTTP client, it leaves the stream with
-//! the caller, so that one upgrade can follow another.
+//! Upgrades connections to `tailscaled` and the peer API. Unlike an HTTP client, this leaves the stream with the caller,
+//! so that one upgrade can follow another.
 
 use std::io;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -29,7 +29,7 @@ pub async fn upgrade(stream: &mut (impl AsyncBufRead + AsyncWrite + Unpin), requ
 }
 
 /// Sends a request, consumes the head of the response and returns its status.
-pub async fn send(stream: &mut (impl AsyncBufRead + AsyncWrite + Unpin), request: &str) -> Result<u16, HttpError> {
+async fn send(stream: &mut (impl AsyncBufRead + AsyncWrite + Unpin), request: &str) -> Result<u16, HttpError> {
     stream.write_all(request.as_bytes()).await?;
     let (mut stream, mut head) = (stream.take(MAX_HEAD), String::new());
     while !head.ends_with("\r\n\r\n") {

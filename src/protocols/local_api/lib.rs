@@ -1,11 +1,19 @@
 //! A client for `tailscaled`'s LocalAPI. Unlike a SOCKS port, its socket is not open to the host's other users.
 
-use super::http::{self, HttpError};
+mod upgrade;
+
+pub use upgrade::{HttpError, upgrade};
+
+use http::{Request, header};
+use http_body_util::{BodyExt, Limited};
+use quorumscale_util::http_client::exchange;
 use serde::Deserialize;
-use std::net::SocketAddr;
+use serde::de::DeserializeOwned;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, BufReader};
+use tokio::io::BufReader;
 use tokio::net::UnixStream;
 
 /// The socket's file name.
@@ -17,7 +25,7 @@ const HOST: &str = "local-tailscaled.sock";
 /// list first would leave a race.
 const TAILNET_ONLY: &str = "tailnet-only";
 const TIMEOUT: Duration = Duration::from_secs(20);
-const MAX_BODY: u64 = 1 << 20;
+const MAX_BODY: usize = 4 << 20;
 /// Holds a response head. Larger reads bypass the buffer.
 const HEAD_BUFFER: usize = 512;
 
@@ -33,6 +41,11 @@ pub struct LocalApi {
 pub struct Status {
     pub backend_state: String,
     pub have_node_key: bool,
+    /// False in userspace mode.
+    #[serde(rename = "TUN")]
+    pub has_device: bool,
+    #[serde(rename = "TailscaleIPs")]
+    pub addresses: Option<Vec<IpAddr>>,
     /// The link of a pending login, or an empty string.
     #[serde(rename = "AuthURL")]
     pub auth_url: String,
@@ -40,13 +53,33 @@ pub struct Status {
     pub node: Option<NodeStatus>,
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
 pub struct NodeStatus {
     pub public_key: String,
+    pub tags: Vec<String>,
+}
+
+/// The node at the other end of a connection.
+#[derive(Clone, Debug, Deserialize)]
+pub struct Caller {
+    #[serde(rename = "StableID")]
+    pub id: String,
+    #[serde(rename = "Name")]
+    pub name: String,
+}
+
+#[derive(Deserialize)]
+struct WhoIs {
+    #[serde(rename = "Node")]
+    node: Caller,
 }
 
 impl LocalApi {
+    pub fn new(socket: &Path) -> Self {
+        Self { socket: socket.into() }
+    }
+
     pub fn in_directory(directory: &Path) -> Self {
         Self { socket: directory.join(SOCKET) }
     }
@@ -60,12 +93,23 @@ impl LocalApi {
             peer.port()
         );
         let mut stream = self.connect().await?;
-        http::upgrade(&mut stream, &request).await?;
+        upgrade(&mut stream, &request).await?;
         Ok(stream)
     }
 
     pub async fn status(&self) -> Result<Status, HttpError> {
-        serde_json::from_slice(&self.request("GET", "status?peers=false", "").await?).map_err(|_| HttpError::Malformed)
+        self.get("status?peers=false").await
+    }
+
+    /// Returns the node behind a TCP connection, or `None` if the connection is not from the tailnet.
+    pub async fn identify(&self, from: SocketAddr) -> Result<Option<Caller>, HttpError> {
+        let from = SocketAddr::new(from.ip().to_canonical(), from.port()).to_string();
+        let from: String = form_urlencoded::byte_serialize(from.as_bytes()).collect();
+        match self.get(&format!("whois?proto=tcp&addr={from}")).await {
+            Ok(WhoIs { node }) => Ok(Some(node)),
+            Err(HttpError::Status(404)) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     /// Replaces all preferences and connects to the control server. Those that are not listed, such as accepting routes
@@ -87,20 +131,23 @@ impl LocalApi {
         self.request("POST", "login-interactive", "").await.map(drop)
     }
 
+    async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, HttpError> {
+        serde_json::from_slice(&self.request("GET", path, "").await?).map_err(|_| HttpError::Malformed)
+    }
+
     async fn request(&self, method: &str, path: &str, body: &str) -> Result<Vec<u8>, HttpError> {
-        // With HTTP/1.0, the response is never chunked.
-        let length = body.len();
-        let request =
-            format!("{method} /localapi/v0/{path} HTTP/1.0\r\nHost: {HOST}\r\nContent-Length: {length}\r\n\r\n{body}");
-        let exchange = async {
-            let (mut stream, mut response) = (self.connect().await?, Vec::new());
-            match http::send(&mut stream, &request).await? {
-                200..300 => stream.take(MAX_BODY).read_to_end(&mut response).await?,
-                status => return Err(HttpError::Status(status)),
-            };
-            Ok(response)
+        let request = Request::builder().method(method).uri(format!("/localapi/v0/{path}")).header(header::HOST, HOST);
+        let request = request.body(body.to_owned()).map_err(io::Error::other)?;
+        let send = async {
+            let (response, _connection) =
+                exchange(Box::new(self.connect().await?), request).await.map_err(io::Error::other)?;
+            if !response.status().is_success() {
+                return Err(HttpError::Status(response.status().as_u16()));
+            }
+            let body = Limited::new(response.into_body(), MAX_BODY).collect().await;
+            Ok(body.map_err(io::Error::other)?.to_bytes().into())
         };
-        tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or(Err(HttpError::Timeout))
+        tokio::time::timeout(TIMEOUT, send).await.unwrap_or(Err(HttpError::Timeout))
     }
 
     async fn connect(&self) -> Result<BufReader<UnixStream>, HttpError> {

@@ -1,0 +1,73 @@
+//! The flags and environment variables for S3-compatible storage.
+
+use super::context::Context;
+use super::error::Error;
+use quorumscale_s3::{AddressingStyle, InvalidS3Location, S3Credentials, S3Location, S3Options};
+use quorumscale_util::sensitive::Sensitive;
+use std::str::FromStr;
+
+#[derive(Debug, Default, PartialEq, clap::Args)]
+pub(super) struct S3Args {
+    /// URL of the S3-compatible storage (default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, or Amazon S3)
+    #[arg(long, value_name = "url")]
+    s3_endpoint: Option<String>,
+    /// Region of the bucket (default: $AWS_REGION, $AWS_DEFAULT_REGION, or us-east-1)
+    #[arg(long, value_name = "string")]
+    s3_region: Option<String>,
+    /// Where requests name the bucket: auto, path or virtual (default: auto)
+    #[arg(long, value_name = "string")]
+    s3_addressing_style: Option<AddressingStyle>,
+    /// Use this machine's IAM role instead of $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY
+    #[arg(long)]
+    s3_use_role: bool,
+}
+
+impl S3Args {
+    /// Returns the location at `url`, if there is one. `name` is the argument that provides the URL.
+    pub(super) fn location(
+        &self,
+        context: &Context<'_>,
+        name: &str,
+        url: Option<&str>,
+    ) -> Result<Option<S3Location>, Error> {
+        let Some(url) = url else {
+            return match *self == Self::default() {
+                true => Ok(None),
+                false => {
+                    Err(Error::message(format!("--s3-endpoint and the other S3 flags need {name} s3://BUCKET/PREFIX")))
+                }
+            };
+        };
+        let variable = |name: &str| context.environment.env.get(name).filter(|value| !value.is_empty()).cloned();
+        let first = |flag: &'static str, given: &Option<String>, names: [&'static str; 2]| {
+            let given = given.clone().map(|value| (flag, value));
+            given.or_else(|| names.into_iter().find_map(|name| Some((name, variable(name)?))))
+        };
+        let endpoint = first("--s3-endpoint", &self.s3_endpoint, ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]);
+        let region = first("--s3-region", &self.s3_region, ["AWS_REGION", "AWS_DEFAULT_REGION"]);
+        let url = parse(name, url)?;
+        let endpoint = endpoint.map(|(name, value)| parse(name, &value)).transpose()?;
+        let region = region.map(|(name, value)| parse(name, &value)).transpose()?.unwrap_or_default();
+        let access_key = variable("AWS_ACCESS_KEY_ID").zip(variable("AWS_SECRET_ACCESS_KEY"));
+        if access_key.is_none() && !self.s3_use_role {
+            return Err(Error::message(format!(
+                "using {url} needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (with sudo, add -E \
+                 to keep them), or add --s3-use-role"
+            )));
+        }
+        let (access_key_id, secret) = access_key.unwrap_or_default();
+        let session_token = variable("AWS_SESSION_TOKEN").map(Sensitive::new);
+        let credentials = S3Credentials { access_key_id, secret_access_key: Sensitive::new(secret), session_token };
+        let options =
+            S3Options { addressing: self.s3_addressing_style.unwrap_or_default(), uses_role: self.s3_use_role };
+        let location = S3Location { url, endpoint, region, credentials }.with_options(options);
+        location.map(Some).map_err(|reason| Error::message(format!("--s3-addressing-style virtual {reason}")))
+    }
+}
+
+fn parse<T: FromStr<Err = InvalidS3Location>>(name: &str, value: &str) -> Result<T, Error> {
+    value.parse().map_err(|error| match error {
+        InvalidS3Location::HasCredentials => Error::message(format!("{name} {error}")),
+        error => Error::message(format!("{name} {value:?}: {error}")),
+    })
+}
