@@ -105,6 +105,8 @@ pub(super) enum Command {
     Funnel(super::funnel::Group),
     /// Manage tailnet lock, which keeps a compromised server from adding nodes
     Lock(super::lock::Group),
+    /// Restore or erase deleted nodes, users and services
+    Trash(super::trash::Group),
     /// List, approve or reject pending logins and SSH checks
     Auth(auth::Group),
     /// Manage the access policy
@@ -167,6 +169,7 @@ impl Command {
             Self::Nodes(_) => "nodes",
             Self::Services(_) => "services",
             Self::Funnel(_) => "funnel",
+            Self::Trash(_) => "trash",
             Self::Lock(_) => "lock",
             Self::Auth(_) => "auth",
             Self::Policy(_) => "policy",

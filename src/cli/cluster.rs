@@ -184,9 +184,10 @@ async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
 
 /// Shows the status. Fails if the cluster cannot write, so that scripts notice.
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
-    let status = get_status(&context.client()?).await?;
-    let text = show::status(&status, context.terminal.style(), &context.invocation());
-    context.show(text.trim_end_matches('\n'), &status)?;
+    let full: backup_status::FullStatus = context.client()?.get("getting cluster status", "/api/v1/cluster").await?;
+    let text = show::status(&full, context.terminal.style(), &context.invocation());
+    context.show(text.trim_end_matches('\n'), &full)?;
+    let status = full.status;
     if show::can_write(&status) && status.leader.is_some() && status.writes_refused.is_none() {
         Ok(())
     } else {

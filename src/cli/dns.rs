@@ -27,6 +27,8 @@ enum Command {
     SetDomain {
         #[arg(value_name = "DOMAIN")]
         domain: String,
+        #[command(flatten)]
+        preview: super::impact::Preview,
     },
 }
 
@@ -95,7 +97,10 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::Records(command) => records(context, command).await,
         Command::Nameservers(command) => nameservers(context, command).await,
-        Command::SetDomain { domain } => set_domain(context, &domain).await,
+        Command::SetDomain { domain, preview } => match preview.proceeds(context, "domain".into()).await? {
+            true => set_domain(context, &domain).await,
+            false => Ok(()),
+        },
     }
 }
 

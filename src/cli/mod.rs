@@ -19,6 +19,7 @@ mod apikeys;
 mod args;
 mod audit;
 mod auth;
+mod backup_source;
 mod check;
 mod client;
 mod cluster;
@@ -36,6 +37,7 @@ mod go_format;
 mod help;
 mod id_tokens;
 mod identifier;
+mod impact;
 mod import;
 mod join;
 mod legacy_json;
@@ -61,6 +63,7 @@ mod suggest;
 mod table;
 mod tags;
 mod terminal;
+mod trash;
 mod users;
 mod webhooks;
 mod yaml;
@@ -171,6 +174,7 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Console(args) => console::run(context, &args).await,
         Command::Nodes(group) => nodes::run(context, group).await,
         Command::Services(group) => services::run(context, group).await,
+        Command::Trash(group) => trash::run(context, group).await,
         Command::Lock(group) => lock::run(context, group).await,
         Command::Auth(group) => auth::run(context, group).await,
         Command::Recordings(group) => recordings::run(context, group).await,

@@ -69,7 +69,14 @@ enum Command {
     SetOwner(edit::SetOwner),
     /// Delete a node
     #[command(visible_alias = "del")]
-    Delete(NodeSelector),
+    Delete(membership::Delete),
+    /// Restore a deleted node from the trash, by its name or ID
+    Restore {
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+    /// List the clients that have to log in again after the cluster was restored from a backup
+    Stranded,
     /// Replace a node's tags
     #[command(visible_aliases = ["tags", "t"])]
     Tag(edit::Tag),
@@ -117,7 +124,11 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Approve(args) => membership::approve(context, &args).await,
         Command::Reject(selector) => membership::reject(context, &selector).await,
         Command::Pending(args) => pending::run(context, &args).await,
-        Command::Delete(selector) => membership::delete(context, &selector).await,
+        Command::Delete(args) => membership::delete(context, &args).await,
+        Command::Restore { name } => {
+            super::trash::restore(context, &[format!("node:{}", name.trim_start_matches("node:"))]).await
+        }
+        Command::Stranded => membership::stranded(context).await,
         Command::Expire(args) => expire::run(context, &args).await,
         Command::Rename(args) => edit::rename(context, &args).await,
         Command::SetIp(args) => edit::set_ip(context, &args).await,

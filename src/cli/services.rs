@@ -67,9 +67,14 @@ enum Command {
     /// Clients keep their host while it is healthy, so a new or restarted host starts with none. Clients that move lose
     /// their open connections to the service.
     Rebalance(Selector),
-    /// Delete a service and release its addresses
+    /// Delete a service
     #[command(visible_aliases = ["remove", "del"])]
-    Delete(Selector),
+    Delete {
+        #[command(flatten)]
+        service: Selector,
+        #[command(flatten)]
+        preview: super::impact::Preview,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -182,8 +187,11 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let result: Service = client.post("rebalancing service", &service.path("/rebalance"), &json!({})).await?;
             context.show(style.rebalanced(&result), &result)
         }
-        Command::Delete(service) => {
+        Command::Delete { service, preview } => {
             let name = service.full_name();
+            if !preview.proceeds(context, name.clone()).await? {
+                return Ok(());
+            }
             context.require_confirmation(&format!("Delete service {name}? Its clients will lose access."))?;
             let _: Value = client.delete("deleting service", &service.path("")).await?;
             context.show(format!("Service {name} deleted"), &json!({ "name": name }))

@@ -2,7 +2,7 @@
 
 mod entry_point;
 mod inherit;
-pub(super) mod source;
+mod source;
 
 use super::context::Context;
 use super::error::Error;

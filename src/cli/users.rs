@@ -81,6 +81,8 @@ struct Destroy {
     /// Also delete the user's nodes; otherwise the user must have none
     #[arg(long)]
     with_nodes: bool,
+    #[command(flatten)]
+    preview: super::impact::Preview,
 }
 
 #[derive(Debug, Args)]
@@ -141,9 +143,12 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
     Ok(())
 }
 
-async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes }: &Destroy) -> Result<(), Error> {
+async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, preview }: &Destroy) -> Result<(), Error> {
     let client = context.client()?;
     let user = find_one(context, &client, selector).await?;
+    if !preview.proceeds(context, format!("user:{}", user.id)).await? {
+        return Ok(());
+    }
     let (nodes, query) = if *with_nodes { ("nodes and ", "?withNodes=true") } else { ("", "") };
     let question =
         format!("Do you want to remove the user {:?} ({}) and any associated {nodes}preauthkeys?", user.name, user.id);

@@ -23,6 +23,7 @@
 //! | `testing` | Test clusters and the simulation's API, with the `testing` feature |
 
 pub mod activity;
+pub mod archive;
 pub mod backup;
 mod blocking;
 mod c2n;
@@ -47,6 +48,7 @@ mod replica;
 pub mod stateful_set;
 mod status;
 mod store;
+pub mod succession;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -212,6 +214,16 @@ impl Cluster {
         command: FeatureCommand,
     ) -> BoxFuture<'_, Result<Done, WriteError>> {
         Box::pin(self.replica.writer.write_any(ctx, command.into()))
+    }
+
+    /// Like [`Self::write_once`], for a feature's own command.
+    #[doc(hidden)]
+    pub fn edit(
+        &self,
+        ctx: RequestContext,
+        edit: quorumscale_state::FeatureEdit,
+    ) -> BoxFuture<'_, Result<Done, WriteError>> {
+        self.write_audited(ctx, write::credential::edit(edit))
     }
 
     /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,

@@ -211,6 +211,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         sockets.serve(&cluster, &policies, &live, &stop);
     }
     spawn_cancellable(&stop, quorumscale_oidc::report_providers(cluster.clone(), live.clone()));
+    spawn_cancellable(&stop, backup_settings::follow_retention(cluster.clone(), settings.clone()));
     spawn_until(&stop, gauges::run(cluster.clone(), stop.clone()));
     spawn_until(
         &stop,

@@ -1,5 +1,8 @@
 //! `setup --restore` turns a fresh machine into a working cluster, from a file or from S3.
 
+mod archive;
+mod succession;
+
 use super::setup::{JOIN_TIMEOUT, Machines};
 use crate::support::minio::{ACCESS_KEY_ID, BUCKET, Minio, SECRET_ACCESS_KEY};
 use crate::support::{Cluster, Process, Settings, Tailscaled, eventually, eventually_some};
@@ -246,7 +249,8 @@ async fn minio_backups_survive_an_outage_a_killed_leader_and_the_loss_of_all_rep
     next_backup(&machines, survivor, &second).await;
     // Another replica may report the new backup before the one that saved it has deleted the oldest.
     tokio::time::sleep(Duration::from_secs(2)).await;
-    let keys = minio.keys().await;
+    let mut keys = minio.keys().await;
+    keys.retain(|key| !key.contains("/changes/"));
     assert_eq!(keys.len(), 2, "{keys:?}");
     assert!(!keys.iter().any(|key| first["path"] == format!("s3://{BUCKET}/{key}")), "{keys:?}");
     assert!(servers.iter().all(|server| !server.output().contains(SECRET_ACCESS_KEY)));

@@ -75,5 +75,6 @@ mod taildrive;
 mod tailnet_api;
 mod tailnet_lock;
 mod tailscale_up;
+mod trash;
 mod webhooks;
 mod wireguard;

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the
 /// warnings.
-pub(super) fn status(status: &ClusterStatus, style: TableStyle, program: &str) -> String {
+pub(super) fn status(full: &super::backup_status::FullStatus, style: TableStyle, program: &str) -> String {
+    let status = &full.status;
     let (headline, status_color) = headline(status);
     let mut text = paint(&headline, Some(status_color).filter(|_| style.color)) + "\n";
     for step in next_steps(status, program).iter().chain(&status.unstable) {
@@ -26,6 +27,7 @@ pub(super) fn status(status: &ClusterStatus, style: TableStyle, program: &str) -
     if let Some(backup) = &status.backup {
         text += &format!("\n{}\n", super::backup_status::last_backup(backup));
     }
+    text += &full.recovery(program);
     text += &super::client_access::summary(status, style.color, program);
     if !status.warnings.is_empty() {
         text += "\n";

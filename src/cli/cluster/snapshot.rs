@@ -2,9 +2,9 @@
 //! cluster.
 
 use super::encryption::EncryptionArgs;
+use crate::cli::backup_source::{Source, SourceArgs};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
-use crate::cli::setup::source::from_s3;
 use crate::cli::table::{Table, TableStyle};
 use clap::{Args, Subcommand};
 use quorumscale_cluster::backup::{Backup, BackupWriter, Contents, Restore, RestoreTarget, inspect};
@@ -40,9 +40,13 @@ enum Command {
         stale: bool,
     },
     /// Verify a backup and summarize its contents
+    ///
+    /// FILE may also be a backup directory or an s3:// URL. The command then shows what "setup --restore" would restore.
     Inspect {
         #[command(flatten)]
         file: File,
+        #[command(flatten)]
+        source: SourceArgs,
     },
     /// Restore a backup into this machine's data directory as a new cluster
     ///
@@ -52,11 +56,13 @@ enum Command {
     ///
     /// In a StatefulSet, run the command in one of the waiting pods, and the others join it.
     ///
-    /// FILE may also be - for standard input, which requires --force, or an s3:// URL as in "setup --restore". The
-    /// endpoint, region and access key for S3 are read from the AWS_* environment variables.
+    /// FILE may also be - for standard input, which requires --force, or a directory or an s3:// URL as in
+    /// "setup --restore".
     Restore {
         #[command(flatten)]
         file: File,
+        #[command(flatten)]
+        source: SourceArgs,
     },
 }
 
@@ -69,6 +75,11 @@ struct File {
 }
 
 impl File {
+    /// Returns the source, unless it is a local file or standard input.
+    fn elsewhere(&self, context: &Context<'_>, args: &SourceArgs) -> Result<Option<Source>, Error> {
+        Ok(args.resolve(context, "FILE", self.path()?.to_str())?.filter(|source| !source.is_local_file()))
+    }
+
     fn path(&self) -> Result<&PathBuf, Error> {
         self.file.as_ref().ok_or_else(|| Error::message("missing argument FILE: specify the path of the backup"))
     }
@@ -77,15 +88,15 @@ impl File {
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::Save { file, stale } => save(context, &file, stale).await,
-        Command::Inspect { file } if file.path()?.starts_with("s3:") => {
-            Err(Error::message("this command reads only local files: download the backup first"))
-        }
-        Command::Inspect { file } => {
-            let contents = inspect(file.path()?, &file.encryption.key(context)?).map_err(backup_error)?;
+        Command::Inspect { file, source } => {
+            let contents = match (file.elsewhere(context, &source)?, file.encryption.key(context)?) {
+                (Some(source), key) => source.read(context, &key).await?.contents().clone(),
+                (None, key) => inspect(file.path()?, &key).map_err(backup_error)?,
+            };
             let text = describe(&contents, context.terminal.style());
             context.show(text.trim_end(), &contents)
         }
-        Command::Restore { file } => restore(context, &file).await,
+        Command::Restore { file, source } => restore(context, &file, &source).await,
     }
 }
 
@@ -118,7 +129,7 @@ async fn save(context: &mut Context<'_>, file: &File, stale: bool) -> Result<(),
     context.show(line, &contents)
 }
 
-async fn restore(context: &mut Context<'_>, file: &File) -> Result<(), Error> {
+async fn restore(context: &mut Context<'_>, file: &File, source: &SourceArgs) -> Result<(), Error> {
     let path = file.path()?;
     let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
         .map_err(|error| Error::message(format!("loading configuration: {error}")))?
@@ -135,8 +146,8 @@ async fn restore(context: &mut Context<'_>, file: &File) -> Result<(), Error> {
         return Err(Error::message("standard input cannot carry both the backup and your confirmation: add --force"));
     }
     let key = file.encryption.key(context)?;
-    let prepared = match path.to_str().filter(|text| text.starts_with("s3:")) {
-        Some(url) => Restore::new(from_s3(context, url, &key).await?, target),
+    let prepared = match file.elsewhere(context, source)? {
+        Some(source) => Restore::new(source.read(context, &key).await?, target),
         None if is_stdin => {
             let backup = Backup::read_from(&mut context.terminal.input, "standard input", &key);
             backup.and_then(|backup| Restore::new(backup, target))

@@ -5,8 +5,11 @@ use crate::cli::auth::{RegisteredNode, show_registered};
 use crate::cli::client::segment;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::impact::Preview;
+use crate::cli::table::Table;
 use crate::cli::users;
 use clap::Args;
+use quorumscale_api::stranded::StrandedList;
 use serde_json::{Value, json};
 
 #[derive(Debug, Args)]
@@ -26,6 +29,14 @@ pub(super) struct Approve {
     /// Revoke the node's access until it is approved again
     #[arg(long)]
     revoke: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Delete {
+    #[command(flatten)]
+    selector: NodeSelector,
+    #[command(flatten)]
+    preview: Preview,
 }
 
 pub(super) async fn register(context: &mut Context<'_>, args: &Register) -> Result<(), Error> {
@@ -57,13 +68,32 @@ pub(super) async fn reject(context: &mut Context<'_>, selector: &NodeSelector) -
     context.show(format!("Node {} rejected. It has no access until you run \"{undo}\".", node.given_name), &node)
 }
 
-pub(super) async fn delete(context: &mut Context<'_>, selector: &NodeSelector) -> Result<(), Error> {
+pub(super) async fn delete(context: &mut Context<'_>, Delete { selector, preview }: &Delete) -> Result<(), Error> {
     let client = context.client()?;
     let path = selector.path(context, "").await?;
     let found: NodeResponse = client.get("getting node", &path).await?;
+    if !preview.proceeds(context, format!("node:{}", found.node.id)).await? {
+        return Ok(());
+    }
     if !context.confirm(&format!("Do you want to remove the node {}?", found.node.given_name)) {
         return context.show("Node not deleted", &json!({ "Result": "Node not deleted" }));
     }
     let _: Value = client.delete("deleting node", &path).await?;
     context.show("Node deleted", &json!({ "Result": "Node deleted" }))
+}
+
+pub(super) async fn stranded(context: &mut Context<'_>) -> Result<(), Error> {
+    let StrandedList { clients } =
+        context.client()?.get("listing stranded clients", "/api/v1/cluster/stranded").await?;
+    if clients.is_empty() {
+        return context.show("No clients are stranded.", &clients);
+    }
+    let mut table = Table::new(&["Hostname", "OS", "Connects from", "Node in the backup"]);
+    for client in &clients {
+        let cells = [&client.hostname, &client.os, &client.address, client.node.as_deref().unwrap_or("none")];
+        table.row(cells.map(Into::into).into());
+    }
+    context.show(table.render(context.terminal.style()), &clients)?;
+    context.eprintln("Run \"tailscale up\" on each of them to log in again.");
+    Ok(())
 }

@@ -120,6 +120,13 @@ pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<
     Ok((manifest, found))
 }
 
+/// Counts and hashes records, which must be in key order.
+pub fn totals(rows: &[(Vec<u8>, Vec<u8>)]) -> Totals {
+    let mut sums = Sums::default();
+    rows.iter().for_each(|(key, value)| sums.add(key, value));
+    sums.totals()
+}
+
 #[derive(Deserialize)]
 struct Format {
     format: u32,

@@ -131,7 +131,7 @@ pub fn decode(
     Ok(Decoded { contents: contents(&manifest, totals, u64::MAX - input.limit()), manifest })
 }
 
-fn contents(manifest: &Manifest, totals: Totals, size: u64) -> Contents {
+pub fn contents(manifest: &Manifest, totals: Totals, size: u64) -> Contents {
     Contents {
         release: manifest.release.clone(),
         cluster_id: manifest.cluster_id.clone(),

@@ -204,7 +204,7 @@ pub async fn remove_outgoing(data_dir: &Path) {
 }
 
 /// Runs file operations for `directory` on a blocking thread.
-async fn on_disk<T: Send + 'static>(
+pub async fn on_disk<T: Send + 'static>(
     directory: &Path,
     work: impl FnOnce(&Path) -> Result<T, BackupError> + Send + 'static,
 ) -> Result<T, BackupError> {
@@ -215,7 +215,7 @@ async fn on_disk<T: Send + 'static>(
 
 /// Creates the directory and checks its free space. Parents are not created, because one of them
 /// may be a mount point that is not mounted yet.
-fn prepare(directory: &Path, needed: u64) -> io::Result<()> {
+pub fn prepare(directory: &Path, needed: u64) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
         _ => {}
@@ -232,7 +232,7 @@ fn log(saved: &SavedBackup) {
     tracing::info!("saved and verified a backup of {}: {}", size(saved.size), saved.path.display());
 }
 
-fn explain(error: &BackupError) -> String {
+pub fn explain(error: &BackupError) -> String {
     let is_denied = |kind| matches!(kind, io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::PermissionDenied);
     match error {
         BackupError::Io { source, .. } if is_denied(source.kind()) => format!(

@@ -9,13 +9,13 @@
 //!
 //! A backup contains the data key, so its passphrase or key is enough to restore it even if the cluster secret is lost.
 
-mod archive;
+pub(crate) mod archive;
 mod bucket;
 mod directory;
-mod envelope;
-mod file;
-mod keeper;
-mod names;
+pub(crate) mod envelope;
+pub(crate) mod file;
+pub(crate) mod keeper;
+pub(crate) mod names;
 mod remote;
 mod report;
 mod restore;

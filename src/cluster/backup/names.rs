@@ -7,7 +7,7 @@ use quorumscale_util::live::Live;
 pub const PREFIX: &str = "quorumscale-";
 const SUFFIX: &str = ".snapshot";
 /// The number of cluster ID digits in a name. They distinguish clusters that share a directory or bucket.
-const CLUSTER_DIGITS: usize = 8;
+pub const CLUSTER_DIGITS: usize = 8;
 /// The format of the time, which sorts chronologically.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 
@@ -54,6 +54,11 @@ impl BackupNames {
 /// Formats a time as it appears in a name.
 pub fn timestamp(time: Time) -> String {
     time.to_jiff().strftime(TIME).to_string()
+}
+
+/// Parses the result of [`timestamp`].
+pub fn parse_timestamp(text: &str) -> Option<Time> {
+    Some(Time::from_jiff(jiff::tz::Offset::UTC.to_timestamp(jiff::civil::DateTime::strptime(TIME, text).ok()?).ok()?))
 }
 
 /// Returns the cluster and the time in the name of a scheduled backup.

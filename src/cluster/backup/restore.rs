@@ -7,7 +7,7 @@ use crate::keys::Keyring;
 use crate::keys::new_identity::{NewIdentityError, renew};
 use crate::keys::secret::Secrets;
 use crate::store::{InitialContents, OfflineStore};
-use quorumscale_state::{ReplicaId, State};
+use quorumscale_state::{ReplicaId, State, Time, restoration};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -52,7 +52,7 @@ impl Backup {
         Self::load(name.to_owned(), decoded, rows)
     }
 
-    pub(super) fn load(path: PathBuf, decoded: Decoded, rows: Vec<(Vec<u8>, Vec<u8>)>) -> Result<Self, BackupError> {
+    pub(crate) fn load(path: PathBuf, decoded: Decoded, rows: Vec<(Vec<u8>, Vec<u8>)>) -> Result<Self, BackupError> {
         let Decoded { manifest, contents } = decoded;
         let state = State::load(rows).map_err(|error| BackupError::Unreadable {
             path: path.clone(),
@@ -71,11 +71,15 @@ impl Backup {
         &self.state
     }
 
-    fn renewed(&self, secrets: &Secrets) -> Result<State, BackupError> {
+    fn renewed(&self, secrets: &Secrets, replica: ReplicaId) -> Result<State, BackupError> {
         let unreadable = |reason: String| BackupError::Unreadable { path: self.path.clone(), reason };
         let keys = self.state.server_keys().ok_or_else(|| unreadable("it has no server keys".into()))?;
         let keyring = Keyring::with_data_key(&self.manifest.data_key.0, keys)?;
-        renew(&self.state, &keyring, secrets.current(), Vec::new()).map_err(|error| match error {
+        let previous = keys.previous_cluster_ids.iter().chain([&keys.cluster_id]).cloned().collect();
+        let mut state = self.state.clone();
+        let prepared = restoration::prepare(&mut state, replica, self.path.display().to_string(), Time::cluster_now());
+        prepared.map_err(|refused| unreadable(refused.to_string()))?;
+        renew(&state, &keyring, secrets.current(), previous).map_err(|error| match error {
             NewIdentityError::Keys(keys) => keys.into(),
             NewIdentityError::Unreadable(reason) => unreadable(reason),
         })
@@ -111,9 +115,9 @@ impl Restore {
     pub async fn run(self) -> Result<String, BackupError> {
         let RestoreTarget { id, data_dir, address, secret_path } = &self.target;
         let secrets = Secrets::load(secret_path, None)?;
-        let state = self.backup.renewed(&secrets)?;
+        let state = self.backup.renewed(&secrets, *id)?;
         let cluster_id = state.server_keys().map(|keys| keys.cluster_id.clone()).unwrap_or_default();
-        let (index, term) = (self.backup.manifest.index + 1, self.backup.manifest.term + 1);
+        let (index, term) = (state.index() + 1, self.backup.manifest.term + 1);
         let seed = InitialContents { state, index, term, address: address.clone(), removed: BTreeSet::new() };
 
         let io = |source| BackupError::Io { path: data_dir.clone(), source };

@@ -26,6 +26,7 @@ pub struct ScheduledBackups {
     wake: Notify,
     /// `None` until the first scan under the current schedule.
     findings: Mutex<Option<Findings>>,
+    pub archive: Arc<crate::archive::Progress>,
 }
 
 #[derive(Clone, Default)]
@@ -43,6 +44,7 @@ impl ScheduledBackups {
             requested: AtomicBool::new(false),
             wake: Notify::new(),
             findings: Mutex::default(),
+            archive: Arc::default(),
         }
     }
 
@@ -65,13 +67,13 @@ impl ScheduledBackups {
         });
     }
 
-    pub(super) fn watch_schedule(&self) -> watch::Receiver<Option<BackupSchedule>> {
+    pub(crate) fn watch_schedule(&self) -> watch::Receiver<Option<BackupSchedule>> {
         self.schedule.subscribe()
     }
 
     /// Returns this replica's report for the others, if it saves scheduled backups.
     pub fn report(&self) -> Option<wire::Backups> {
-        let interval = self.schedule.borrow().as_ref()?.interval;
+        let (interval, has_bucket) = self.schedule.borrow().as_ref().map(|it| (it.interval, it.s3.is_some()))?;
         // Read first: once the request is cleared, the findings include its result.
         let requested = self.requested.load(Ordering::Acquire);
         let findings = self.findings().clone();
@@ -81,7 +83,8 @@ impl ScheduledBackups {
             interval_ms: u64::try_from(interval.as_millis()).unwrap_or(u64::MAX),
             last: last.as_ref().map(Into::into),
             busy,
-            problem: problem.unwrap_or_default(),
+            problem: problem.or_else(|| self.archive.problem()).unwrap_or_default(),
+            archive: self.archive.report(has_bucket),
         })
     }
 

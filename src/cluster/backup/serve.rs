@@ -72,7 +72,7 @@ impl BackupSource {
     }
 
     /// Returns a view with every write that was acknowledged before the call, and its manifest.
-    pub(super) async fn current(&self) -> Result<(Arc<State>, Manifest), BackupError> {
+    pub(crate) async fn current(&self) -> Result<(Arc<State>, Manifest), BackupError> {
         let view = self.reader.linearizable().await?;
         let keyring = self.keys.keyring().ok_or(BackupError::NotReady)?;
         let manifest =
@@ -80,15 +80,15 @@ impl BackupSource {
         Ok((view, manifest))
     }
 
-    pub(super) fn cluster_id(&self) -> Option<String> {
+    pub(crate) fn cluster_id(&self) -> Option<String> {
         self.node.feed().cluster_id()
     }
 
-    pub(super) fn now(&self) -> Time {
+    pub(crate) fn now(&self) -> Time {
         self.clocks.now()
     }
 
-    pub(super) fn options(&self) -> &Options {
+    pub(crate) fn options(&self) -> &Options {
         self.node.options()
     }
 }

@@ -27,8 +27,15 @@ pub fn renew(
     let keys = ServerKeys { previous_cluster_ids: previous, ..keyring.renew(secret, old)? };
     let keys = serde_json::to_vec(&keys).map_err(|e| unreadable(&e))?;
     // These records are about the members of the old cluster.
-    let about_members =
-        ["replicas", "invitations", "file_settings", "replica_access", "pod_replicas", "ingress_reports"];
+    let about_members = [
+        "replicas",
+        "invitations",
+        "file_settings",
+        "replica_access",
+        "pod_replicas",
+        "ingress_reports",
+        "withdrawals",
+    ];
     let stays = |row: &Row| !about_members.contains(&Row::kind(&row.key));
     let rows = state.rows().filter(stays).map(|row| {
         let value = match Row::kind(&row.key) {

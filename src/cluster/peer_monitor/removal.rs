@@ -4,6 +4,9 @@ use crate::peer_monitor::Quorum;
 use crate::raft::node::RaftNode;
 use std::path::{Path, PathBuf};
 
+/// The start of the notice for a replica whose whole cluster was replaced.
+const REPLACED: &str = "a restored cluster has taken over";
+
 /// Returns the path of the file that marks a removed replica's data. Replica IDs are never reused, so the marker stays
 /// valid.
 pub fn removal_marker(data_dir: &Path) -> PathBuf {
@@ -17,6 +20,10 @@ pub fn was_removed(data_dir: &Path) -> bool {
 
 /// Returns the message for administrators about a removed replica.
 pub fn removal_notice(node: &RaftNode) -> String {
+    let marker = std::fs::read_to_string(removal_marker(&node.options().data_dir)).unwrap_or_default();
+    if marker.starts_with(REPLACED) {
+        return marker.trim_end().into();
+    }
     if node.options().stateful_set.is_some() {
         return format!(
             "replica {} was removed from the cluster: its pod restarts, and rejoins unless the StatefulSet has shrunk",
@@ -47,4 +54,19 @@ pub fn set_removed(node: &RaftNode, quorum: &Quorum) {
             );
         }
     }
+}
+
+/// Like [`set_removed`], for a replica whose whole cluster was replaced.
+pub fn set_replaced(node: &RaftNode, quorum: &Quorum) {
+    let marker = removal_marker(&node.options().data_dir);
+    let notice = format!(
+        "{REPLACED} the clients' address, so replica {} no longer serves clients. Its data may be newer than the \
+         backup: save it with \"cluster snapshot save FILE --stale\", then stop this replica. To return to this \
+         cluster instead, stop the restored one, delete {} on each replica, and restart them",
+        node.id(),
+        marker.display()
+    );
+    // `set_removed` writes the file again, and reports a failure.
+    let _ = std::fs::write(marker, notice);
+    set_removed(node, quorum);
 }

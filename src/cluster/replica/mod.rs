@@ -207,6 +207,7 @@ impl Replica {
         self.spawn(MachineWatch::new(node, &self.health, prober, handover).run());
         self.spawn(ClockKeeper::new(node, clocks, writer, &self.release_gate).run());
         self.spawn(self.backups.clone().run());
+        self.spawn(crate::archive::Archiver::new(node, quorum, &self.backup_source, &self.backups, &self.notes).run());
         self.spawn(BackupScheduler::new(node, quorum, clocks, prober, &self.backups).run());
     }
 

@@ -21,3 +21,8 @@ pub(super) fn attach(command: Command, is_supported: impl FnOnce() -> bool) -> A
         _ => command.into(),
     }
 }
+
+/// Returns the command for a feature's edit, with the current request's credential.
+pub(crate) fn edit(edit: quorumscale_state::FeatureEdit) -> FeatureCommand {
+    FeatureCommand::Edit { credential: CREDENTIAL.try_with(Credential::clone).ok(), edit }
+}

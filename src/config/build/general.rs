@@ -259,6 +259,19 @@ pub(super) fn check_id_token_subject(reader: &mut Reader) {
     }
 }
 
+/// Validates `trash`, which the server reads through the settings.
+pub(super) fn check_trash(reader: &mut Reader) {
+    const RETENTION: &str = "trash.retention";
+    const SIZE: &str = "trash.max_size_mib";
+    let (retention, size) = (reader.text_or_default(RETENTION), reader.text_or_default(SIZE));
+    if crate::duration::prometheus(&retention).is_err() {
+        reader.problem(RETENTION, &retention, "must be a duration such as 30d, or 0");
+    }
+    if !matches!(size.parse(), Ok(1..=1024)) {
+        reader.problem(SIZE, &size, "must be between 1 and 1024");
+    }
+}
+
 /// Validates the settings for an externally managed policy. Only the API and the console use their values.
 pub(super) fn check_external_policy(reader: &mut Reader) {
     const LINK: &str = "policy.external_link";

@@ -103,6 +103,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     general::check_proxies(reader, &config);
     general::check_external_policy(reader);
     general::check_id_token_subject(reader);
+    general::check_trash(reader);
     config
 }
 

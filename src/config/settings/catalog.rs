@@ -157,6 +157,12 @@ pub const SECTIONS: &[Section] = &[
         Setting::new("id_tokens.subject", Choice(&["name", "unique_id"]), Value("name"),
             "The subject of a node's ID tokens: its DNS name, or an ID that no other node ever gets."),
     ] },
+    Section { title: "Trash", access: Access::Admin, settings: &[
+        Setting::new("trash.retention", Expiry, Value("30d"),
+            "How long deleted nodes, users and services can be restored. 0 empties and disables the trash."),
+        Setting::new("trash.max_size_mib", Number, Value("32"),
+            "The size of the trash in MiB, at most 1024. Beyond it, the oldest items are purged early."),
+    ] },
     Section { title: "Backups", access: Access::Admin, settings: &[
         Setting::new("cluster.backup.enabled", Boolean, Derived("true if a directory or bucket is set"),
             "Saves backups on a schedule. Without a directory or bucket, they go to the backups directory in data_dir."),
@@ -171,6 +177,8 @@ pub const SECTIONS: &[Section] = &[
             "The interval between scheduled backups."),
         Setting::new("cluster.backup.keep", Number, Value("7"),
             "The number of backups to keep."),
+        Setting::new("cluster.backup.continuous", Boolean, Value("true"),
+            "Also archives the changes between scheduled backups, for point-in-time recovery."),
         Setting::new("cluster.backup.s3.url", Text, Unset,
             "The bucket and prefix for backups in S3-compatible storage, such as s3://backups/tailnet."),
         Setting::new("cluster.backup.s3.endpoint", Text, Derived("Amazon's endpoint for the region"),

@@ -20,6 +20,7 @@
 //! | `policy` | the policy, its history, tests and explanations |
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
 //! | `cluster` | health, membership, invitations and backups |
+//! | [`trash`], [`impact`], [`stranded`] | undoing deletions, previewing them, and the aftermath of a restore |
 //! | `audit` | the audit log |
 //! | `console` | console sessions and sign-in |
 //! | `v2` | Tailscale's API |
@@ -45,6 +46,7 @@ mod auth;
 mod cluster;
 mod console;
 mod funnel;
+pub mod impact;
 mod inbox;
 mod keys;
 mod lock;
@@ -53,7 +55,9 @@ mod openapi;
 mod policy;
 mod rest;
 mod services;
+pub mod stranded;
 mod tailnet;
+pub mod trash;
 pub mod types;
 mod users;
 mod v2;
@@ -176,6 +180,9 @@ fn operations() -> Vec<Operation> {
         admin(cluster::health::operations()),
         admin(cluster::operations()),
         admin(cluster::invitations::operations()),
+        group(trash::operations(), ReadTailnet, ManageTrash),
+        admin(impact::operations()),
+        admin(stranded::operations()),
         admin(import::operations()),
         admin(nodes::pending::operations()),
         admin(inbox::operations()),

@@ -4,7 +4,8 @@ use super::Shared;
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
-use http::{StatusCode, header};
+use http::{HeaderMap, StatusCode, header};
+use quorumscale_cluster::succession::{self, Carrier};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -26,7 +27,14 @@ struct ServerPublicKeys {
 }
 
 /// Returns the public keys. Errors use Headscale's wording. The keys never change, so this works without a quorum.
-pub(super) async fn get(State(shared): State<Arc<Shared>>, Query(parameters): Query<Parameters>) -> Response {
+pub(super) async fn get(
+    State(shared): State<Arc<Shared>>,
+    Query(parameters): Query<Parameters>,
+    headers: HeaderMap,
+) -> Response {
+    if let Some(claims) = headers.get(succession::HEADER) {
+        succession::honor(&shared.cluster, Carrier::Request, claims.as_bytes());
+    }
     let Some(version) = parameters.v.filter(|v| !v.is_empty()) else {
         return (StatusCode::BAD_REQUEST, "capability version must be set").into_response();
     };
@@ -41,9 +49,10 @@ pub(super) async fn get(State(shared): State<Arc<Shared>>, Query(parameters): Qu
         let text = "the cluster is not initialized yet: try again in a moment";
         return (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], text).into_response();
     };
-    Json(ServerPublicKeys {
+    let claims = succession::claims(&shared.cluster, Carrier::Response).map(|claims| [(succession::HEADER, claims)]);
+    let keys = Json(ServerPublicKeys {
         legacy_public_key: keys.legacy_public.to_string(),
         public_key: keys.noise_public.to_string(),
-    })
-    .into_response()
+    });
+    (claims, keys).into_response()
 }

@@ -14,6 +14,7 @@ mod obstacle;
 mod probes;
 mod report;
 mod resolver;
+mod successor;
 mod verdict;
 
 pub use host::check_virtual_ip;
@@ -50,6 +51,7 @@ pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, stop: Cance
         tokio::join!(
             liveness.follow(&cluster),
             probes::run(&cluster, &file, &config),
+            successor::watch(&cluster, &config),
             assigner::run(&cluster, &liveness),
             resolver::run(config.clone(), resolved),
             report::keep_record(&cluster, &config, readiness),

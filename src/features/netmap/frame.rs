@@ -26,7 +26,7 @@ static KEEP_ALIVE_PLAIN: LazyLock<Bytes> = LazyLock::new(|| frame(KEEP_ALIVE, fa
 static KEEP_ALIVE_ZSTD: LazyLock<Bytes> = LazyLock::new(|| frame(KEEP_ALIVE, true));
 
 /// Frames a message.
-pub(super) fn frame(json: &[u8], zstd: bool) -> Bytes {
+pub fn frame(json: &[u8], zstd: bool) -> Bytes {
     match zstd {
         true if json.len() <= SMALL => framed(&[&splice::head(json.len())[..], &splice::last(json)].concat()),
         true => framed(&compress(json)),

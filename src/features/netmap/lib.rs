@@ -50,6 +50,7 @@ mod update_scheduler;
 pub use bench::{FanOutBench, FanOutCost, RenderBench, compressed_len};
 pub use c2n::{VipService, VipServices};
 pub use client_activity::ClientActivity;
+pub use frame::frame as frame_message;
 pub use ping::PingOutcome;
 pub use quorumscale_cluster::C2nError;
 #[doc(hidden)]

@@ -23,6 +23,9 @@ pub(super) fn of(view: &State, check: VirtualIpCheck, before: &Config, after: &C
             ));
         }
     }
+    if after.dns.base_domain != before.dns.base_domain && view.service_count() > 0 {
+        warnings.push("HTTP and HTTPS services stop working until their hosts run \"tailscale serve\" again".into());
+    }
     let expiry = after.node.expiry;
     if expiry != before.node.expiry && !expiry.is_zero() && expiry < SHORT_EXPIRY {
         warnings.push(format!(

@@ -60,6 +60,7 @@ mod language_tests;
 #[cfg(test)]
 mod limit_tests;
 mod membership;
+mod mentions;
 mod network_options;
 mod parse;
 mod peer_access;
@@ -102,6 +103,7 @@ pub use compiled_policies::CompiledPolicies;
 pub use diagnostics::Diagnostic;
 pub use diff::{ClassDiff, ViewDiff};
 pub use funnel::{FunnelDenied, FunnelTarget};
+pub use mentions::mentions;
 pub use network_options::NetworkOptions;
 pub use peer_visibility::PeerVisibility;
 pub use posture::{PUBLIC_ADDRESS, reported_attributes};

@@ -23,7 +23,7 @@ pub(super) fn free_v4(
     let start = range.start(settings.allocation, last.map(|a| a.to_bits().into()), seed);
     // The cast is lossless because the range holds 32-bit values.
     let address = |bits: u128| Ipv4Addr::from_bits(bits as u32);
-    range.walk(start, |bits| taken_until(state, prefix.into(), address(bits).into())).map(address)
+    range.first_free(start, state, prefix.into(), |bits| address(bits).into()).map(address)
 }
 
 /// Returns a free IPv6 address. See [`free_v4`].
@@ -36,9 +36,7 @@ pub(super) fn free_v6(
 ) -> Option<Ipv6Addr> {
     let range = Range::new(prefix.network().to_bits(), prefix.broadcast().to_bits())?;
     let start = range.start(settings.allocation, last.map(Ipv6Addr::to_bits), seed ^ 0x6666);
-    range
-        .walk(start, |bits| taken_until(state, prefix.into(), Ipv6Addr::from_bits(bits).into()))
-        .map(Ipv6Addr::from_bits)
+    range.first_free(start, state, prefix.into(), |bits| Ipv6Addr::from_bits(bits).into()).map(Ipv6Addr::from_bits)
 }
 
 /// Returns the end of the unavailable range that contains `address`, or `None` if the address is free. A reservation
@@ -99,6 +97,13 @@ impl Range {
                 self.first + random % (self.last - self.first + 1)
             }
         }
+    }
+
+    /// Returns a free address. One that belongs to an item in the trash is used only if there is no other.
+    fn first_free(&self, start: u128, state: &State, pool: IpNet, address: impl Fn(u128) -> IpAddr) -> Option<u128> {
+        let taken = |bits| taken_until(state, pool, address(bits));
+        let held = |bits| state.indexes.trash.holds(address(bits)).then_some(bits);
+        self.walk(start, |bits| taken(bits).or_else(|| held(bits))).or_else(|| self.walk(start, taken))
     }
 
     /// Returns the first free address at or after `start`, wrapping around. The search takes at most one step per node

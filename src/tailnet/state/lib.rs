@@ -16,6 +16,7 @@
 //! | `approval` | the nodes, routes and service hosts that are pending or rejected |
 //! | `service/` | Tailscale Services, their hosts, and the choice of a host for each client |
 //! | `lock/` | tailnet lock: the consent to enable it, its log, and the nodes' signatures |
+//! | [`trash`], [`restoration`] | deleted resources and restored clusters, each with its records and commands |
 //! | `role`, `user_access` | roles, and the groups from an identity provider |
 
 #![forbid(unsafe_code)]
@@ -32,6 +33,7 @@ mod authority;
 mod bookkeeping;
 mod certificate;
 mod change;
+mod changed_keys;
 mod client_access;
 mod client_update;
 mod clock_history;
@@ -63,6 +65,7 @@ mod posture;
 mod provider;
 mod provider_registry;
 mod record;
+pub mod restoration;
 mod role;
 mod scope;
 mod service;
@@ -77,6 +80,7 @@ mod takeover;
 pub mod testing;
 #[cfg(test)]
 mod tests;
+pub mod trash;
 mod user;
 mod user_access;
 mod view;
@@ -103,7 +107,7 @@ pub use change::{Batch, Change, NodeChange, ServiceChange};
 pub use client_access::*;
 pub use clock_history::{CLOCK_PULSE, CLOCK_TOLERANCE, ClockCorrection};
 pub use cluster_event::*;
-pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand};
+pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand, FeatureEdit};
 pub use command::{
     COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
     STRICT_ACCESS_FORMAT, login_source,

@@ -4,6 +4,7 @@
 //! the record as JSON.
 
 use super::bookkeeping::{Clock, Counters, Incarnation, RememberedRequest};
+use super::changed_keys::ChangedKeys;
 use super::index::{self, Indexes};
 use super::view::{LoadError, Row, State};
 use super::write_set::{self, WriteSet};
@@ -125,6 +126,16 @@ macro_rules! tables {
                     vec![$(Box::new(self.$field.iter().map(|(key, record)| row::<$Table>(key, record))),)*];
                 tables.into_iter().flatten()
             }
+
+            /// Returns the rows that turn `earlier` into these tables.
+            pub fn rows_since(&self, earlier: &Self) -> Vec<Row> {
+                let mut rows = Vec::new();
+                $(rows.extend(self.$field.changed_keys(&earlier.$field).iter().map(|key| Row {
+                    key: stored_key::<$Table>(key),
+                    value: $Table::get(self, key).map(stored_value),
+                }));)*
+                rows
+            }
         }
 
         /// Returns the name of the table that a stored key belongs to.
@@ -234,6 +245,10 @@ tables! {
     95 AuditDetails audit_details: ByKey<u64, audit_detail::AuditDetail>, audit_detail::reindex, write_set::none;
     96 PublicAddresses public_addresses: ById<NodeId, std::net::IpAddr>, index::none, write_set::posture;
     97 ImpliedRoutes implied_routes: ById<NodeId, IpNet>, index::none, write_set::none;
+    98 TrashItems trash: ByKey<(u64, u64), trash::TrashItem>, trash::reindex, write_set::none;
+    99 TrashLimitsTable trash_limits: Single<(), trash::TrashLimits>, index::none, write_set::none;
+    100 RestorationTable restoration: Single<(), restoration::Restoration>, index::none, write_set::none;
+    101 StrandedClients stranded_clients: ByKey<String, restoration::StrandedClient>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

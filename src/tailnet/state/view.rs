@@ -80,6 +80,12 @@ impl State {
         self.tables.rows()
     }
 
+    /// Returns the rows that turn an earlier state into this one.
+    #[doc(hidden)]
+    pub fn rows_since(&self, earlier: &Self) -> Vec<Row> {
+        self.tables.rows_since(&earlier.tables)
+    }
+
     /// Rebuilds a state from the output of [`State::rows`].
     pub fn load(rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Self, LoadError> {
         let mut state = Self::default();

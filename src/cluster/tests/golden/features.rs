@@ -2,10 +2,12 @@
 //! exact rows that each entry writes.
 
 use super::*;
+use quorumscale_state::restoration::RestorationEdit;
+use quorumscale_state::trash::{TrashEdit, TrashLimits};
 use quorumscale_state::{
     Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, Credential, FEATURE_FORMAT,
-    FeatureCommand, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit, WebhookProvider, WebhookUrl,
-    Withdrawal,
+    FeatureCommand, FeatureEdit, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit,
+    WebhookProvider, WebhookUrl, Withdrawal,
 };
 
 /// A proposal, and the rows that it writes.
@@ -36,6 +38,7 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
     };
     let key = state.api_keys().find_map(|key| Some((key.id, state.key_authority(key, state.clock())?.role))).unwrap();
     let rename = Box::new(Command::RenameNode { id: session.node, given_name: "renamed-by-key".into() });
+    let feature = |edit| FeatureCommand::Edit { credential: None, edit }.into();
     let commands: [AnyCommand; _] = [
         providers(&["https://id.example.com/"]).into(),
         providers(&[]).into(),
@@ -52,6 +55,10 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
             .into(),
         Command::SetApprovedRoutes { id: session.node, routes: ["0.0.0.0/0".parse().unwrap()].into() }.into(),
         FeatureCommand::FlagDuplicate { session }.into(),
+        Command::DeleteNode { id: session.node }.into(),
+        feature(FeatureEdit::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
+        feature(FeatureEdit::Trash(TrashEdit::SetLimits(TrashLimits { retention: DAY, max_bytes: 1 << 20 }))),
+        feature(FeatureEdit::Restoration(RestorationEdit::Begin { replica, source: "s3://backups".into() })),
         Command::Tick.into(),
         FeatureCommand::CorrectClock { observer: replica }.into(),
     ];

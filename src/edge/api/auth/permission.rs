@@ -94,6 +94,7 @@ permissions! {
     ReadWebhooks        ALL    ALL      ALL      NO      Some("webhooks:read"),          "view webhooks and their deliveries";
     ManageWebhooks      ALL    NO       NO       NO      Some("webhooks"),               "create, change, test or delete webhooks";
     ReadTailnet         ALL    ALL      ALL      NO      None,                           "view the cluster, the audit log or the rest of the tailnet";
+    ManageTrash         ALL    NO       NO       NO      None,                           "restore or purge deleted nodes, users or services";
     TakeBackups         ALL    NO       NO       NO      None,                           "take backups, which contain the server's keys";
     Administer          ALL    NO       NO       NO      None,                           "create or rename users, or manage API keys, logins, the cluster or other settings";
 }

@@ -10,7 +10,7 @@ use axum::Json;
 use axum::extract::State;
 use quorumscale_config::duration::display_prometheus;
 use quorumscale_state::ClusterEventKind::*;
-use quorumscale_state::{ClockCorrection, ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS};
+use quorumscale_state::{ClockCorrection, ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS, Time, restoration};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -45,14 +45,16 @@ pub(super) async fn list(
         has_quorum && matches!(tokio::time::timeout(CONFIRMATION_TIMEOUT, cluster.linearizable()).await, Ok(Ok(_)));
     // Reading in this order ensures that an event that is being replicated appears in at least one of the two.
     let (local, view) = (journal.backlog().all_events(), cluster.view());
-    let mut events = newest_first(&view.cluster_history(), &local, view.clock_corrections());
+    let corrections = view.clock_corrections().iter().map(|it| (it.time, describe_correction(it)));
+    let others = corrections.chain(restoration::latest(&view).map(|it| (it.time, describe_restoration(&it)))).collect();
+    let mut events = newest_first(&view.cluster_history(), &local, others);
     let faults = events.iter().filter(|event| event.ongoing).cloned().collect();
     events.truncate(limit);
     let stale_since = (!is_current).then(|| journal.current_as_of(&view).to_string());
     Ok(Json(ClusterEventList { answered_by: cluster.id().0, stale_since, faults, events }))
 }
 
-fn newest_first(replicated: &ClusterHistory, local: &[ClusterEvent], corrections: &[ClockCorrection]) -> Vec<Listed> {
+fn newest_first(replicated: &ClusterHistory, local: &[ClusterEvent], mut others: Vec<(Time, Listed)>) -> Vec<Listed> {
     let history = replicated.with(local);
     let faults: Vec<_> = history.current().filter(|event| event.kind.is_fault()).collect();
     let mut latest = BTreeMap::new();
@@ -69,12 +71,25 @@ fn newest_first(replicated: &ClusterHistory, local: &[ClusterEvent], corrections
         }
     });
     let mut events: Vec<_> = listed.collect();
-    for correction in corrections.iter().rev() {
-        let position = history.iter().take_while(|event| event.time <= correction.time).count();
-        events.insert(position, describe_correction(correction));
+    others.sort_by_key(|(time, _)| *time);
+    for (time, other) in others.into_iter().rev() {
+        let position = history.iter().take_while(|event| event.time <= time).count();
+        events.insert(position, other);
     }
     events.reverse();
     events
+}
+
+fn describe_restoration(restoration: &restoration::Restoration) -> Listed {
+    Listed {
+        time: restoration.time.to_string(),
+        kind: "cluster-restored".into(),
+        replica: Some(restoration.replica.0),
+        text: format!("The cluster was restored from a backup, with the changes up to {}", restoration.data_time),
+        observed_by: restoration.replica.0,
+        ongoing: false,
+        replicated: true,
+    }
 }
 
 fn describe_correction(correction: &ClockCorrection) -> Listed {

@@ -21,6 +21,7 @@ use axum::extract::{Path, State};
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use quorumscale_cluster::archive;
 use quorumscale_cluster::{ClusterStatus, Rotation, Unavailable, Verification};
 use quorumscale_state::{Replica, ReplicaId, Time};
 use schemars::JsonSchema;
@@ -107,6 +108,11 @@ struct LeaderAnswer {
 struct ClusterAnswer {
     #[serde(flatten)]
     status: ClusterStatus,
+    /// The continuous archive, if a responding replica has written one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    archive: Option<archive::ArchiveStatus>,
+    /// The number of clients that have to log in again after a restore.
+    stranded: usize,
     /// The server URL that clients use.
     server_url: String,
     /// Whether clients and browsers reach this replica over TLS.
@@ -144,12 +150,14 @@ async fn status(
         let own = view.certificates().filter(|(id, _)| id.host_name.eq_ignore_ascii_case(host));
         own.filter_map(|(_, certificate)| Some(certificate.issued.as_ref()?.not_after)).max()
     };
-    let mut status = options.cluster.status().await;
+    let (mut status, archive) = tokio::join!(options.cluster.status(), archive::status(&options.cluster));
     status.warnings.extend(local.as_ref().and_then(|local| local.delegation_problem.borrow().clone()));
     let end = local.and_then(|Extension(local)| (local.certificate_end)()).or_else(from_ca);
     let now = Time::cluster_now().max(view.clock());
     Json(ClusterAnswer {
         status,
+        archive,
+        stranded: quorumscale_state::restoration::stranded(&view).count(),
         server_url: options.server_url.get(),
         has_tls: options.has_tls,
         certificate_end: end.map(|end| end.to_string()),

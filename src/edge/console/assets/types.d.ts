@@ -131,6 +131,8 @@ export interface ClusterStatus {
   warnings: string[];
   writes_refused: string | null;
   outside: string | null;
+  archive?: { recoverable_time: string; verified_time: string | null };
+  stranded?: number;
   backup: { interval_seconds: number; last: Backup | null; failures?: { replica: number; reason: string }[] } | null;
   client_access?: ClientAccess | null;
   preferred_leader?: number | null;

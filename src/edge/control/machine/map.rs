@@ -127,8 +127,14 @@ impl MapHandler {
         if !self.cluster.view().node_by_key(&request.node_key).is_some_and(|node| is_ours(node)) {
             self.lookups.record(peer)?;
         }
-        let (_, node) =
+        let (view, node) =
             find(&self.cluster, &request.node_key, |_, node| is_ours(node)).await.map_err(WriteError::from)?;
+        let is_stranded = node.is_none() && request.stream && quorumscale_state::restoration::latest(&view).is_some();
+        drop(view);
+        if is_stranded {
+            let permit = self.streams.enter(peer.machine_key).ok_or(MapError::TooManyStreams)?;
+            return Ok(Box::pin(super::stranded::respond(&self.cluster, peer, request, permit)).await);
+        }
         // A node without access still gets a map, from which its client learns to log in or to wait for approval.
         let node = node.filter(|node| is_ours(node)).ok_or(MapError::NotFound)?;
         let connected = self.addresses.connect(node.id, peer.ip).await?;

@@ -30,6 +30,7 @@ mod set_device_attr;
 mod set_dns;
 mod ssh;
 mod ssh_recording;
+mod stranded;
 mod stream_limiter;
 mod tka;
 

@@ -1,7 +1,7 @@
 //! Sends one probe. Each uses a new connection, because firewalls often let established ones continue.
 
 use futures::future::select_ok;
-use http::{Request, header};
+use http::{HeaderMap, Request, header};
 use quorumscale_config::{Config, ServerUrl};
 use quorumscale_state::Relay;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
@@ -67,6 +67,18 @@ impl Endpoint {
         peer_host.map(|host| endpoint(host, file.listen_addr.port(), file.tls.is_some())).into_iter().collect()
     }
 
+    /// Returns the address that clients log in at.
+    pub fn of_url(url: &ServerUrl) -> Self {
+        let host = unbracketed(url.host());
+        Self { address: host.clone(), port: url.port(), host, tls: url.is_https(), path: "/key?v=130".into() }
+    }
+
+    /// Sends the request with more headers, and returns those of the response.
+    pub async fn swap_headers(&self, headers: HeaderMap) -> io::Result<HeaderMap> {
+        timeout(TIMEOUT, async { self.exchange(connect_directly(&self.address, self.port).await?, headers).await })
+            .await?
+    }
+
     /// Returns the addresses in the relay map. There is at least one.
     pub fn of_relay(relay: &Relay) -> Vec<Self> {
         let host = unbracketed(&relay.host_name);
@@ -94,8 +106,8 @@ impl Endpoint {
                 (FailureKind::Refused, error.kind().to_string())
             }
             Ok(Err(error)) => (FailureKind::Other, error.to_string()),
-            Ok(Ok(stream)) => match timeout(TIMEOUT, self.exchange(stream)).await {
-                Ok(Ok(())) => return Ok(()),
+            Ok(Ok(stream)) => match timeout(TIMEOUT, self.exchange(stream, HeaderMap::new())).await {
+                Ok(Ok(_)) => return Ok(()),
                 Ok(Err(error)) => (FailureKind::Other, error.to_string()),
                 Err(_) => (FailureKind::Late, "no response".into()),
             },
@@ -103,19 +115,21 @@ impl Endpoint {
         Err(ProbeError { kind, text: format!("{}: {reason}", authority(&self.address, self.port)) })
     }
 
-    async fn exchange(&self, stream: TcpStream) -> io::Result<()> {
+    async fn exchange(&self, stream: TcpStream, headers: HeaderMap) -> io::Result<HeaderMap> {
         if !self.tls {
-            return self.request(stream).await;
+            return self.request(stream, headers).await;
         }
-        self.request(TLS.connect(self.host.clone().try_into().map_err(io::Error::other)?, stream).await?).await
+        self.request(TLS.connect(self.host.clone().try_into().map_err(io::Error::other)?, stream).await?, headers).await
     }
 
-    async fn request(&self, stream: impl Stream + 'static) -> io::Result<()> {
+    async fn request(&self, stream: impl Stream + 'static, headers: HeaderMap) -> io::Result<HeaderMap> {
         let request = Request::get(&self.path).header(header::HOST, authority(&self.host, self.port));
-        let request =
+        let mut request =
             request.header(header::USER_AGENT, "quorumscale-probe").body(String::new()).map_err(io::Error::other)?;
-        match exchange(Box::new(stream), request).await.map_err(io::Error::other)?.0.status() {
-            status if status.is_success() => Ok(()),
+        request.headers_mut().extend(headers);
+        let (head, _) = exchange(Box::new(stream), request).await.map_err(io::Error::other)?.0.into_parts();
+        match head.status {
+            status if status.is_success() => Ok(head.headers),
             status => Err(io::Error::other(format!("status {status}"))),
         }
     }

@@ -5,7 +5,7 @@
 //! state, from which the virtual IP, the dial plans and the relay map are derived.
 
 mod decision;
-mod endpoint;
+pub(crate) mod endpoint;
 mod observer;
 
 use endpoint::Endpoint;

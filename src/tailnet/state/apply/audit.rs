@@ -366,7 +366,7 @@ fn printable(text: &str) -> impl Iterator<Item = char> {
 }
 
 /// Truncates a field and replaces control characters, so that it is safe to print on a terminal.
-fn sanitize(text: &str) -> String {
+pub(crate) fn sanitize(text: &str) -> String {
     let shown = printable(text);
     match text.chars().count() {
         0..=MAX_TEXT => shown.collect(),

@@ -43,6 +43,7 @@ pub(super) fn correct(txn: &mut Transaction, to: Time, observer: ReplicaId) -> O
     txn.rewind_clock(to);
     let restored_nodes = rewind_nodes(txn, &rewind);
     rewind_credentials(txn, &rewind);
+    trash::rewind(txn);
     rewind_timers(txn, &rewind);
     rewind_histories(txn, &rewind);
     super::alerts::publish(txn, &Alert::new(to, AlertKind::ClockCorrected, &[("seconds", &rewind.amount().as_secs())]));

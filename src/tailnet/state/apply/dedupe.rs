@@ -52,10 +52,9 @@ pub(super) fn delete_outcomes(txn: &mut Transaction, incarnation: u64, up_to: u6
 pub(super) fn apply_with_idempotency_key(
     txn: &mut Transaction,
     key: &str,
-    command: &Command,
+    fingerprint: SecretHash,
     run: impl FnOnce(&mut Transaction) -> Outcome,
 ) -> Outcome {
-    let fingerprint = fingerprint(command);
     if let Some(first) = txn.tables.remembered_requests.get(key)
         && first.at + IDEMPOTENCY_AGE > txn.now()
     {
@@ -86,7 +85,7 @@ impl State {
 }
 
 /// Hashes a command, excluding the fields that can differ between retries of the same request.
-fn fingerprint(command: &Command) -> SecretHash {
+pub(super) fn fingerprint(command: &Command) -> SecretHash {
     let mut command = command.clone();
     match &mut command {
         Command::ApproveLogin { policy_version, seed, v4_pools, .. } => {

@@ -293,7 +293,7 @@ fn claim_after_move<'a>(state: &'a State, name: &str, domain: &DnsName) -> Optio
 }
 
 /// Checks that a name is valid and available to `owner` (or to a new node). A node can always keep its current name.
-pub(super) fn check_name(txn: &Transaction, name: &str, owner: Option<NodeId>) -> Result<(), Refused> {
+pub(crate) fn check_name(txn: &Transaction, name: &str, owner: Option<NodeId>) -> Result<(), Refused> {
     let state: &State = txn;
     names::validate(name, state.base_domain()).map_err(|error| Refused::InvalidName(error.to_string()))?;
     let holder = state.node_by_name(name).map(|node| node.id);

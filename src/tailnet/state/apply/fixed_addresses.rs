@@ -22,7 +22,7 @@ pub(super) fn assign(txn: &mut Transaction, id: NodeId, addresses: &[IpAddr]) ->
 }
 
 /// Checks that an address is assignable, and that no service and no node other than `owner` has it.
-pub(super) fn check_available(state: &State, address: IpAddr, owner: Option<NodeId>) -> Result<(), Refused> {
+pub(crate) fn check_available(state: &State, address: IpAddr, owner: Option<NodeId>) -> Result<(), Refused> {
     let prefix = tailnet_prefix(state, address.into())?;
     let problem = if addresses::is_special(address) || [prefix.network(), prefix.broadcast()].contains(&address) {
         format!("has a special meaning in {prefix}: choose another address")

@@ -141,7 +141,7 @@ pub(super) fn create_api_key(
     Ok(Done::ApiKey(key))
 }
 
-pub(super) fn expire_api_key(txn: &mut Transaction, id: ApiKeyId) -> Outcome {
+pub(crate) fn expire_api_key(txn: &mut Transaction, id: ApiKeyId) -> Outcome {
     let key = txn.api_key(id).ok_or(Refused::ApiKeyNotFound)?;
     let key = ApiKey { expiration: Some(now_or_before(txn, key.expiration)), ..ApiKey::clone(key) };
     txn.put::<ApiKeys>(id, key.clone());

@@ -6,7 +6,7 @@
 
 mod acme_challenge;
 mod alerts;
-mod audit;
+pub(super) mod audit;
 mod audit_detail;
 mod audit_quota;
 mod certificate;
@@ -18,9 +18,9 @@ mod cluster_event;
 mod console;
 mod dedupe;
 mod disposable_keys;
-mod dns;
+pub(super) mod dns;
 mod federation;
-mod fixed_addresses;
+pub(super) mod fixed_addresses;
 mod former_names;
 mod former_url;
 mod funnel;
@@ -29,7 +29,7 @@ mod import;
 mod invitation;
 mod key_login;
 mod key_owners;
-mod keys;
+pub(super) mod keys;
 mod lock;
 mod lock_audit;
 mod lock_nodes;
@@ -46,8 +46,8 @@ mod register;
 mod retired_tags;
 pub(super) mod routes;
 mod self_service;
-mod service_hosts;
-mod services;
+pub(super) mod service_hosts;
+pub(super) mod services;
 mod session;
 mod settings;
 mod ssh;
@@ -64,7 +64,8 @@ use super::*;
 pub use invitation::INVITATION_KEPT;
 pub use keys::REVOKED_KEPT;
 pub use login::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE};
-use transaction::{Caller, Transaction};
+use transaction::Caller;
+pub(crate) use transaction::Transaction;
 pub use webhooks::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
 
 /// See [`State::apply`].
@@ -72,18 +73,54 @@ pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Appli
     apply_as(state, index, proposal, None)
 }
 
+/// The result of a feature's command.
+pub(crate) struct Edited {
+    pub done: Done,
+    /// `None` for internal commands.
+    pub audit: Option<AdminAction>,
+}
+
+impl Edited {
+    pub const UNAUDITED: Self = Self { done: Done::Nothing, audit: None };
+
+    pub fn audited(done: Done, action: &str, subject: impl Into<String>, detail: impl Into<String>) -> Self {
+        Self {
+            done,
+            audit: Some(AdminAction { action: action.into(), subject: subject.into(), detail: detail.into() }),
+        }
+    }
+}
+
 fn apply_as(state: &mut State, index: u64, proposal: &Proposal, credential: Option<&Credential>) -> Applied {
+    let fingerprint = || dedupe::fingerprint(&proposal.command);
     transact(state, index, proposal, |txn| {
-        if credential.is_some_and(|credential| !credential.is_valid(txn, txn.now())) {
-            return Err(Refused::CredentialRevoked);
-        }
-        txn.caller = Caller::of(proposal.origin.as_ref(), credential);
-        let run = |txn: &mut Transaction| txn.attempt(|txn| run_with_effects(txn, proposal));
-        match &proposal.idempotency_key {
-            None => run(txn),
-            Some(key) => dedupe::apply_with_idempotency_key(txn, key, &proposal.command, run),
-        }
+        run_request(txn, proposal, credential, fingerprint, |txn| run_with_effects(txn, proposal))
     })
+}
+
+/// Runs a caller's request, unless its credential has been revoked or it is a retry.
+fn run_request<C>(
+    txn: &mut Transaction,
+    proposal: &Proposal<C>,
+    credential: Option<&Credential>,
+    fingerprint: impl FnOnce() -> SecretHash,
+    run: impl FnOnce(&mut Transaction) -> Outcome,
+) -> Outcome {
+    if credential.is_some_and(|credential| !credential.is_valid(txn, txn.now())) {
+        return Err(Refused::CredentialRevoked);
+    }
+    txn.caller = Caller::of(proposal.origin.as_ref(), credential);
+    match &proposal.idempotency_key {
+        None => txn.attempt(run),
+        Some(key) => dedupe::apply_with_idempotency_key(txn, key, fingerprint(), |txn| txn.attempt(run)),
+    }
+}
+
+fn run_edit(txn: &mut Transaction, header: &Proposal<()>, edit: &FeatureEdit) -> Outcome {
+    let Edited { done, audit } = edit.apply(txn)?;
+    let origin = header.origin.clone().filter(|_| audit.is_some());
+    let note = audit.unwrap_or(AdminAction { action: String::new(), subject: String::new(), detail: String::new() });
+    add_effects(txn, &Proposal { origin, ..header.clone().with_command(Command::Note(note)).0 }, done)
 }
 
 /// See [`State::apply_any`].
@@ -94,6 +131,10 @@ pub(super) fn apply_feature(state: &mut State, index: u64, header: Proposal<()>,
         FeatureCommand::AsCaller { credential, command } => {
             apply_as(state, index, &header.with_command(*command).0, Some(&credential))
         }
+        FeatureCommand::Edit { credential, edit } => transact(state, index, &header, |txn| {
+            let fingerprint = || SecretHash::of(&String::from_utf8_lossy(&table::stored_value(&edit)));
+            run_request(txn, &header, credential.as_ref(), fingerprint, |txn| run_edit(txn, &header, &edit))
+        }),
         FeatureCommand::WithOwnedTags { policy_version, command } => {
             let proposal = header.clone().with_command(*command).0;
             run(&|txn| {
@@ -136,10 +177,16 @@ fn transact<C>(
 
 fn run_with_effects(txn: &mut Transaction, proposal: &Proposal) -> Outcome {
     let done = run(txn, &proposal.command)?;
+    add_effects(txn, proposal, done)
+}
+
+fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done) -> Outcome {
     funnel::protect_ingresses(txn)?;
     // These rules follow the records that were written, so they cover every command.
     if txn.has_feature_format() {
         key_owners::reconcile(txn, &proposal.command, &done)?;
+        trash::capture(txn, proposal);
+        restoration::reconcile(txn, &proposal.command);
         // Headscale tolerates such a domain, and an import must keep the nodes' names.
         if txn.touched().settings && !matches!(proposal.command, Command::Import { .. }) {
             dns::check_new_domain(txn)?;

@@ -223,7 +223,9 @@ pub(super) fn allocate_v4(txn: &mut Transaction, seed: u64, pools: &[Ipv4Net]) -
     let Some(settings) = txn.settings().cloned() else { return Err(Refused::NotBootstrapped) };
     let Some(prefix) = settings.prefix_v4 else { return Ok(None) };
     if !pools.is_empty() {
-        let mut free = pools.iter().filter_map(|pool| addresses::free_v4(*pool, &settings, txn, None, seed));
+        let mut free = pools
+            .iter()
+            .filter_map(|pool| addresses::free_v4(*pool, &settings, txn, restoration::pool_start(txn, *pool), seed));
         let all = || pools.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
         return free.next().map(Some).ok_or_else(|| Refused::AddressesExhausted(all()));
     }

@@ -86,7 +86,7 @@ fn check_host(state: &State, id: NodeId) -> Result<(), Refused> {
     }
 }
 
-fn has_room_for(state: &State, name: &ServiceName, node: NodeId) -> bool {
+pub(crate) fn has_room_for(state: &State, name: &ServiceName, node: NodeId) -> bool {
     state.approved_hosts(name).filter(|other| *other != node).count() < MAX_SERVICE_HOSTS
 }
 
@@ -96,7 +96,7 @@ fn revoke_automatic(txn: &mut Transaction, name: &ServiceName, node: NodeId) {
     }
 }
 
-fn set_approval(txn: &mut Transaction, name: &ServiceName, node: NodeId, approval: Option<HostApproval>) {
+pub(crate) fn set_approval(txn: &mut Transaction, name: &ServiceName, node: NodeId, approval: Option<HostApproval>) {
     let mut approvals = approvals_of(txn, name);
     match approval {
         Some(approval) => approvals.insert(node, approval),
@@ -105,7 +105,7 @@ fn set_approval(txn: &mut Transaction, name: &ServiceName, node: NodeId, approva
     store_approvals(txn, name, approvals);
 }
 
-pub(super) fn approvals_of(state: &State, name: &ServiceName) -> Approvals {
+pub(crate) fn approvals_of(state: &State, name: &ServiceName) -> Approvals {
     state.tables.service_approvals.get(name).map(|approvals| Approvals::clone(approvals)).unwrap_or_default()
 }
 

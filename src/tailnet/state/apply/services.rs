@@ -94,7 +94,7 @@ fn remove(txn: &mut Transaction, name: &ServiceName) {
 }
 
 /// Checks that a name is available. Services share their DNS namespace with nodes and records.
-fn check_name(state: &State, name: &ServiceName) -> Result<(), ServiceConflict> {
+pub(crate) fn check_name(state: &State, name: &ServiceName) -> Result<(), ServiceConflict> {
     let (label, name) = (name.label(), name.clone());
     if state.service(&name).is_some() {
         Err(ServiceConflict::Exists(name))

@@ -14,7 +14,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 /// A command that is being applied. Dereferences to [`State`] for reads.
-pub(super) struct Transaction<'a> {
+pub(crate) struct Transaction<'a> {
     state: &'a mut State,
     undo: UndoLog,
     index: u64,
@@ -30,7 +30,7 @@ pub(super) struct Transaction<'a> {
 
 /// The kinds of callers that the state's rules distinguish.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Caller {
+pub(crate) enum Caller {
     Admin,
     /// An API caller with a lower role or limited scopes.
     Operator,

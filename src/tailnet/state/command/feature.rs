@@ -31,6 +31,24 @@ pub enum FeatureCommand {
     WithOwnedTags { policy_version: u64, command: Box<Command> },
     /// Records the addresses that nodes connect from.
     RecordPublicAddresses(Vec<(NodeId, std::net::IpAddr)>),
+    /// Applies a feature's own command, with the same credential check, effects and audit entry as a [`Command`].
+    Edit { credential: Option<Credential>, edit: FeatureEdit },
+}
+
+/// The commands that features define in their own modules.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum FeatureEdit {
+    Trash(trash::TrashEdit),
+    Restoration(restoration::RestorationEdit),
+}
+
+impl FeatureEdit {
+    pub(crate) fn apply(&self, txn: &mut apply::Transaction) -> Result<apply::Edited, Refused> {
+        match self {
+            Self::Trash(edit) => edit.apply(txn),
+            Self::Restoration(edit) => edit.apply(txn),
+        }
+    }
 }
 
 /// Any command in the log.
@@ -61,6 +79,7 @@ impl FeatureCommand {
             | Self::ReportProviders(_)
             | Self::WithOwnedTags { .. }
             | Self::RecordPublicAddresses(_)
+            | Self::Edit { .. }
             | Self::AsCaller { .. } => 11,
         }
     }

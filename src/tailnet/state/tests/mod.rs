@@ -31,12 +31,14 @@ mod properties;
 mod provider;
 mod register;
 mod rejections;
+mod restoration;
 mod routes;
 mod service_routing;
 mod services;
 mod sessions;
 mod ssh;
 mod stateful_set;
+mod trash;
 mod users;
 mod webhooks;
 
@@ -106,7 +108,12 @@ impl World {
     }
 
     pub fn apply(&mut self, proposal: &Proposal) -> Outcome {
+        let before = self.state.clone();
         let applied = self.state.apply(self.state.index() + 1, proposal);
+        let mut difference = self.state.rows_since(&before);
+        difference.sort_by(|a, b| a.key.cmp(&b.key));
+        let changed = applied.rows.iter().filter(|row| self.rows.get(&row.key) != row.value.as_ref());
+        assert!(changed.eq(&difference), "the archive should get exactly the changed rows");
         self.store(applied)
     }
 
@@ -116,6 +123,15 @@ impl World {
         proposal.deadline = proposal.deadline.max(self.state.clock());
         let applied = self.state.apply_any(self.state.index() + 1, proposal);
         assert_eq!(self.store(applied), Ok(Done::Nothing));
+    }
+
+    /// Applies a feature's own command as an admin.
+    pub fn edit(&mut self, edit: FeatureEdit) -> Outcome {
+        let origin = Some(Origin { actor: Some(Actor::Operator("root".into())), ..Origin::new("root", "socket") });
+        let proposal = Proposal { origin, ..self.proposal(Command::Tick) };
+        let proposal = proposal.with_command(FeatureCommand::Edit { credential: None, edit }).0.into_any();
+        let applied = self.state.apply_any(self.state.index() + 1, proposal);
+        self.store(applied)
     }
 
     /// Lets a user's login take over a tagged node.

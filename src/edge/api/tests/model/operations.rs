@@ -13,7 +13,8 @@ const V1: &Rules = &[
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox isLockEnabled"),
-    (Auditor, "", "listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
+    (Auditor, "", "listTrash previewImpact listStrandedClients \
+        listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
         verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \
         getLockStatus listReservations listNodeAttributes getNodePeers \
         listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
@@ -23,7 +24,8 @@ const V1: &Rules = &[
         releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
         removeNameservers setBaseDomain changeSettings"),
-    (Admin, "", "createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \
+    (Admin, "", "restoreTrash purgeTrash emptyTrash \
+        createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \
         getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
         expireApiKey deleteApiKey deleteApiKeyById rotateIdTokenKey allowLockInit revokeLockInit setNodeAttribute \
         deleteNodeAttribute enableNodeExpiry deletePreAuthKey authApprove authReject registerNode debugCreateNode \

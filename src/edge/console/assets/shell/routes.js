@@ -121,6 +121,13 @@ const ROUTES = [
     load: () => import("../pages/webhooks/webhooks.js"),
   },
   {
+    path: "trash",
+    title: "Trash",
+    icon: "trash",
+    keywords: "deleted undo restore",
+    load: () => import("../pages/trash/trash.js"),
+  },
+  {
     path: "audit",
     title: "Audit log",
     icon: "log",

@@ -53,6 +53,7 @@ export const PHRASES = {
   "apikey.expire": "{actor} expired the API key {subject}",
   "backup.take": "{actor} downloaded a backup",
   "cluster.import": extended("{actor} imported {subject}", /^(\d+ nodes), (\d+ users)$/, "with {1} and {2}"),
+  "cluster.restore": "{actor} was restored from {subject}",
   "console.link": extended("{actor} created a sign-in link for {subject}", /^role (.+)/, "with the role {1}"),
   "console.signin": extended("{subject} signed in to the console", /^role (.+)/, "with the role {1}"),
   "console.signout": "{actor} closed a console session of {subject}",
@@ -175,6 +176,8 @@ export const PHRASES = {
   "settings.unset": ["{actor} reset {subject}", [/^now unset(?:, unset)*/, "{actor} reset {subject}"]],
   "ssh.approve": extended("{actor} approved an SSH session from {subject}", /^as "(.+)"$/, "as {1}"),
   "ssh.reject": extended("{actor} rejected an SSH session from {subject}", /^as "(.+)"$/, "as {1}"),
+  "trash.purge": "{actor} purged {subject} from the trash",
+  "trash.restore": "{actor} restored {subject} from the trash",
   "user.access": [
     "{actor} changed the role or groups of {subject}",
     [/^role (\S+)$/, "{actor} set the role of {subject} to {1}"],

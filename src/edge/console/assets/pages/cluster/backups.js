@@ -47,13 +47,15 @@ export function backupCard(app, status, refresh) {
  * @param {() => Promise<void>} refresh
  */
 export function backupDetails(app, status, refresh) {
-  const { backup, members } = status;
+  const { archive, backup, members } = status;
   // A replica that is down cannot report the backups on its disk.
   const none = members.some(({ term }) => term === null) ? "None on the reachable replicas" : "None yet";
   return [
     ["Scheduled backups", backupSwitch(app, status, refresh)],
     backup && ["Last backup", [lastBackup(backup) ?? h("span", { class: "remark" }, none), backupFailures(backup)]],
     backup?.last && ["Location", backupLocation(backup.last)],
+    archive && ["Recoverable until", relativeTime(archive.recoverable_time)],
+    archive && ["Restore verified", archive.verified_time ? relativeTime(archive.verified_time) : "Not yet"],
   ];
 }
 

@@ -1,5 +1,6 @@
 // The Cluster page: replicas, backups and events.
 
+import { strandedNotice } from "./stranded.js";
 import { get } from "../../core/api.js";
 import { linkButton, writeButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
@@ -66,6 +67,7 @@ export default async function cluster(app) {
     redraw(
       advice,
       !hasQuorum(status) && !status.outside && recoverySteps(status),
+      strandedNotice(status),
       warningList(status),
       singlePointOfFailure(status),
     );

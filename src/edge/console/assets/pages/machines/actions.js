@@ -7,6 +7,7 @@ import { approveRoutes } from "./bulk.js";
 import { updateClient } from "./client.js";
 import { changeOwner, editAddresses, editExpiry, editTags, rename } from "./edit.js";
 import { post } from "./requests.js";
+import { consequences, notifyDeleted } from "../trash/undo.js";
 
 /** @typedef {import("./types").Machine} Machine */
 /** @typedef {import("./types").Context} Context */
@@ -24,7 +25,7 @@ export function handler(context, machine, action) {
     const message = await action(machine);
     if (typeof message !== "string") return;
     await context.refresh();
-    notify(message);
+    if (message) notify(message);
   };
 }
 
@@ -104,9 +105,14 @@ async function remove(machine) {
   const name = machine.givenName;
   const text = machine.funnelIngress
     ? "Connections through this ingress are closed. While Funnel is enabled, its replica creates a new one."
-    : "The machine is disconnected and loses its addresses. To rejoin, it must register again.";
-  if (!(await confirm({ title: `Delete ${name}?`, text, action: "Delete machine" }))) return null;
+    : "The machine is disconnected immediately.";
+  const targets = [`node:${machine.id}`];
+  if (
+    !(await confirm({ title: `Delete ${name}?`, text: [text, await consequences(targets)], action: "Delete machine" }))
+  )
+    return null;
   await request("DELETE", `/node/${machine.id}`);
   if (location.hash === `#/machines/${machine.id}`) location.hash = "#/machines";
-  return `${name} was deleted.`;
+  await notifyDeleted(`${name} was deleted.`, targets);
+  return "";
 }

@@ -31,7 +31,7 @@ export async function runBatch(batch, machines) {
     if (failures.length && !(await offerRetry(title, failures))) return false;
     remaining = failures.map(({ machine }) => machine);
   }
-  notify(`${batch.done} ${total}.`);
+  await (batch.report ?? notify)(`${batch.done} ${total}.`);
   return true;
 }
 

@@ -10,6 +10,7 @@ import { runBatch } from "./batch.js";
 import { tagField } from "./edit.js";
 import { EXIT_ROUTES, few } from "./labels.js";
 import { definedTags, post, reread, setRouteApproval } from "./requests.js";
+import { consequences, notifyDeleted } from "../trash/undo.js";
 
 /** @typedef {import("./types").Machine} Machine */
 /** @typedef {(machines: Machine[]) => Promise<import("./types").Batch | false>} Prompt Resolves to false if canceled. */
@@ -62,7 +63,7 @@ export function bulkButtons({ app, refresh }, selected, clearSelection) {
 /**
  * Asks for confirmation, and lists every affected machine.
  * @param {string} verb
- * @param {string} effect
+ * @param {import("../../types").Children} effect
  * @param {string[]} lines One for each machine.
  * @param {boolean} danger
  */
@@ -73,7 +74,7 @@ function ask(verb, effect, lines, danger) {
     { class: "machines-affected", tabindex: "0", "aria-label": "Affected machines" },
     lines.map((line) => h("li", {}, line)),
   );
-  return confirm({ title: `${action}?`, text: [h("p", {}, effect), list], action, danger });
+  return confirm({ title: `${action}?`, text: [h("div", {}, effect), list], action, danger });
 }
 
 /** @param {Machine} machine */
@@ -110,7 +111,8 @@ async function expire(machines) {
 
 /** @type {Prompt} */
 async function remove(machines) {
-  const effect = "Each machine is disconnected and loses its addresses. To rejoin, it must register again.";
+  const targets = machines.map(({ id }) => `node:${id}`);
+  const effect = ["Each machine is disconnected immediately.", await consequences(targets)];
   if (!(await ask("Delete", effect, machines.map(describe), true))) return false;
   /** @param {Machine} machine */
   const apply = (machine) =>
@@ -118,7 +120,7 @@ async function remove(machines) {
       // An earlier attempt or another admin has already deleted it.
       if (error.status !== 404) throw error;
     });
-  return { title: "Deleting machines", done: "Deleted", apply };
+  return { title: "Deleting machines", done: "Deleted", apply, report: (text) => notifyDeleted(text, targets) };
 }
 
 /** @type {Prompt} */

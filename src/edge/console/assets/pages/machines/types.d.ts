@@ -53,6 +53,8 @@ export interface Context {
 
 /** An action on several machines. */
 export interface Batch {
+  /** Replaces the notification of success. */
+  report?: (text: string) => Promise<void>;
   /** The title of the progress dialog. */
   title: string;
   /** The verb that reports success, such as "Deleted". */

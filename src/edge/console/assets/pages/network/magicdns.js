@@ -7,6 +7,7 @@ import { copyValue } from "../../ui/copy.js";
 import { form } from "../../ui/form.js";
 import { card, definitions } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
+import { consequences } from "../trash/undo.js";
 
 /** @typedef {Record<string, unknown>} Values The value of each setting, by key. */
 
@@ -55,7 +56,7 @@ export function magicDns({ baseDomain: domain, nameservers }, settings, { canWri
 }
 
 /** @param {string} domain */
-function rename(domain) {
+async function rename(domain) {
   const hint = domain && `Names in ${domain} will stop resolving immediately.`;
   const field = {
     name: "domain",
@@ -69,7 +70,10 @@ function rename(domain) {
     await request("PUT", "/dns/domain", values);
     notify(`Renamed the tailnet to ${values.domain}.`);
   };
-  return form("Rename the tailnet", [field], "Rename all machines", save, { danger: true });
+  return form("Rename the tailnet", [field], "Rename all machines", save, {
+    danger: true,
+    description: await consequences(["domain"]),
+  });
 }
 
 /**

@@ -13,6 +13,7 @@ import { checklist } from "./checklist.js";
 import { details } from "./details.js";
 import { RECENT_EVENTS, recentEvents } from "./recent.js";
 import { topology } from "./topology.js";
+import { strandedNotice } from "../cluster/stranded.js";
 
 /** @type {import("../../types").Page} */
 export default async function overview(app) {
@@ -39,7 +40,12 @@ export default async function overview(app) {
     redraw(headline, verdict(status, link), setup);
     redraw(picture, topology(status, events));
     // For a single server, the checklist already covers the single point of failure.
-    redraw(warnings, warningList(status), (!setup || status.members.length > 1) && singlePointOfFailure(status));
+    redraw(
+      warnings,
+      strandedNotice(status),
+      warningList(status),
+      (!setup || status.members.length > 1) && singlePointOfFailure(status),
+    );
     redraw(facts, details(app, status, reload));
     // These load separately, so that they never delay the status during an outage.
     void activity.refresh();

@@ -8,6 +8,7 @@ import { menu } from "../../ui/menu.js";
 import { notify } from "../../ui/toast.js";
 import { definedTags } from "../machines/requests.js";
 import { servingHosts } from "./labels.js";
+import { consequences, notifyDeleted } from "../trash/undo.js";
 
 /** @typedef {import("./types").Service} Service */
 /** @typedef {import("../../ui/types").Field} Field */
@@ -63,11 +64,11 @@ async function rebalance({ name }) {
 
 /** @param {Service} service */
 async function deleteService({ name }) {
-  const text = "Its clients lose access, and its addresses are released.";
+  const text = ["Its clients lose access.", await consequences([name])];
   if (!(await confirm({ title: `Delete ${name}?`, text, action: "Delete" }))) return;
   await request("DELETE", pathOf(name));
-  notify(`Deleted ${name}.`);
   location.hash = "#/services";
+  await notifyDeleted(`Deleted ${name}.`, [name]);
 }
 
 /**

@@ -266,6 +266,9 @@ export const LABELS = {
     manual: "guides/webhooks#allowed-addresses",
     help: "Loopback and link-local networks that webhooks, log streams and federated identities may reach.",
   },
+  "trash.retention": { label: "Keep deleted items for", manual: "guides/backups#undo-a-deletion" },
+  "trash.max_size_mib": { label: "Size limit (MiB)", manual: "guides/backups#undo-a-deletion" },
+  "cluster.backup.continuous": { label: "Continuous archive", manual: "guides/backups#the-continuous-archive" },
   "cluster.backup.enabled": {
     label: "Scheduled backups",
     manual: "guides/backups#scheduled-backups",
@@ -298,7 +301,10 @@ export const LABELS = {
     help: "The URL of a storage service other than Amazon's.",
   },
   "cluster.backup.s3.region": { label: "S3 region", manual: "guides/backups#to-s3-compatible-storage" },
-  "cluster.backup.s3.addressing_style": { label: "S3 addressing style", manual: "guides/backups#to-s3-compatible-storage" },
+  "cluster.backup.s3.addressing_style": {
+    label: "S3 addressing style",
+    manual: "guides/backups#to-s3-compatible-storage",
+  },
   "cluster.backup.s3.use_role": { label: "Use an IAM role", manual: "guides/backups#to-s3-compatible-storage" },
   "cluster.backup.s3.access_key_id": { label: "S3 access key ID", manual: "guides/backups#to-s3-compatible-storage" },
   "cluster.backup.s3.secret_access_key": {

@@ -5,6 +5,7 @@ import { confirm } from "../../ui/dialog.js";
 import { form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
+import { consequences, notifyDeleted } from "../trash/undo.js";
 
 /** @typedef {import("../../types").User} User */
 
@@ -81,7 +82,15 @@ export async function deleteUser(user) {
   const text = machines
     ? `The user's keys and ${count(machines, "machine")} are deleted, too: ${names}. Tagged machines are not affected.`
     : "The user's keys are deleted, too.";
-  if (!(await confirm({ title: `Delete ${user.name}?`, text, action: "Delete user" }))) return;
+  const targets = [`user:${user.id}`];
+  if (
+    !(await confirm({
+      title: `Delete ${user.name}?`,
+      text: [text, await consequences(targets)],
+      action: "Delete user",
+    }))
+  )
+    return;
   await request("DELETE", `/user/${user.id}${machines ? "?withNodes=true" : ""}`);
-  notify(`Deleted ${user.name}.`);
+  await notifyDeleted(`Deleted ${user.name}.`, targets);
 }

@@ -1,0 +1,93 @@
+//! Reads a backup from a file or an object, or recovers a point in time from a directory or a prefix.
+
+use super::context::Context;
+use super::error::Error;
+use super::s3::S3Args;
+use quorumscale_cluster::archive::{RecoveryError, Storage, recover};
+use quorumscale_cluster::backup::{Backup, EncryptionKey, RemoteBackup, S3Location};
+use quorumscale_state::Time;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// How often the progress of a download is printed.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+
+#[derive(Debug, clap::Args)]
+pub(super) struct SourceArgs {
+    /// Leave out the changes after this time, such as 2027-01-02T03:04:05Z, or 10m for ten minutes ago
+    #[arg(long, value_name = "time")]
+    until: Option<String>,
+    #[command(flatten)]
+    s3: S3Args,
+}
+
+pub(super) struct Source {
+    name: String,
+    location: Option<S3Location>,
+    until: Option<Time>,
+}
+
+impl SourceArgs {
+    /// Validates the flags for the source that `argument` names, if it is given.
+    pub(super) fn resolve(
+        &self,
+        context: &Context<'_>,
+        argument: &str,
+        name: Option<&str>,
+    ) -> Result<Option<Source>, Error> {
+        // Other schemes are reported as invalid S3 URLs rather than as missing files.
+        let location = self.s3.location(context, argument, name.filter(|name| name.contains("://")))?;
+        let until = self.until.as_deref().map(parse_time).transpose()?;
+        let source = name.map(|name| Source { name: name.into(), location, until });
+        if until.is_some() && !source.as_ref().is_some_and(Source::may_have_history) {
+            return Err(Error::message(format!("--until needs a backup directory or an S3 prefix as {argument}")));
+        }
+        Ok(source)
+    }
+}
+
+fn parse_time(text: &str) -> Result<Time, Error> {
+    let ago = quorumscale_config::duration::prometheus(text).ok().map(|age| Time::now() - age);
+    let problem = match ago.or_else(|| text.parse().ok().map(Time::from_jiff)) {
+        Some(time) if time <= Time::now() + Duration::from_secs(60) => return Ok(time),
+        Some(_) => "is in the future: check its time zone, or omit the flag for the latest state",
+        None => "must be a time with its zone, such as 2027-01-02T03:04:05Z, or an age such as 10m",
+    };
+    Err(Error::message(format!("--until {text:?} {problem}")))
+}
+
+impl Source {
+    pub(super) fn is_local_file(&self) -> bool {
+        self.location.is_none() && !self.may_have_history()
+    }
+
+    fn may_have_history(&self) -> bool {
+        // Reading one object must not require the permission to list the bucket.
+        if self.location.is_some() { !self.name.ends_with(".snapshot") } else { Path::new(&self.name).is_dir() }
+    }
+
+    pub(super) async fn read(&self, context: &mut Context<'_>, key: &EncryptionKey) -> Result<Backup, Error> {
+        if self.may_have_history() {
+            let storage = self.location.as_ref().map_or(Ok(Storage::Directory((&self.name).into())), Storage::bucket);
+            match recover(&storage.map_err(failed)?, key, self.until, &mut |line| context.eprintln(line)).await {
+                // The URL may be an object's.
+                Err(RecoveryError::Empty(_)) if self.location.is_some() && self.until.is_none() => {}
+                recovered => return recovered.map_err(failed),
+            }
+        }
+        context.eprintln(&format!("Reading {} ...", self.name));
+        let Some(location) = &self.location else { return Backup::read(Path::new(&self.name), key).map_err(failed) };
+        let mut printed = Instant::now();
+        let progress = |bytes: u64| {
+            if printed.elapsed() >= PROGRESS_INTERVAL {
+                printed = Instant::now();
+                context.eprintln(&format!("Received {} KiB ...", bytes >> 10));
+            }
+        };
+        RemoteBackup::find(location).await.map_err(failed)?.read(key, progress).await.map_err(failed)
+    }
+}
+
+fn failed(error: impl ToString) -> Error {
+    Error::message(error.to_string())
+}

@@ -1,0 +1,187 @@
+//! Names, replays and deletes chains.
+//!
+//! A base is named `base-CHAIN`, where `CHAIN` is `CLUSTER-REPLICA-INDEX-TIME`. A segment is named
+//! `segment-CHAIN-NUMBER-INDEX-TIME`, after its last step. Times are in milliseconds since the Unix epoch.
+
+use super::segment::{self, Step};
+use super::storage::{Storage, is_outage};
+use crate::backup::file::{self, Decoded};
+use crate::backup::keeper::on_disk;
+use crate::backup::{Backup, BackupError, BackupSchedule, EncryptionKey, archive};
+use futures::StreamExt;
+use quorumscale_state::{StateHash, Time};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+const PARALLEL_DOWNLOADS: usize = 8;
+/// Limits the number of chains to this multiple of `cluster.backup.keep`, however often they restart.
+const CHAINS_PER_BACKUP: usize = 10;
+
+/// A point in a cluster's history. The index decides the order, because the clock may have been wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Position {
+    pub index: u64,
+    pub time: Time,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Chain {
+    pub cluster: String,
+    pub replica: u64,
+    pub start: Position,
+}
+
+/// The records of a chain up to some point.
+pub struct Replay {
+    base: Decoded,
+    rows: BTreeMap<Vec<u8>, Vec<u8>>,
+    pub hash: StateHash,
+    pub position: Position,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ReplayError {
+    /// The base is unusable, or the storage is unavailable.
+    #[error(transparent)]
+    Backup(#[from] BackupError),
+    #[error("segment {number} of {} is {problem}", .base.display())]
+    Segment { base: PathBuf, number: u64, problem: &'static str, intact_until: Time },
+}
+
+/// Parses `NUMBER-INDEX-TIME`.
+fn numbered(text: &str) -> Option<(u64, Position)> {
+    let [number, index, time] = text.split('-').collect::<Vec<_>>()[..] else { return None };
+    Some((number.parse().ok()?, Position { index: index.parse().ok()?, time: Time(time.parse().ok()?) }))
+}
+
+impl Chain {
+    /// Returns the chains of all clusters, the newest of each cluster first.
+    pub async fn list(storage: &Storage) -> Result<Vec<Self>, BackupError> {
+        let parse = |name: &String| {
+            let (cluster, rest) = name.strip_prefix("base-")?.split_once('-')?;
+            numbered(rest).map(|(replica, start)| Self { cluster: cluster.into(), replica, start })
+        };
+        let mut chains: Vec<_> = storage.list("base-").await?.iter().filter_map(parse).collect();
+        chains.sort_by_key(|chain| std::cmp::Reverse(chain.start));
+        Ok(chains)
+    }
+
+    fn id(&self) -> String {
+        format!("{}-{}-{}-{}", self.cluster, self.replica, self.start.index, self.start.time.0)
+    }
+
+    pub fn base_name(&self) -> String {
+        format!("base-{}", self.id())
+    }
+
+    fn segment_prefix(&self) -> String {
+        format!("segment-{}-", self.id())
+    }
+
+    pub fn segment_name(&self, number: u64, end: Position) -> String {
+        format!("{}{number:05}-{}-{}", self.segment_prefix(), end.index, end.time.0)
+    }
+
+    /// Returns the end of each stored segment, by number. Numbers start at 1.
+    pub async fn segments(&self, storage: &Storage) -> Result<BTreeMap<u64, Position>, BackupError> {
+        let prefix = self.segment_prefix();
+        Ok(storage.list(&prefix).await?.iter().filter_map(|name| numbered(name.strip_prefix(&prefix)?)).collect())
+    }
+
+    /// Applies the first `count` segments to the base, leaving out the steps after `until`. Checks every state hash.
+    pub async fn replay(
+        &self,
+        storage: &Storage,
+        key: &EncryptionKey,
+        count: u64,
+        until: Option<Time>,
+        mut progress: impl FnMut(u64),
+    ) -> Result<Replay, ReplayError> {
+        let (base, segments) = (storage.location().join(self.base_name()), self.segments(storage).await?);
+        let (content, own_key, start) = (storage.read(&self.base_name()).await?, key.clone(), self.start);
+        let mut replay = on_disk(&base, move |path| Replay::start(&content, path, &own_key, start)).await?;
+        let download = |number| {
+            let name = segments.get(&number).map(|end| self.segment_name(number, *end));
+            async move { Some(storage.read(&name?).await) }
+        };
+        let mut downloads = futures::stream::iter(1..=count).map(download).buffered(PARALLEL_DOWNLOADS);
+        for number in 1..=count {
+            let intact_until = replay.position.time;
+            if until.is_some_and(|until| intact_until >= until) {
+                break;
+            }
+            let broken = |problem| ReplayError::Segment { base: base.clone(), number, problem, intact_until };
+            let content = match downloads.next().await.flatten() {
+                Some(Ok(content)) => content,
+                Some(Err(error)) if is_outage(&error) => return Err(error.into()),
+                _ => return Err(broken("missing")),
+            };
+            let key = key.clone();
+            let extend = move |path: &Path| replay.extend(segment::open(&content, path, &key)?, until, path);
+            replay = on_disk(&base, extend).await.map_err(|_| broken("damaged"))?;
+            progress(number);
+            if replay.position.index < segments[&number].index {
+                return if until.is_some() { Ok(replay) } else { Err(broken("damaged")) };
+            }
+        }
+        Ok(replay)
+    }
+
+    /// Deletes this cluster's older chains that the schedule no longer covers.
+    pub async fn rotate(&self, storage: &Storage, schedule: &BackupSchedule) -> Result<(), BackupError> {
+        let mut chains = Self::list(storage).await?;
+        chains.retain(|chain| chain.cluster == self.cluster);
+        let window = schedule.interval.saturating_mul(schedule.keep.try_into().unwrap_or(u32::MAX));
+        for (rank, chain) in chains.iter().enumerate().skip(schedule.keep) {
+            // In a shared directory, other replicas are writing too, so only its own successor ends a chain.
+            let is_successor = |newer: &&Self| matches!(storage, Storage::Bucket(..)) || newer.replica == chain.replica;
+            let ended = chains[..rank].iter().rfind(is_successor).map(|newer| newer.start.time);
+            let is_old = ended.is_some_and(|ended| self.start.time.since(ended) > window);
+            if chain != self && (is_old || rank / CHAINS_PER_BACKUP >= schedule.keep) {
+                // The base goes last, so that an interrupted deletion is repeated.
+                for name in storage.list(&chain.segment_prefix()).await?.into_iter().chain([chain.base_name()]) {
+                    storage.delete(&name).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Replay {
+    fn start(content: &[u8], path: &Path, key: &EncryptionKey, position: Position) -> Result<Self, BackupError> {
+        let (mut rows, mut hash) = (BTreeMap::new(), StateHash::default());
+        let base = file::decode(content, path, key, |key, value| {
+            hash.add(&key, &value);
+            rows.insert(key, value);
+        })?;
+        Ok(Self { base, rows, hash, position })
+    }
+
+    fn extend(mut self, steps: Vec<Step>, until: Option<Time>, path: &Path) -> Result<Self, BackupError> {
+        for step in steps.into_iter().take_while(|step| until.is_none_or(|until| step.time <= until)) {
+            for (key, value) in step.rows {
+                let key = hex::decode(key).unwrap_or_default();
+                if let Some(old) = self.rows.remove(&key) {
+                    self.hash.remove(&key, &old);
+                }
+                if let Some(value) = value {
+                    self.hash.add(&key, value.as_bytes());
+                    self.rows.insert(key, value.into());
+                }
+            }
+            if segment::digest(&self.hash) != step.hash {
+                return Err(BackupError::Damaged { path: path.to_owned(), reason: "a state hash differs".into() });
+            }
+            self.position = Position { index: step.index, time: step.time.max(self.position.time) };
+        }
+        Ok(self)
+    }
+
+    pub fn into_backup(self, location: PathBuf) -> Result<Backup, BackupError> {
+        let (Position { index, time }, rows) = (self.position, Vec::from_iter(self.rows));
+        let manifest = archive::Manifest { index, time: time.to_string(), ..self.base.manifest };
+        let contents = file::contents(&manifest, archive::totals(&rows), self.base.contents.size);
+        Backup::load(location, Decoded { manifest, contents }, rows)
+    }
+}

@@ -1,0 +1,300 @@
+//! Writes and verifies chains. Every replica writes to its directory, and the leader also writes to the bucket.
+
+use super::chain::{Chain, Position, ReplayError};
+use super::progress::Destination;
+use super::segment::{self, Step};
+use super::storage::{Storage, access, is_outage};
+use crate::backup::envelope::EncryptingWriter;
+use crate::backup::keeper::explain;
+use crate::backup::names::CLUSTER_DIGITS;
+use crate::backup::{BackupError, BackupSchedule, BackupSource, EncryptionKey, ScheduledBackups, archive};
+use crate::blocking::blocking;
+use crate::peer_monitor::Quorum;
+use crate::raft::node::RaftNode;
+use crate::status::notes::Notes;
+use bytes::Bytes;
+use quorumscale_state::{CLOCK_TOLERANCE, State, Time};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, sleep, timeout};
+
+/// The resolution of `--until`.
+const STEP_INTERVAL: Duration = Duration::from_millis(200);
+const SEGMENT_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// While this many bytes wait for the storage, no steps are added. The next one then covers the whole pause.
+const MAX_PENDING: usize = 16 << 20;
+/// These limits bound the time of a restore, and the size of a chain.
+const MAX_SEGMENTS: u64 = 2000;
+const MAX_CHAIN_BYTES: usize = 256 << 20;
+/// The range for the time between verifications, which is otherwise a 24th of the backup interval.
+const VERIFY_INTERVAL: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(3600));
+/// The topic of the note in `cluster status`.
+const NOTE: &str = "archive";
+
+/// The task that archives this replica's changes.
+pub struct Archiver {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    source: Arc<BackupSource>,
+    backups: Arc<ScheduledBackups>,
+    notes: Arc<Notes>,
+}
+
+/// Writes chains to one destination.
+struct Writer<'a> {
+    archiver: &'a Archiver,
+    schedule: &'a BackupSchedule,
+    storage: Storage,
+}
+
+/// The changes that are not in a segment yet.
+struct Pending {
+    /// The state after the last step.
+    view: Arc<State>,
+    steps: Vec<Step>,
+    bytes: usize,
+}
+
+/// The number of stored segments, and the state hash after them.
+type Tip = (u64, String);
+
+impl Archiver {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        quorum: &Arc<Quorum>,
+        source: &Arc<BackupSource>,
+        backups: &Arc<ScheduledBackups>,
+        notes: &Arc<Notes>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            quorum: quorum.clone(),
+            source: source.clone(),
+            backups: backups.clone(),
+            notes: notes.clone(),
+        }
+    }
+
+    pub async fn run(self) {
+        let (mut schedules, mut switch) = (self.backups.watch_schedule(), self.backups.archive.is_enabled.subscribe());
+        loop {
+            let is_enabled = *switch.borrow_and_update();
+            let schedule = schedules.borrow_and_update().clone().filter(|_| is_enabled);
+            let write = async {
+                if let Some(schedule) = &schedule {
+                    // Scheduled backups report an invalid location.
+                    let bucket = schedule.s3.as_ref().and_then(|location| Storage::bucket(location).ok());
+                    let storages = schedule.directory.clone().map(Storage::Directory).into_iter().chain(bucket);
+                    futures::future::join_all(
+                        storages.map(|storage| Writer { archiver: &self, schedule, storage }.run()),
+                    )
+                    .await;
+                }
+                std::future::pending::<()>().await;
+            };
+            tokio::select! {
+                biased;
+                _ = schedules.changed() => {}
+                _ = switch.changed() => {}
+                () = write => {}
+            }
+            [true, false].into_iter().for_each(|is_bucket| self.update(is_bucket, |it| *it = Destination::default()));
+        }
+    }
+
+    fn update(&self, is_bucket: bool, change: impl FnOnce(&mut Destination)) {
+        change(&mut self.backups.archive.of(is_bucket));
+        let problem = self.backups.archive.problem();
+        if self.notes.set(NOTE, problem.clone())
+            && let Some(problem) = problem
+        {
+            tracing::error!("{problem}");
+        }
+    }
+}
+
+impl Writer<'_> {
+    async fn run(self) {
+        let mut delay = RETRY_DELAY;
+        loop {
+            if !self.is_responsible() {
+                self.update(|it| *it = Destination { report: std::mem::take(&mut it.report), ..Default::default() });
+                sleep(RETRY_DELAY).await;
+                continue;
+            }
+            match self.write_chain().await {
+                Ok(()) | Err(BackupError::Unavailable(_) | BackupError::NotReady) => delay = RETRY_DELAY,
+                Err(error) => {
+                    self.update(|it| it.write_failure = Some(explain(&error)));
+                    // Each attempt encodes the whole state.
+                    delay = (2 * delay).min(2 * SEGMENT_INTERVAL);
+                }
+            }
+            sleep(delay).await;
+        }
+    }
+
+    fn is_bucket(&self) -> bool {
+        matches!(self.storage, Storage::Bucket(..))
+    }
+
+    fn is_responsible(&self) -> bool {
+        !self.archiver.quorum.is_removed() && (!self.is_bucket() || self.archiver.node.is_leader())
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Destination)) {
+        self.archiver.update(self.is_bucket(), change);
+    }
+
+    fn reached(&self, time: Time) {
+        self.update(|it| {
+            (it.report.recoverable_ms, it.write_failure) = (time.0, None);
+            it.report.location = self.storage.location().display().to_string();
+        });
+    }
+
+    async fn store(&self, name: &str, content: Bytes) -> Result<(), BackupError> {
+        // The data directory may be on the same disk, and must not be the one to run out of space.
+        self.storage.changes().write(name, content, 2 * self.archiver.source.options().disk_reserve).await
+    }
+
+    /// Writes one chain, and returns when the next one should start.
+    async fn write_chain(&self) -> Result<(), BackupError> {
+        let (key, started) = (self.schedule.key.load()?, self.archiver.source.now());
+        let (view, manifest) = self.archiver.source.current().await?;
+        let start = Position { index: view.index(), time: started.max(view.clock()) };
+        let chain = Chain {
+            cluster: manifest.cluster_id.chars().take(CLUSTER_DIGITS).collect(),
+            replica: manifest.replica,
+            start,
+        };
+        let tip = watch::Sender::new((0, segment::digest(view.state_hash())));
+        let (pending, own_key) = (Mutex::new(Pending { view: view.clone(), steps: Vec::new(), bytes: 0 }), key.clone());
+        let write = async {
+            let base = access(&self.storage.location(), move |_| {
+                let mut out = EncryptingWriter::new(Vec::new(), &own_key)?;
+                archive::write(&mut out, &manifest, &view)?;
+                out.finish()
+            })
+            .await?;
+            self.store(&chain.base_name(), base.into()).await?;
+            self.reached(start.time);
+            tokio::select! {
+                appended = self.append(&chain, &key, &pending, &tip) => appended,
+                () = self.verify(&chain, &key, &tip) => Ok(()),
+            }
+        };
+        tokio::select! {
+            written = write => written,
+            () = self.sample(&pending) => Ok(()),
+        }
+    }
+
+    /// Turns changes into steps. This continues during uploads, and never delays a write.
+    async fn sample(&self, pending: &Mutex<Pending>) {
+        let feed = self.archiver.node.feed();
+        let mut applied = feed.applied();
+        while applied.changed().await.is_ok() {
+            let mut pending = pending.lock().await;
+            if pending.bytes < MAX_PENDING {
+                pending.advance(feed.view()).await;
+            }
+            drop(pending);
+            sleep(STEP_INTERVAL).await;
+        }
+    }
+
+    /// Stores segments until the chain is complete.
+    async fn append(
+        &self,
+        chain: &Chain,
+        key: &EncryptionKey,
+        pending: &Mutex<Pending>,
+        tip: &watch::Sender<Tip>,
+    ) -> Result<(), BackupError> {
+        let Archiver { source, node, .. } = self.archiver;
+        let (started, mut latest, mut number, mut bytes) = (Instant::now(), chain.start.time, 0, 0);
+        while self.is_responsible() && source.now() + CLOCK_TOLERANCE >= latest && self.schedule.key.load()? == *key {
+            sleep(SEGMENT_INTERVAL).await;
+            // Only a quorum can confirm that nothing is missing up to now.
+            let now = source.now();
+            let is_current = matches!(timeout(RETRY_DELAY, source.current()).await, Ok(Ok(_)));
+            let steps = pending.lock().await.take(node.feed().view()).await;
+            let Some(Step { index, time, hash, .. }) = steps.last() else {
+                if is_current {
+                    self.reached(now);
+                }
+                continue;
+            };
+            (number, latest) = (number + 1, latest.max(*time));
+            let (name, hash) = (chain.segment_name(number, Position { index: *index, time: *time }), hash.clone());
+            let key = key.clone();
+            let content = Bytes::from(access(&self.storage.location(), move |_| segment::seal(&steps, &key)).await?);
+            while let Err(error) = self.store(&name, content.clone()).await {
+                if !self.is_responsible() {
+                    return Ok(());
+                }
+                self.update(|it| it.write_failure = Some(explain(&error)));
+                sleep(RETRY_DELAY).await;
+            }
+            tip.send_replace((number, hash));
+            self.reached(if is_current { now } else { latest });
+            bytes += content.len();
+            if number == MAX_SEGMENTS || bytes >= MAX_CHAIN_BYTES || started.elapsed() >= self.schedule.interval {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Regularly restores the chain in memory, and then deletes old ones. Returns if the chain is damaged.
+    async fn verify(&self, chain: &Chain, key: &EncryptionKey, tip: &watch::Sender<Tip>) {
+        let (storage, started) = (self.storage.changes(), Instant::now());
+        let interval = (self.schedule.interval / 24).clamp(VERIFY_INTERVAL.0, VERIFY_INTERVAL.1);
+        let damage = loop {
+            let (count, expected) = tip.borrow().clone();
+            let replayed = chain.replay(&storage, key, count, None, |_| {}).await;
+            let (failure, pause) = match replayed.map(|replay| segment::digest(&replay.hash)) {
+                Ok(hash) if hash == expected => {
+                    self.update(|it| {
+                        it.report.verified_ms = self.archiver.source.now().0;
+                        it.damage.take_if(|_| started.elapsed() >= interval);
+                    });
+                    (chain.rotate(&storage, self.schedule).await.err(), interval)
+                }
+                Ok(_) => break format!("{} restores to the wrong state hash", chain.base_name()),
+                Err(ReplayError::Backup(error)) if is_outage(&error) => (Some(error), VERIFY_INTERVAL.0),
+                Err(error) => break error.to_string(),
+            };
+            self.update(|it| it.check_failure = failure.as_ref().map(explain));
+            sleep(pause).await;
+        };
+        let note = format!(
+            "{damage}. Archiving restarts with a full copy, but some times since {} cannot be restored: check the \
+             storage and its cleanup rules",
+            chain.start.time
+        );
+        self.update(|it| it.damage = Some(note));
+        // A storage that damages everything must not be flooded with bases.
+        sleep(VERIFY_INTERVAL.0.saturating_sub(started.elapsed())).await;
+    }
+}
+
+impl Pending {
+    async fn advance(&mut self, view: Arc<State>) {
+        let (before, after) = (self.view.clone(), view.clone());
+        if let Ok(Some(step)) = blocking(move || Ok(Step::between(&before, &after))).await {
+            (self.view, self.bytes) = (view, self.bytes + step.size());
+            self.steps.push(step);
+        }
+    }
+
+    /// Removes and returns the steps that lead to `view`.
+    async fn take(&mut self, view: Arc<State>) -> Vec<Step> {
+        self.advance(view).await;
+        self.bytes = 0;
+        std::mem::take(&mut self.steps)
+    }
+}

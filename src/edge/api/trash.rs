@@ -1,0 +1,136 @@
+//! Lists, restores and purges deleted nodes, users and services.
+
+use crate::Options;
+use crate::nodes::listing::scan;
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::request::{ReadState, WriteContext};
+use axum::Json;
+use axum::extract::State;
+use quorumscale_state::trash::{self, TrashEdit, TrashItem};
+use quorumscale_state::{Done, FeatureEdit};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const MAX_TARGETS: usize = 10_000;
+
+pub(crate) fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/trash", "listTrash", "Lists the deletions that can be undone, newest first", list),
+        Operation::post("/trash/restore", "restoreTrash", "Restores deleted nodes, users or services", restore)
+            .description("A name selects the latest item that had it. If any item has a conflict, nothing is restored.")
+            .errors(&[404, 409]),
+        Operation::post("/trash/purge", "purgeTrash", "Permanently erases items in the trash", purge)
+            .description("A name selects all items that had it.")
+            .errors(&[404, 409]),
+        Operation::delete("/trash", "emptyTrash", "Permanently erases everything in the trash", empty),
+    ]
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct TrashList {
+    pub deletions: Vec<Deletion>,
+}
+
+/// The resources that were deleted together.
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Deletion {
+    pub id: String,
+    pub deleted_at: String,
+    pub deleted_by: String,
+    /// When the items will be purged.
+    pub expires_at: String,
+    pub items: Vec<DeletedItem>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct DeletedItem {
+    /// `node`, `user` or `service`.
+    pub kind: String,
+    pub name: String,
+    /// Selects the item in a request.
+    pub target: String,
+    pub addresses: Vec<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct TrashTargets {
+    /// Deletion IDs, names, or any of `node:ID`, `node:NAME`, `user:ID`, `user:NAME` and `svc:NAME`. A user includes
+    /// the nodes that were deleted with them.
+    #[schemars(length(min = 1, max = MAX_TARGETS))]
+    targets: Vec<String>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct TrashResult {
+    /// The kind and name of each affected item.
+    pub items: Vec<String>,
+}
+
+impl TrashTargets {
+    fn checked(self) -> Result<Vec<String>, ApiError> {
+        match self.targets.len() {
+            1..=MAX_TARGETS => Ok(self.targets),
+            count => Err(ApiError::bad_request(format!("{count} targets: select between 1 and {MAX_TARGETS}"))),
+        }
+    }
+}
+
+async fn list(ReadState(view): ReadState) -> Result<Json<TrashList>, ApiError> {
+    scan(move || {
+        let item = |(_, TrashItem { content, .. }): &(u64, &TrashItem)| DeletedItem {
+            kind: content.kind().into(),
+            name: content.name().into(),
+            target: content.target(),
+            addresses: content.addresses().iter().map(ToString::to_string).collect(),
+        };
+        let deletion = |items: &[(u64, &TrashItem)]| {
+            let (id, first) = items[0];
+            Deletion {
+                id: id.to_string(),
+                deleted_at: first.deleted.to_string(),
+                deleted_by: first.by.clone(),
+                expires_at: trash::expiry(&view, first).to_string(),
+                items: items.iter().map(item).collect(),
+            }
+        };
+        let all: Vec<_> = trash::items(&view).collect();
+        Ok(Json(TrashList { deletions: all.chunk_by(|a, b| a.0 == b.0).rev().map(deletion).collect() }))
+    })
+    .await
+}
+
+async fn restore(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(body): Body<TrashTargets>,
+) -> Result<Json<TrashResult>, ApiError> {
+    write(&options, ctx, "restoring", TrashEdit::Restore(body.checked()?)).await
+}
+
+async fn purge(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(body): Body<TrashTargets>,
+) -> Result<Json<TrashResult>, ApiError> {
+    write(&options, ctx, "purging", TrashEdit::Purge(body.checked()?)).await
+}
+
+async fn empty(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<TrashResult>, ApiError> {
+    write(&options, ctx, "purging", TrashEdit::Empty).await
+}
+
+async fn write(
+    options: &Options,
+    ctx: WriteContext,
+    action: &str,
+    edit: TrashEdit,
+) -> Result<Json<TrashResult>, ApiError> {
+    match options.cluster.edit(ctx.0, FeatureEdit::Trash(edit)).await.map_err(|error| ApiError::write(action, error))? {
+        Done::Changes(items) => Ok(Json(TrashResult { items })),
+        other => Err(unexpected(action, &other)),
+    }
+}

@@ -1,0 +1,78 @@
+// Deleted machines, users and services that can still be restored.
+
+import { get, request, resync } from "../../core/api.js";
+import { follow } from "../../core/follow.js";
+import { button, writeButton } from "../../ui/buttons.js";
+import { confirm, dialog } from "../../ui/dialog.js";
+import { h, show } from "../../ui/dom.js";
+import { count, date, relativeTime } from "../../ui/format.js";
+import { emptyState, pageHeader, toolbar } from "../../ui/layout.js";
+import { cell, pagedTable } from "../../ui/table.js";
+import { restore } from "./undo.js";
+
+/** @typedef {import("./types").Deletion} Deletion */
+
+const RELOAD_INTERVAL = 2000;
+const KINDS = { node: "Machine", user: "User", service: "Service" };
+
+/** @type {import("../../types").Page} */
+export default async function trashPage(app) {
+  const container = h("div");
+  /** @type {() => Promise<{ deletions: Deletion[] }>} */
+  const load = () => get("/trash");
+  await follow(app, load, ({ deletions }) => show(container, content(deletions, app.canWrite)), RELOAD_INTERVAL)();
+  const description = "Restore deleted machines, users and services with their names and addresses.";
+  return h("div", {}, pageHeader({ title: "Trash", description, manual: "guides/backups#undo-a-deletion" }), container);
+}
+
+/**
+ * @param {Deletion[]} deletions
+ * @param {boolean} canWrite
+ */
+function content(deletions, canWrite) {
+  const rows = deletions.map((deletion) => [
+    summary(deletion, canWrite),
+    cell(relativeTime(deletion.deletedAt), `by ${deletion.deletedBy}`),
+    date(deletion.expiresAt),
+    canWrite &&
+      h(
+        "div",
+        { class: "actions" },
+        writeButton("Restore", () => restore([deletion.id]), { class: "small" }),
+        writeButton("Purge", () => purge(count(deletion.items.length, "item"), deletion), { class: "small" }),
+      ),
+  ]);
+  const empty = emptyState({ icon: "trash", title: "The trash is empty", text: "Ephemeral machines skip the trash." });
+  return [
+    canWrite && rows.length > 0 && toolbar(writeButton("Empty trash", () => purge("everything in the trash"))),
+    pagedTable(["Item", "Deleted", "Kept until", "Actions"], rows, empty),
+  ];
+}
+
+/**
+ * @param {Deletion} deletion
+ * @param {boolean} canWrite
+ */
+function summary({ items }, canWrite) {
+  const [first] = items;
+  if (!first) return null;
+  if (items.length === 1) return cell(first.name, [KINDS[first.kind], ...first.addresses.slice(0, 1)].join(" · "));
+  /** @param {() => void} close */
+  const rows = (close) =>
+    items.map(({ name, kind, addresses, target }) => [
+      cell(name, addresses[0] ?? KINDS[kind]),
+      canWrite && writeButton("Restore", () => restore([target]).then(close), { class: "small" }),
+    ]);
+  const open = () => dialog("Deleted together", (close) => pagedTable(["Item", "Actions"], rows(close), "No items", 8));
+  return cell(first.name, button(`and ${count(items.length - 1, "machine")}`, open, { class: "small" }));
+}
+
+/**
+ * @param {string} name
+ * @param {Deletion} [deletion]
+ */
+async function purge(name, deletion) {
+  if (!(await confirm({ title: `Purge ${name}?`, text: "This cannot be undone.", action: "Purge" }))) return;
+  await (deletion ? request("POST", "/trash/purge", { targets: [deletion.id] }) : request("DELETE", "/trash"));
+  resync();
+}

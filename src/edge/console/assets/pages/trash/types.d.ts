@@ -1,0 +1,14 @@
+export interface DeletedItem {
+  kind: "node" | "user" | "service";
+  name: string;
+  target: string;
+  addresses: string[];
+}
+
+export interface Deletion {
+  id: string;
+  deletedAt: string;
+  deletedBy: string;
+  expiresAt: string;
+  items: DeletedItem[];
+}

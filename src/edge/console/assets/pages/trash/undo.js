@@ -1,0 +1,56 @@
+// Shows the consequences of a deletion, and offers to undo it.
+
+import { ApiError, get, request, resync } from "../../core/api.js";
+import { writeButton } from "../../ui/buttons.js";
+import { h } from "../../ui/dom.js";
+import { count } from "../../ui/format.js";
+import { notify } from "../../ui/toast.js";
+
+/**
+ * Returns a list of the things that depend on the targets.
+ * @param {string[]} targets
+ */
+export async function consequences(targets) {
+  /** @type {{ consequences: string[], retention?: string } | null} */
+  const impact = await request("POST", "/impact", { targets }).catch((error) => {
+    // Members have no preview, and a target may already be gone.
+    if (error instanceof ApiError && [403, 404].includes(error.status)) return null;
+    throw error;
+  });
+  if (!impact) return null;
+  return [
+    impact.consequences.length > 0 &&
+      h(
+        "ul",
+        {},
+        impact.consequences.map((text) => h("li", {}, text)),
+      ),
+    impact.retention && h("p", { class: "soft" }, `An admin can restore this from the trash for ${impact.retention}.`),
+  ];
+}
+
+/** @param {string[]} targets */
+export async function restore(targets) {
+  /** @type {{ items: string[] }} */
+  const { items } = await request("POST", "/trash/restore", { targets });
+  notify(`Restored ${items.length === 1 ? items[0] : count(items.length, "item")}.`);
+  resync();
+}
+
+/**
+ * Reports a deletion, with an Undo button if this session can restore any of it.
+ * @param {string} text
+ * @param {string[]} targets
+ */
+export async function notifyDeleted(text, targets) {
+  const inTrash = await restorable().catch(() => new Set());
+  const kept = targets.filter((target) => inTrash.has(target));
+  notify(text, false, kept.length ? writeButton("Undo", () => restore(kept), { class: "small" }) : undefined);
+}
+
+async function restorable() {
+  if ((await get("/console/session")).role !== "admin") return new Set();
+  /** @type {{ deletions: import("./types").Deletion[] }} */
+  const { deletions } = await get("/trash");
+  return new Set(deletions.flatMap(({ items }) => items.map(({ target }) => target)));
+}

@@ -1,0 +1,39 @@
+//! Compares two versions of a table. They share structure, so the cost follows the number of changes.
+
+use super::table::Single;
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use quorumscale_util::id_map::{Id, IdMap};
+use quorumscale_util::small_map::SmallMap;
+
+pub(super) trait ChangedKeys<K> {
+    /// Returns the keys of the records that were added, changed or deleted.
+    fn changed_keys(&self, earlier: &Self) -> Vec<K>;
+}
+
+impl<R: PartialEq> ChangedKeys<()> for Single<(), R> {
+    fn changed_keys(&self, earlier: &Self) -> Vec<()> {
+        (self.get(&()) != earlier.get(&())).then_some(()).into_iter().collect()
+    }
+}
+
+impl<K: Ord + Clone, V: Clone + PartialEq> ChangedKeys<K> for SmallMap<K, V> {
+    fn changed_keys(&self, earlier: &Self) -> Vec<K> {
+        let written = self.keys().filter(|key| self.get(*key) != earlier.get(*key));
+        written.chain(earlier.keys().filter(|key| !self.contains_key(key))).cloned().collect()
+    }
+}
+
+impl<K: Id, V: Clone + PartialEq> ChangedKeys<K> for IdMap<K, V> {
+    fn changed_keys(&self, earlier: &Self) -> Vec<K> {
+        self.diff(earlier).into_iter().map(|(key, ..)| key).collect()
+    }
+}
+
+impl<K: Ord + Clone, V: PartialEq> ChangedKeys<K> for OrdMap<K, V> {
+    fn changed_keys(&self, earlier: &Self) -> Vec<K> {
+        let key =
+            |(DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. })| K::clone(key);
+        self.diff(earlier).map(key).collect()
+    }
+}

@@ -1,0 +1,210 @@
+//! Restores and purges items.
+
+use super::*;
+use crate::apply::{Edited, Transaction, dns, fixed_addresses, keys, service_hosts, services};
+use crate::table::*;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The number of conflicts that an error lists.
+const MAX_LISTED: usize = 10;
+
+/// A change to the trash. A target is a deletion's ID, a name, `node:ID`, `node:NAME`, `user:ID` or `user:NAME`. A
+/// user includes the nodes that were deleted with them.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum TrashEdit {
+    /// Restores the latest item for each target, or nothing if any of them has a conflict.
+    Restore(Vec<String>),
+    /// Erases every item that matches a target.
+    Purge(Vec<String>),
+    Empty,
+    SetLimits(TrashLimits),
+}
+
+type Items = BTreeMap<ItemKey, Arc<TrashItem>>;
+
+impl TrashEdit {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        let (action, items) = match self {
+            Self::Restore(targets) => {
+                let items = select(txn, targets, 1)?;
+                restore(txn, &items)?;
+                ("trash.restore", items)
+            }
+            Self::Purge(targets) => ("trash.purge", select(txn, targets, usize::MAX)?),
+            Self::Empty => ("trash.purge", txn.tables.trash.clone().into_iter().collect()),
+            Self::SetLimits(limits) => {
+                txn.put::<TrashLimitsTable>((), *limits);
+                if limits.retention.is_zero() {
+                    retention::clear(txn)
+                } else {
+                    retention::evict(txn)
+                }
+                return Ok(Edited::UNAUDITED);
+            }
+        };
+        items.keys().for_each(|key| txn.delete::<TrashItems>(key));
+        let labels: Vec<_> = items.values().map(|item| label(&item.content)).collect();
+        let (subject, detail) = match &labels[..] {
+            [only] => (only.clone(), String::new()),
+            all => (format!("{} items", all.len()), all.join(", ")),
+        };
+        Ok(Edited::audited(Done::Changes(labels), action, subject, detail))
+    }
+}
+
+fn label(content: &Deleted) -> String {
+    format!("{} {}", content.kind(), content.name())
+}
+
+/// Returns the items that the targets select, with at most `per_name` of the latest ones for each name.
+fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, Refused> {
+    let all = &state.tables.trash;
+    let mut named = BTreeMap::<String, Vec<(ItemKey, &str)>>::new();
+    for (key, item) in all.iter().rev() {
+        let (kind, name) = (item.content.kind(), item.content.name());
+        let mut names = BTreeSet::from([item.content.target()]);
+        // A number always means an ID.
+        if name.parse::<u64>().is_err() {
+            names.extend([format!("{kind}:{name}"), name.strip_prefix("svc:").unwrap_or(name).into()]);
+        }
+        names.into_iter().for_each(|name| named.entry(name).or_default().push((*key, kind)));
+    }
+    let mut items = Items::new();
+    for target in targets.iter().collect::<BTreeSet<_>>() {
+        let whole = |deletion| (deletion, 0)..=(deletion, u64::MAX);
+        let ranges: Vec<_> = match (target.parse(), named.get(target)) {
+            (Ok(deletion), _) if all.range(whole(deletion)).next().is_some() => vec![whole(deletion)],
+            (_, Some(found)) if found.iter().any(|(_, kind)| *kind != found[0].1) => {
+                return Err(Refused::Conflict(format!(
+                    "several kinds of items have the name {target:?}: put node:, user: or svc: before it"
+                )));
+            }
+            (_, Some(found)) => found
+                .iter()
+                .take(per_name)
+                .map(|&(key, kind)| if kind == "user" { whole(key.0) } else { key..=key })
+                .collect(),
+            (_, None) => {
+                return Err(Refused::Missing(format!(
+                    "{target:?} is not in the trash: see \"quorumscale trash list\""
+                )));
+            }
+        };
+        items.extend(ranges.into_iter().flat_map(|range| all.range(range)).map(|(key, item)| (*key, item.clone())));
+    }
+    Ok(items)
+}
+
+fn restore(txn: &mut Transaction, items: &Items) -> Result<(), Refused> {
+    // Undoing the latest deletion first brings back the users and services that earlier items refer to.
+    let mut ordered: Vec<_> = items.iter().collect();
+    ordered.sort_by_key(|((deletion, _), _)| std::cmp::Reverse(*deletion));
+    let mut conflicts = Vec::new();
+    for (_, item) in ordered {
+        if let Err(reason) = restore_item(txn, &item.content) {
+            conflicts.push(format!("{}: {reason}", label(&item.content)));
+            if matches!(item.content, Deleted::User(_)) || conflicts.len() == MAX_LISTED {
+                break;
+            }
+        }
+    }
+    match conflicts.is_empty() {
+        true => Ok(()),
+        false => Err(Refused::Conflict(format!("nothing was restored; {}", conflicts.join("; ")))),
+    }
+}
+
+fn restore_item(txn: &mut Transaction, content: &Deleted) -> Result<(), Refused> {
+    for address in content.addresses() {
+        // An address outside the current ranges is fine, because existing nodes keep theirs too.
+        if txn.node_by_ip(address).is_some() || txn.service_by_ip(address).is_some() {
+            fixed_addresses::check_available(txn, address, None)?;
+        }
+    }
+    match content {
+        Deleted::User(user) => restore_user(txn, user),
+        Deleted::Node(deleted) => restore_node(txn, deleted),
+        Deleted::Service(service, approvals) => {
+            if txn.service_count() >= MAX_SERVICES {
+                return Err(ServiceConflict::TooMany.into());
+            }
+            services::check_name(txn, &service.name)?;
+            txn.put::<Services>(service.name.clone(), Service { version: txn.index(), ..service.clone() });
+            approvals.iter().for_each(|(node, approval)| restore_approval(txn, &service.name, *node, *approval));
+            Ok(())
+        }
+    }
+}
+
+fn restore_user(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
+    let is_local = user.provider_id.is_empty();
+    let collides = |other: &&Arc<User>| {
+        other.name == user.name && other.provider_id.is_empty() == is_local
+            || !is_local && (other.provider_id == user.provider_id || other.holds_provider_address(&user.email))
+    };
+    if let Some(other) = txn.users().find(collides) {
+        let remedy = if is_local { "rename or delete" } else { "delete" };
+        return Err(Refused::Conflict(format!(
+            "user {} now has that name or identity: {remedy} that user first",
+            other.id
+        )));
+    }
+    // These keys stopped working only because their user was missing.
+    for key in txn.api_keys().filter(|key| key.user == Some(user.id)).map(|key| key.id).collect::<Vec<_>>() {
+        keys::expire_api_key(txn, key)?;
+    }
+    txn.put::<Users>(user.id, user.clone());
+    Ok(())
+}
+
+fn restore_node(txn: &mut Transaction, deleted: &DeletedNode) -> Result<(), Refused> {
+    let DeletedNode { node, attributes, lock_key, signature, approvals } = deleted;
+    check_node(txn, node)?;
+    let (id, now) = (node.id, txn.now());
+    let auth_key = node.auth_key.filter(|key| txn.pre_auth_key(*key).is_some());
+    txn.put::<Nodes>(id, Node { auth_key, expired: node.is_expired(now), silent_in: None, ..node.clone() });
+    let mut attributes = attributes.clone();
+    attributes.retain(|_, attribute| attribute.expiry.is_none_or(|expiry| expiry > now));
+    if !attributes.is_empty() {
+        txn.put::<PostureAttributeTable>(id, attributes);
+    }
+    if let Some(key) = lock_key {
+        txn.put::<LockKeys>(id, *key);
+    }
+    if let Some(signature) = signature.as_ref().filter(|signature| txn.trusts_signer_of(signature)) {
+        txn.put::<NodeSignatures>(id, signature.clone());
+    }
+    approvals.iter().for_each(|(name, approval)| restore_approval(txn, name, id, *approval));
+    let checks = txn.tables.ssh_approvals.clone();
+    checks.range((id, NodeId(0))..=(id, NodeId(u64::MAX))).for_each(|(key, _)| txn.delete::<SshApprovals>(key));
+    Ok(())
+}
+
+fn check_node(txn: &Transaction, node: &Node) -> Result<(), Refused> {
+    let of_machine =
+        txn.nodes_of_machine(&node.machine_key).find(|other| node.wireguard.is_none() && other.owner == node.owner);
+    let problem = if let Some(other) = txn.node_by_key(&node.node_key).or(of_machine) {
+        format!(
+            "its machine has joined again as node {}: delete that node, restore node:{}, and log in again",
+            other.id, node.id
+        )
+    } else if let Some(other) = txn.node_by_name(&node.given_name) {
+        format!("node {} now has its name: rename that node first", other.id)
+    } else if let Owner::User(user) = node.owner
+        && txn.user(user).is_none()
+    {
+        format!("its user was deleted: restore user:{user} first")
+    } else {
+        return dns::check_name(txn, &node.given_name, None);
+    };
+    Err(Refused::Conflict(problem))
+}
+
+/// Restores an admin's decision about a host. The policy's approvals are evaluated again.
+fn restore_approval(txn: &mut Transaction, name: &ServiceName, node: NodeId, approval: HostApproval) {
+    let can_host = txn.node(node).is_some_and(|node| node.can_host_services()) && txn.service(name).is_some();
+    if can_host && approval != HostApproval::Auto && service_hosts::has_room_for(txn, name, node) {
+        service_hosts::set_approval(txn, name, node, Some(approval));
+    }
+}

@@ -1,0 +1,115 @@
+//! Adds deleted resources to the trash, and keeps it within its limits.
+
+use super::*;
+use crate::apply::{Transaction, audit, service_hosts};
+use crate::table::{Nodes, TrashItems, Users, stored_value};
+use std::collections::VecDeque;
+
+/// Nodes that one caller deletes with shorter pauses form one deletion. The API has no bulk request, so this is what
+/// scripts, Terraform and the console do.
+const BULK_PAUSE: Duration = Duration::from_secs(2);
+
+/// Keeps the resources that a command has deleted.
+pub(crate) fn capture(txn: &mut Transaction, proposal: &Proposal) {
+    // An import brings its own IDs, so a restored node could end up with another user.
+    if matches!(proposal.command, Command::Import { .. }) {
+        return clear(txn);
+    }
+    let deleted = deleted_by(txn, &proposal.command);
+    if deleted.is_empty() || limits(txn).retention.is_zero() {
+        return;
+    }
+    let origin = proposal.origin.as_ref();
+    let (by, actor) = origin.map(|origin| (audit::sanitize(&origin.by), origin.actor.clone())).unwrap_or_default();
+    let bulk = open_bulk(txn, &by).filter(|_| matches!(proposal.command, Command::DeleteNode { .. }));
+    let (deletion, first) = bulk.unwrap_or((txn.index(), 0));
+    for (position, content) in (first..).zip(deleted) {
+        let size = stored_value(&content).len() as u64;
+        let item = TrashItem { deleted: txn.now(), by: by.clone(), actor: actor.clone(), size, content };
+        txn.put::<TrashItems>((deletion, position), item);
+    }
+    evict(txn);
+}
+
+/// Returns the next key in the deletion that this caller is still adding nodes to.
+fn open_bulk(txn: &Transaction, by: &str) -> Option<ItemKey> {
+    let ((deletion, position), last) = txn.tables.trash.get_max()?;
+    let has_only_nodes = matches!(txn.tables.trash.get(&(*deletion, 0))?.content, Deleted::Node(_));
+    (has_only_nodes && last.by == by && txn.now() < last.deleted + BULK_PAUSE).then_some((*deletion, position + 1))
+}
+
+fn deleted_by(txn: &Transaction, command: &Command) -> Vec<Deleted> {
+    let users = txn.touched().users.iter().filter(|id| txn.user(**id).is_none());
+    let users = users.filter_map(|id| txn.record_before::<Users>(id)).map(|user| Deleted::User(User::clone(&user)));
+    let nodes = txn.touched().nodes.iter().filter(|id| txn.node(**id).is_none());
+    let nodes = nodes.filter_map(|id| txn.record_before::<Nodes>(id)).filter(|node| !node.ephemeral && !node.ingress);
+    let service = match command {
+        Command::EditServices { edit: ServiceEdit::Delete { name, .. } } => txn.before().service(name).map(|service| {
+            Deleted::Service(
+                Service::clone(service),
+                service_hosts::approvals_of(txn.before(), name).into_iter().collect(),
+            )
+        }),
+        _ => None,
+    };
+    users.chain(nodes.map(|node| copy_node(txn.before(), &node))).chain(service).collect()
+}
+
+fn copy_node(before: &State, node: &Node) -> Deleted {
+    let approval = |name: &ServiceName| Some((name.clone(), before.host_approval(name, node.id)?));
+    Deleted::Node(Box::new(DeletedNode {
+        node: node.clone(),
+        attributes: before.posture_attributes(node.id).map(|(name, value)| (name.clone(), value.clone())).collect(),
+        lock_key: before.lock_key(node.id),
+        signature: before.node_signature(node.id).cloned(),
+        approvals: before.services_deciding_on(node.id).filter_map(approval).collect(),
+    }))
+}
+
+pub(super) fn clear(txn: &mut Transaction) {
+    txn.tables.trash.clone().keys().for_each(|key| txn.delete::<TrashItems>(key));
+}
+
+/// Purges the oldest items of the callers who use the most space, so that no one can push out another's mistake.
+pub(super) fn evict(txn: &mut Transaction) {
+    let max_bytes = limits(txn).max_bytes;
+    if txn.indexes.trash.bytes <= max_bytes {
+        return;
+    }
+    let all = txn.tables.trash.clone();
+    let mut items: Vec<_> = all.iter().collect();
+    // A user is the first item of a deletion, and their nodes cannot be restored without them.
+    items.sort_by_key(|((deletion, position), _)| (*deletion, *position == 0));
+    let mut shares = BTreeMap::<_, (u64, VecDeque<_>)>::new();
+    for (key, item) in items {
+        let (bytes, queue) = shares.entry(&item.actor).or_default();
+        *bytes += item.size;
+        queue.push_back((key, item.size));
+    }
+    // The headroom keeps a full trash from being scanned for every deletion.
+    while txn.indexes.trash.bytes > max_bytes - max_bytes / 32
+        && let Some((bytes, queue)) = shares.values_mut().max_by_key(|(bytes, _)| *bytes)
+        && let Some((key, size)) = queue.pop_front()
+    {
+        *bytes -= size;
+        txn.delete::<TrashItems>(key);
+    }
+}
+
+pub(crate) fn next_due(state: &State) -> Option<Time> {
+    state.tables.trash.get_min().map(|(_, oldest)| expiry(state, oldest))
+}
+
+pub(crate) fn expire(txn: &mut Transaction) {
+    while let Some((key, _)) = txn.tables.trash.get_min().filter(|(_, item)| expiry(txn, item) <= txn.now()).cloned() {
+        txn.delete::<TrashItems>(&key);
+    }
+}
+
+/// Corrects the items that were deleted while cluster time was ahead.
+pub(crate) fn rewind(txn: &mut Transaction) {
+    let now = txn.now();
+    for (key, item) in txn.tables.trash.clone().iter().filter(|(_, item)| item.deleted > now) {
+        txn.put::<TrashItems>(*key, TrashItem { deleted: now, ..TrashItem::clone(item) });
+    }
+}
