@@ -233,6 +233,8 @@ unix_socket_permission: "0770"
 #     interval: 24h
 #     # The number of backups to keep.
 #     keep: 7
+#     # Also archives the changes between scheduled backups, for point-in-time recovery.
+#     continuous: true
 #     s3:
 #       # The bucket and prefix for backups in S3-compatible storage, such as s3://backups/tailnet.
 #       # Default: none.
@@ -242,6 +244,10 @@ unix_socket_permission: "0770"
 #       endpoint: https://minio.example.com
 #       # The region of the bucket. Default: us-east-1.
 #       region: us-east-1
+#       # Whether requests name the bucket in the path or in the host name (virtual).
+#       addressing_style: auto
+#       # Uses the IAM role of each replica's pod, container or instance instead of an access key.
+#       use_role: false
 #       # The access key ID for the bucket. Default: none.
 #       access_key_id: quorumscale
 #       # The secret access key for the bucket. Default: none.
@@ -522,3 +528,9 @@ tuning:
 #   # The Headscale version whose "-o json" format to use: 0.29 or 0.30. The 0.29 format has
 #   # snake_case field names, and numeric IDs and timestamps.
 #   json_as_of: 0.30
+
+# trash:
+#   # How long deleted nodes, users and services can be restored. 0 empties and disables the trash.
+#   retention: 30d
+#   # The size of the trash in MiB, at most 1024. Beyond it, the oldest items are purged early.
+#   max_size_mib: 32

@@ -146,7 +146,7 @@ async fn public_address_applies_to_connected_nodes() {
 async fn only_targets_see_the_listed_groups() {
     const WHOIS: &[&str] = &["whois", "--json", "100.64.0.1"];
     let (cluster, laptop) = (Cluster::start(1).await, Tailscaled::start().await);
-    laptop.join(&cluster.url(1), "laptop", &cluster.create_user(1, "alice"), &[]);
+    laptop.join(&cluster.url(1), "laptop", &cluster.key_of_new_user("alice"), &[]);
     let policy = r#"{"tagOwners": {"tag:db": []}, "groups": {"group:dev": ["alice@"], "group:ops": ["alice@"]},
         "nodeAttrs": [{"target": ["tag:db"], "app": {"tailscale.com/visible-groups": [{"groups": ["*"]}]}}]}"#;
     cluster.set_policy(1, policy);

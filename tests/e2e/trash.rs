@@ -18,10 +18,10 @@ async fn restored_node_carries_traffic_without_a_login() {
     router.join(
         &cluster.url(follower),
         "router",
-        &cluster.create_user(1, "alice"),
+        &cluster.key_of_new_user("alice"),
         &["--advertise-routes=10.1.0.0/24"],
     );
-    laptop.join(&cluster.url(follower), "laptop", &cluster.create_user(1, "bob"), &[]);
+    laptop.join(&cluster.url(follower), "laptop", &cluster.key_of_new_user("bob"), &[]);
     cluster.cli(1, "nodes approve-routes -i 1 --routes 10.1.0.0/24");
     cluster.set_policy(
         1,
@@ -65,7 +65,7 @@ async fn services_are_restored_until_they_are_purged() {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_undoes_a_deletion() {
     let (cluster, browser) = (Cluster::start(1).await, Chromium::start().await);
-    cluster.create_user(1, "alice");
+    cluster.key_of_new_user("alice");
     browser.visit(cluster.cli(1, "console --role admin").lines().next().unwrap()).await;
     browser.until("document.querySelector('main h1')", TIMEOUT).await;
     browser.visit(&format!("{}/console/#/users", cluster.url(1))).await;

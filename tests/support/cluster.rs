@@ -404,6 +404,11 @@ impl Cluster {
         user["id"].as_str().expect("an id").into()
     }
 
+    /// Creates a user, and returns an auth key of theirs.
+    pub fn key_of_new_user(&self, name: &str) -> String {
+        self.cli(1, &format!("preauthkeys create --user {}", self.create_user(1, name)))
+    }
+
     // ---- Members ----
 
     pub async fn add(&self, via: u64, id: u64) {

@@ -393,8 +393,10 @@ Available Commands:
   reject           Reject a node that is waiting for device approval
   reject-routes    Reject advertised routes, or withdraw their approval
   rename           Rename a node
+  restore          Restore a deleted node from the trash, by its name or ID
   set-ip           Change a node's IPv4 address, IPv6 address or both
   set-owner        Transfer a node to another user
+  stranded         List the clients that have to log in again after the cluster was restored from a backup
   tag              Replace a node's tags
   update-client    Update the Tailscale client on one node, or on many in batches
   wireguard-config Print the client keys and addresses to configure on a WireGuard peer

@@ -180,10 +180,10 @@ fn users_destroy_asks_for_confirmation() {
     let fake = users();
     let output = call("users destroy -i 2").with_input("n\n").at(&fake);
     assert_eq!(output, Output { code: 0, out: "User not destroyed\n".into(), err: question.into() });
-    assert_eq!(fake.requests().len(), 1);
+    assert_eq!(fake.requests().len(), 2, "only the user and the preview are requested");
     let output = call("users destroy -i 2").with_input("YES\n").at(&fake);
     assert_eq!(output, Output { code: 0, out: "User destroyed\n".into(), err: question.into() });
-    assert_eq!(fake.requests()[2].line, "DELETE /api/v1/user/2");
+    assert_eq!(fake.requests()[4].line, "DELETE /api/v1/user/2");
     assert_eq!(call("users destroy -i 2 --force").at(&fake), prints("User destroyed\n"));
     assert_eq!(call("users destroy -i 2 --force -o json").at(&fake), prints("{}\n"));
 }
@@ -483,7 +483,7 @@ fn nodes_delete_asks_for_confirmation() {
     assert_eq!(output, Output { code: 0, out: "Node not deleted\n".into(), err: question.into() });
     assert_eq!(call("nodes del -i 3 --force").at(&fake), prints("Node deleted\n"));
     let lines: Vec<String> = fake.requests().into_iter().map(|received| received.line).collect();
-    assert_eq!(lines, ["GET /api/v1/node/3", "GET /api/v1/node/3", "DELETE /api/v1/node/3"]);
+    assert_eq!(lines, ["GET /api/v1/node/3", "POST /api/v1/impact", "GET /api/v1/node/3", "DELETE /api/v1/node/3"]);
 }
 
 #[test]

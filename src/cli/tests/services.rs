@@ -94,5 +94,5 @@ fn commands_use_their_routes() {
     let fake = Fake::responding(500, "");
     let declined = call("services delete web").with_input("n\n").at(&fake);
     assert!(declined.code == 1 && declined.err.contains("nothing was changed"), "{}", declined.err);
-    assert!(fake.requests().is_empty());
+    assert_eq!(fake.requests().len(), 1, "only the preview is requested");
 }

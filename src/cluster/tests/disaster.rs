@@ -26,7 +26,9 @@ fn encryption_key() -> EncryptionKey {
 /// Returns the hashes of the records that a restored cluster must have unchanged.
 fn hashes(contents: &backup::Contents) -> Vec<(String, String)> {
     let own = ["clock", "server_keys", "replicas", "incarnations", "outcomes", "sessions"];
-    let kinds = contents.kinds.iter().filter(|kind| !own.contains(&kind.name.as_str()));
+    let changed_by_restore = ["counters", "requests", "audit", "clock_history", "restoration"];
+    let kinds =
+        contents.kinds.iter().filter(|kind| !own.iter().chain(&changed_by_restore).any(|name| *name == kind.name));
     kinds.map(|kind| (kind.name.clone(), kind.hash.clone())).collect()
 }
 

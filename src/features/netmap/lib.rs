@@ -170,6 +170,12 @@ impl Hub {
         Self::start_with(environment, stream::KEEP_ALIVE)
     }
 
+    /// Returns the relay map that every client receives.
+    #[doc(hidden)]
+    pub fn relay_map(&self) -> Arc<serde_json::value::RawValue> {
+        self.inner.renderer.relay_map(&self.inner.cluster.view())
+    }
+
     /// Returns how nodes get certificates for their names.
     pub fn certificates(&self) -> Certificates {
         self.inner.renderer.certificates()

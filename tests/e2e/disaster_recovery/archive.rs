@@ -15,7 +15,12 @@ async fn directory_restores_any_time_and_reports_damage() {
     let machines = Machines::new().await;
     let _server = machines.set_up(1, "setup", READY).await;
     let (directory, key) = (machines.file("backups", None), machines.file("key", Some(KEY)));
-    machines.ok(1, &format!("settings set cluster.backup.directory {directory} cluster.backup.key --file {key} cluster.backup.interval 6m"));
+    machines.ok(
+        1,
+        &format!(
+            "settings set cluster.backup.directory {directory} cluster.backup.key {KEY} cluster.backup.interval 6m"
+        ),
+    );
     next_backup(&machines, 1, &Value::Null).await;
     machines.ok(1, "users create alice");
     passes_now(&machines, "recoverable_time").await;
@@ -42,7 +47,7 @@ async fn directory_restores_any_time_and_reports_damage() {
     let error = machines.fails(2, &inspect);
     let (_, intact) = error.trim().rsplit_once("--until ").expect(&error);
     assert!(!machines.ok(2, &format!("{inspect} --until {intact}")).contains("trash"));
-    fails_with(&machines, 1, "is damaged").await;
+    eventually("the damage is reported", TIMEOUT, || machines.ok(1, "cluster status").contains("is damaged")).await;
     eventually("a new chain starts", TIMEOUT, || files().len() > stored.len()).await;
     passes_now(&machines, "recoverable_time").await;
     assert!(machines.ok(2, &inspect).contains("trash"));

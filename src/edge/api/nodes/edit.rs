@@ -63,7 +63,8 @@ pub async fn set_routes(options: &Options, ctx: WriteContext, id: NodeId, routes
     if options.cluster.view_for_write(|view| view.node(id).is_some()).await?.node(id).is_none() {
         return Err(ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()));
     }
-    let routes = routes::parse(routes).map_err(|error| ApiError::bad_request("parsing route").because(error))?;
+    let routes =
+        routes::parse_as_written(routes).map_err(|error| ApiError::bad_request("parsing route").because(error))?;
     apply(options, ctx, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
 }
 

@@ -35,6 +35,11 @@ pub fn parse(texts: &[String]) -> Result<BTreeSet<IpNet>, RouteError> {
     Ok(routes)
 }
 
+/// Parses a set of routes without adding the second exit route.
+pub fn parse_as_written(texts: &[String]) -> Result<BTreeSet<IpNet>, RouteError> {
+    texts.iter().map(|text| parse_one(text)).collect()
+}
+
 fn default_route(zero: IpAddr) -> IpNet {
     IpNet::new_assert(zero, 0)
 }

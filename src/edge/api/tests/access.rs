@@ -58,7 +58,7 @@ async fn auditor_key_reads_everything_but_secrets() {
     let network = Network::new().await;
     let before = network.world.cluster.view().state_hash().clone();
     for Operation { method, path, id, .. } in operations() {
-        let is_query = ["signOut", "checkPolicy", "testPolicy"].contains(&id)
+        let is_query = ["signOut", "checkPolicy", "testPolicy", "previewImpact"].contains(&id)
             || path.starts_with("/policy/explain")
             || path == "/policy/compare";
         let path = example(path);

@@ -133,7 +133,7 @@ impl MapHandler {
         drop(view);
         if is_stranded {
             let permit = self.streams.enter(peer.machine_key).ok_or(MapError::TooManyStreams)?;
-            return Ok(Box::pin(super::stranded::respond(&self.cluster, peer, request, permit)).await);
+            return Ok(Box::pin(super::stranded::respond(self, peer, request, permit)).await);
         }
         // A node without access still gets a map, from which its client learns to log in or to wait for approval.
         let node = node.filter(|node| is_ours(node)).ok_or(MapError::NotFound)?;

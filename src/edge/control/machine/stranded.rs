@@ -2,11 +2,11 @@
 //! telling its user.
 
 use super::ClientMachine;
+use super::map::MapHandler;
 use super::stream_limiter::StreamPermit;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use futures::{StreamExt, stream};
-use quorumscale_cluster::Cluster;
 use quorumscale_state::FeatureEdit;
 use quorumscale_state::restoration::{self, RestorationEdit, StrandedClient};
 use quorumscale_tailcfg::MapRequest;
@@ -20,7 +20,7 @@ const MAX_TEXT: usize = 64;
 const WARNING: &str = "The control server was restored from a backup, and doesn't have this login. Log in again.";
 
 pub(super) async fn respond(
-    cluster: &Cluster,
+    MapHandler { cluster, hub, .. }: &MapHandler,
     peer: &ClientMachine,
     request: MapRequest,
     permit: StreamPermit,
@@ -35,7 +35,8 @@ pub(super) async fn respond(
             cluster.edit(Default::default(), FeatureEdit::Restoration(RestorationEdit::ReportStranded(client))).await;
     }
     let node = json!({"Key": request.node_key.to_string(), "KeyExpiry": "2000-01-01T00:00:00Z", "Expired": true});
-    let message = json!({"Node": node, "Health": [WARNING]}).to_string();
+    // A client whose home relay disappears from its map may not reconnect to it after the login.
+    let message = json!({"Node": node, "DERPMap": *hub.relay_map(), "Health": [WARNING]}).to_string();
     let pause = stream::once(tokio::time::sleep(PAUSE)).filter_map(move |()| {
         let _held = &permit;
         std::future::ready(None)

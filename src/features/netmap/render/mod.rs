@@ -168,6 +168,10 @@ impl Renderer {
         Some(RenderContext { state, viewer, policy, options, has_access, publishes })
     }
 
+    pub fn relay_map(&self, state: &Arc<State>) -> Json {
+        self.derp_maps.get(state, self.policies.in_force(state).options())
+    }
+
     fn features(&self, state: &State, options: &Arc<NetworkOptions>) -> Features {
         let ClientSettings { taildrop, auto_update, .. } = **self.settings.load();
         let certificates = self.certificates() != Certificates::Nowhere;
