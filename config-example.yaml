@@ -534,3 +534,29 @@ tuning:
 #   retention: 30d
 #   # The size of the trash in MiB, at most 1024. Beyond it, the oldest items are purged early.
 #   max_size_mib: 32
+
+# users:
+#   # Requires an admin to approve each new user from an identity provider.
+#   approval: false
+#   # Requires an authenticator app for everyone who signs in with a password.
+#   require_second_factor: false
+
+# access_requests:
+#   # The groups in the policy that users can ask to join. Default: none.
+#   groups: ["group:oncall"]
+#   # The longest membership that a user can request.
+#   max_duration: 1d
+
+# smtp:
+#   # The mail server for invitations and notifications. Default: none.
+#   host: smtp.example.com
+#   # The port of the mail server, which depends on smtp.security. Default: 587, 465 or 25.
+#   port: 587
+#   # How the connection to the mail server is encrypted.
+#   security: starttls
+#   # The user name at the mail server. Default: none.
+#   username: quorumscale
+#   # The password at the mail server. Default: none.
+#   password: a-secret
+#   # The address that email is sent from. Default: none.
+#   from: vpn@example.com

@@ -18,6 +18,7 @@
 //! | | `jwt` | Signs and verifies tokens, and caches issuers' keys |
 //! | | `s3` | A client for S3-compatible storage |
 //! | | `local_api` | A client for `tailscaled`'s LocalAPI |
+//! | | `scim` | SCIM schemas, filters and patches |
 //! | `tailnet` | [`state`] | The replicated state and the commands that change it; no I/O |
 //! | | [`policy`] | Which nodes can reach which, and the warnings that they show; no I/O |
 //! | | `inventory` | Searches, sorts and counts nodes; no I/O |
@@ -29,6 +30,7 @@
 //! | | [`netmap`] | Renders network maps and streams them to clients |
 //! | | [`settings`] | Tailnet-wide settings that the cluster stores |
 //! | | [`oidc`] | Login through identity providers |
+//! | | `accounts` | Passwords, authenticator apps, passkeys and email |
 //! | | `controllers` | Background tasks: expiry, automatic approvals, probes and cluster events |
 //! | | `client_access` | The virtual IP address, and probes of the other replicas |
 //! | | `certificates` | The server's TLS certificate and ACME |

@@ -107,6 +107,10 @@ pub(super) enum Command {
     Lock(super::lock::Group),
     /// Restore or erase deleted nodes, users and services
     Trash(super::trash::Group),
+    /// Decide requests for temporary access
+    Access(super::access::Group),
+    /// Let an identity provider provision users and groups
+    Scim(super::scim::Group),
     /// List, approve or reject pending logins and SSH checks
     Auth(auth::Group),
     /// Manage the access policy
@@ -170,6 +174,8 @@ impl Command {
             Self::Services(_) => "services",
             Self::Funnel(_) => "funnel",
             Self::Trash(_) => "trash",
+            Self::Access(_) => "access",
+            Self::Scim(_) => "scim",
             Self::Lock(_) => "lock",
             Self::Auth(_) => "auth",
             Self::Policy(_) => "policy",

@@ -10,6 +10,15 @@ pub(super) enum Identifier<Id = u64> {
     Name(String),
 }
 
+impl std::fmt::Display for Identifier {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Id(id) => id.fmt(f),
+            Self::Name(name) => name.fmt(f),
+        }
+    }
+}
+
 /// Parses a name or a non-negative ID.
 pub(super) fn parse(text: &str) -> Result<Identifier, ParseError> {
     parse_with(text, go_format::uint)

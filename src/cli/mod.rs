@@ -14,6 +14,7 @@
 //! | `client/` | the client for the REST API, and the choice of a server |
 //! | other files | one group of commands each |
 
+mod access;
 mod addresses;
 mod apikeys;
 mod args;
@@ -55,6 +56,7 @@ mod recordings;
 mod reference;
 mod relative_time;
 mod s3;
+mod scim;
 mod server;
 mod services;
 mod settings;
@@ -175,6 +177,10 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Nodes(group) => nodes::run(context, group).await,
         Command::Services(group) => services::run(context, group).await,
         Command::Trash(group) => trash::run(context, group).await,
+        Command::Access(group) => {
+            access::run(context, group).await.map_err(|error| error.suggest_upgrade("access requests"))
+        }
+        Command::Scim(group) => scim::run(context, group).await.map_err(|error| error.suggest_upgrade("SCIM")),
         Command::Lock(group) => lock::run(context, group).await,
         Command::Auth(group) => auth::run(context, group).await,
         Command::Recordings(group) => recordings::run(context, group).await,

@@ -2,6 +2,7 @@
 
 mod filter;
 mod lookup;
+mod people;
 
 pub(super) use lookup::{explain_unknown, id_of, preferred_id};
 
@@ -45,7 +46,7 @@ enum Command {
     #[command(visible_alias = "suspend")]
     Disable(Selector),
     /// Re-enable a user who was disabled by an admin or the identity provider
-    #[command(visible_alias = "restore")]
+    #[command(visible_aliases = ["restore", "approve"])]
     Enable(Selector),
     /// List each user's role, status and identity provider groups
     #[command(visible_alias = "groups")]
@@ -57,6 +58,8 @@ enum Command {
         #[command(flatten)]
         selector: Selector,
     },
+    #[command(flatten)]
+    People(people::Command),
 }
 
 #[derive(Debug, Args)]
@@ -107,6 +110,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Rename(args) => rename(context, args).await,
         Command::Disable(selector) => disable(context, &selector).await,
         Command::Enable(selector) => enable(context, &selector).await,
+        Command::People(command) => {
+            people::run(context, command).await.map_err(|error| error.suggest_upgrade("this command"))
+        }
         Command::Roles => roles(context).await,
         Command::SetRole { role, selector } => set_role(context, &selector, &role).await,
     }

@@ -328,7 +328,7 @@ impl Reader {
     pub(super) fn problem(&mut self, key: &str, value: &str, reason: impl Display) {
         let name = self.name(key);
         // Never echo a secret, even an invalid one.
-        let is_secret = ["secret", "api_key", "backup.key", "secret_access_key", "hmac_key", "pass"]
+        let is_secret = ["secret", "api_key", "backup.key", "secret_access_key", "hmac_key", "pass", "password"]
             .iter()
             .any(|end| key.ends_with(end));
         let value = if is_secret && !value.is_empty() { "(redacted)" } else { value };

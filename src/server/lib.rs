@@ -23,6 +23,7 @@ mod sockets;
 mod startup_files;
 mod stateful_set;
 mod tls_files;
+mod user_approval;
 
 use futures::future::LocalBoxFuture;
 use quorumscale_certificates::acme;
@@ -212,6 +213,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     }
     spawn_cancellable(&stop, quorumscale_oidc::report_providers(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, backup_settings::follow_retention(cluster.clone(), settings.clone()));
+    spawn_cancellable(&stop, user_approval::follow(cluster.clone(), settings.clone()));
     spawn_until(&stop, gauges::run(cluster.clone(), stop.clone()));
     spawn_until(
         &stop,

@@ -28,12 +28,13 @@ pub const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const VIEWPORTS: [(&str, u32, u32, &str); 3] =
     [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
 
-pub const PAGES: [(&str, &str); 22] = [
+pub const PAGES: [(&str, &str); 23] = [
     ("overview", "#/"),
     ("machines", "#/machines"),
     ("machine", "#/machines/1"),
     ("services", "#/services"),
     ("trash", "#/trash"),
+    ("account", "#/account"),
     ("approve", "#/approve"),
     ("add", "#/add"),
     ("policy", "#/policy"),
@@ -54,7 +55,7 @@ pub const PAGES: [(&str, &str); 22] = [
 ];
 
 /// Opens the console and signs in with the given role.
-async fn signed_in(cluster: &Cluster, replica: u64, role: &str) -> Chromium {
+pub async fn signed_in(cluster: &Cluster, replica: u64, role: &str) -> Chromium {
     let link = cluster.ok(replica, &["console", "--role", role, "--owner", "alice"]);
     let browser = Chromium::start().await;
     browser.resize(1280, 800).await;

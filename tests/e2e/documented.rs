@@ -262,6 +262,11 @@ async fn operations() {
 async fn backups() {
     let mut cluster = Cluster::start(3).await;
     let mut page = Page::open("docs/guides/backups.md").with(&cluster);
+    machines(&cluster, &cluster.create_user(1, "alice")).await;
+    cluster.create_user(1, "bob");
+    for deletion in ["nodes delete -i 1", "nodes delete -i 2", "users destroy -i 2"] {
+        cluster.cli(1, &format!("{deletion} --force"));
+    }
     let path = |name: &str| cluster.dir().join(name).display().to_string();
     for (word, value) in [
         ("FILE", path("first.snapshot")),
@@ -503,6 +508,11 @@ async fn command_reference() {
     page.run_until("quorumscale funnel enable").await;
     page.skip_mention("quorumscale funnel enable").await;
     page.skip_mention("quorumscale funnel enable --wait 0").await;
+    page.run_until("quorumscale access list").await;
+    cluster.set_policy(1, super::people::POLICY);
+    page.fill("42", &super::people::Person::invite(&cluster, "erin").await.request_access(&cluster, "1h").await);
+    page.run_until("quorumscale scim connect").await;
+    cluster.set_policy(1, POLICY);
     page.run_until("quorumscale auth register").await;
     let pending = Machine::new("waits").register(cluster.address(1), &server_key(&cluster.url(1)).await, "").await;
     page.fill("KEY", pending.expect("a response").auth_url().rsplit('/').next().expect("an auth ID"));
@@ -527,6 +537,15 @@ async fn command_reference() {
     cluster.healthy().await;
     headscale(&page, &cluster);
     page.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn accounts_and_scim() {
+    let cluster = Cluster::start(1).await;
+    cluster.create_user(1, "robert");
+    for name in ["docs/guides/accounts.md", "docs/guides/scim.md"] {
+        Page::open(name).with(&cluster).finish().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -47,6 +47,7 @@ mod oidc_groups;
 mod online;
 mod operations;
 mod outage;
+mod people;
 mod pings;
 mod policy;
 mod posture;

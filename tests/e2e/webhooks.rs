@@ -141,8 +141,8 @@ async fn changes_apply_to_the_next_request() {
     cluster.cli(1, "settings unset outbound.allowed_networks");
 
     let updated = cluster.run(1, &["webhooks", "update", "-i", "1", "-e", "userApproved,userDeleted"]);
-    assert!(String::from_utf8_lossy(&updated.stderr).contains("never sends userApproved"), "{updated:?}");
-    assert!(cluster.cli(1, "webhooks list").contains("userApproved (never sent)"));
+    assert!(updated.status.success(), "{updated:?}");
+    assert!(cluster.cli(1, "webhooks list").contains("userApproved"));
     cluster.refuses(1, "webhooks delete -i 1", "nothing was changed");
     cluster.cli(1, "webhooks delete -i 1 --force");
     assert_eq!(receiver.event("webhookDeleted").await["data"], Value::Null);

@@ -194,7 +194,7 @@ impl Chromium {
         self.devtools("Network.setBlockedURLs", json!({ "urls": [pattern] })).await;
     }
 
-    async fn devtools(&self, command: &str, parameters: Value) {
+    pub async fn devtools(&self, command: &str, parameters: Value) {
         self.command("POST", "/goog/cdp/execute", json!({ "cmd": command, "params": parameters })).await;
     }
 

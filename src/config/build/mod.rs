@@ -14,6 +14,7 @@ pub(super) mod general;
 mod limits;
 mod oidc;
 mod outbound;
+mod people;
 mod rfc2136;
 mod stateful_set;
 mod timing;
@@ -104,6 +105,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     general::check_external_policy(reader);
     general::check_id_token_subject(reader);
     general::check_trash(reader);
+    people::check(reader);
     config
 }
 

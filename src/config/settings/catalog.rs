@@ -48,6 +48,8 @@ pub const SECTIONS: &[Section] = &[
     Section { title: "Nodes", access: Access::Features, settings: &[
         Setting::new("devices.approval", Boolean, Value("false"),
             "Requires an admin to approve each new node before it has access."),
+        Setting::new("users.approval", Boolean, Value("false"),
+            "Requires an admin to approve each new user from an identity provider."),
         Setting::new("node.expiry", Expiry, Value("0"),
             "How long the key of a personal node is valid after a login, such as 90d. 0 disables expiry."),
         Setting::new("node.ephemeral.inactivity_timeout", Duration, Value("2m"),
@@ -134,6 +136,28 @@ pub const SECTIONS: &[Section] = &[
         Setting::new("oidc.roles.auditor", List, Unset,
             "The email addresses and groups that get the auditor role, with read-only access.")
             .replaces("console.viewers"),
+    ] },
+    Section { title: "Accounts", access: Access::Admin, settings: &[
+        Setting::new("users.require_second_factor", Boolean, Value("false"),
+            "Requires an authenticator app for everyone who signs in with a password."),
+        Setting::new("access_requests.groups", List, Unset,
+            "The groups in the policy that users can ask to join."),
+        Setting::new("access_requests.max_duration", Expiry, Value("1d"),
+            "The longest membership that a user can request."),
+    ] },
+    Section { title: "Email", access: Access::Admin, settings: &[
+        Setting::new("smtp.host", Text, Unset,
+            "The mail server for invitations and notifications."),
+        Setting::new("smtp.port", Number, Derived("587, 465 or 25"),
+            "The port of the mail server, which depends on smtp.security."),
+        Setting::new("smtp.security", Choice(&["starttls", "tls", "none"]), Value("starttls"),
+            "How the connection to the mail server is encrypted."),
+        Setting::new("smtp.username", Text, Unset,
+            "The user name at the mail server."),
+        Setting::new("smtp.password", Secret, Unset,
+            "The password at the mail server."),
+        Setting::new("smtp.from", Text, Unset,
+            "The address that email is sent from."),
     ] },
     Section { title: "Relays and logs", access: Access::Admin, settings: &[
         Setting::new("derp.urls", List, Unset,

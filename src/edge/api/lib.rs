@@ -11,6 +11,7 @@
 //! | `openapi` | the OpenAPI document, generated from the operations |
 //! | [`types`] | the JSON objects that the server and the CLI share |
 //! | `users` | users and their roles |
+//! | [`people`], [`scim`] | built-in accounts, access requests, offboarding and provisioning |
 //! | `keys` | API keys, auth keys and the signing key of ID tokens |
 //! | `nodes` | nodes, addresses, routes, client health and updates, pending logins and WireGuard peers |
 //! | `inbox` | the requests that need approval, and decisions about nodes and routes |
@@ -26,7 +27,8 @@
 //! | `v2` | Tailscale's API |
 //!
 //! Each topic lists its endpoints in an `operations` function. The router, the permission checks and the OpenAPI
-//! document are built from those lists. Only the event stream and the sign-in and token endpoints are routed separately.
+//! document are built from those lists. Only the event stream and the sign-in, token and SCIM endpoints are
+//! routed separately.
 //!
 //! - **Reads** are linearizable. With `?stale=true` or the header `X-Quorumscale-Stale: true`, they return this
 //!   replica's local state, which also works without a quorum.
@@ -52,8 +54,10 @@ mod keys;
 mod lock;
 mod nodes;
 mod openapi;
+pub mod people;
 mod policy;
 mod rest;
+pub mod scim;
 mod services;
 pub mod stranded;
 mod tailnet;
@@ -141,6 +145,8 @@ pub fn authenticated(options: Options) -> Router {
         .fold(openapi::router(), Router::merge)
         .merge(v2::oauth::router(authenticator.clone()))
         .merge(v2::token_exchange::router(authenticator.clone(), &options))
+        .merge(people::sign_in::router(options.clone()))
+        .merge(scim::endpoint::router(options.clone()))
         .merge(console::router(options.clone(), authenticator))
 }
 
@@ -165,6 +171,13 @@ fn operations() -> Vec<Operation> {
     let groups = [
         group(users::operations(), ReadUsers, Administer),
         admin(users::roles::operations()),
+        group(people::account::operations(), OwnAccount, OwnAccount),
+        group(people::logins::operations(), OwnAccount, OwnAccount),
+        group(people::reachable::operations(), OwnAccount, OwnAccount),
+        group(people::invites::operations(), InviteUsers, InviteUsers),
+        group(people::access::operations(), ReadTailnet, ManageAccess),
+        group(people::lifecycle::operations(), ReadTailnet, ManageAccess),
+        group(scim::operations(), ReadTailnet, ManageAccess),
         group(preauthkeys::operations(), ReadAuthKeys, ManageAuthKeys),
         admin(apikeys::operations()),
         admin(keys::id_tokens::operations()),

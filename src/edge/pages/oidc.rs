@@ -14,13 +14,15 @@ use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use quorumscale_oidc::LoginRedirect;
 use quorumscale_oidc::{
     AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, RegisteredMachine,
 };
+use quorumscale_state::people::accounts;
 use quorumscale_state::{AuthId, Refused};
 use quorumscale_web::ClientIp;
 use quorumscale_web::error::{self, error_page};
-use quorumscale_web::page::Page;
+use quorumscale_web::page::{Page, escape};
 use std::sync::Arc;
 
 /// The maximum size of the confirmation form, whose only field has a few hundred bytes.
@@ -37,26 +39,56 @@ pub fn routes() -> Router<Arc<Options>> {
 
 /// Returns the console's sign-in route. If no provider is configured, it explains the other ways to sign in.
 pub fn console_routes() -> Router<Arc<Options>> {
-    Router::new().route("/console/login", get(sign_in))
+    Router::new().route("/console/login", get(sign_in)).route("/console/login/test", get(test_login))
 }
 
 /// Redirects to the provider, or shows a choice if there are several. Returns `None` if no provider is configured or
 /// none has been discovered yet.
 pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
     let oidc = options.oidc.get()?;
-    let redirects = oidc.begin(&purpose);
+    let has_accounts = options.has_console && accounts::all(&options.cluster.view()).next().is_some();
+    let built_in = match &purpose {
+        LoginPurpose::Registration(id) | LoginPurpose::SshSession(id) if has_accounts => {
+            Some(format!("/console/#/approve/{id}"))
+        }
+        _ => None,
+    };
+    choose(&oidc.begin(&purpose), oidc.has_several_providers(), built_in)
+}
+
+/// `built_in` is the page for users with a built-in account.
+fn choose(redirects: &[LoginRedirect], has_several: bool, built_in: Option<String>) -> Option<Response> {
     let first = redirects.first()?;
-    let mut response = if oidc.has_several_providers() {
+    let mut response = if has_several || built_in.is_some() {
         let page = Page::new("Log in", "Choose how to log in");
-        redirects
+        let page = redirects
             .iter()
-            .fold(page, |page, entry| page.action(&entry.location, &format!("Log in with {}", entry.provider)))
+            .fold(page, |page, entry| page.action(&entry.location, &format!("Log in with {}", entry.provider)));
+        built_in
+            .iter()
+            .fold(page, |page, target| page.action(target, "Log in with a passkey or password"))
             .into_response()
     } else {
         redirect_to(&first.location)?
     };
     redirects.iter().for_each(|entry| set_cookie(&mut response, &entry.cookie));
     Some(response)
+}
+
+async fn test_login(State(options): State<Arc<Options>>) -> Response {
+    const UNAVAILABLE: &str =
+        "No identity provider can be reached. Check oidc.issuer and the server's log, then reload.";
+    let response = options.oidc.get().and_then(|oidc| choose(&oidc.begin_test(), oidc.has_several_providers(), None));
+    response.unwrap_or_else(|| error_page(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE))
+}
+
+fn test_report(rows: &[(&str, String)]) -> Response {
+    let row = |(name, value): &(&str, String)| {
+        format!("<dt>{name}</dt><dd><bdi>{}</bdi></dd>", escape(if value.is_empty() { "none" } else { value }))
+    };
+    let page =
+        Page::new("Test login", "Test login").html(&format!("<dl>{}</dl>", rows.iter().map(row).collect::<String>()));
+    page.note("No user was created or changed. You can close this page.").into_response()
 }
 
 /// Returns a 302 redirect, or `None` if `location` is not a valid header value.
@@ -123,6 +155,9 @@ async fn callback(
         cookies: &cookies(&headers),
         ip,
     };
+    if let Some(test) = oidc.finish_test(&params).await.transpose() {
+        return test.map_or_else(|error| console_refusal(&error), |rows| test_report(&rows));
+    }
     match oidc.finish(&params).await {
         Ok(CallbackOutcome::Confirm(confirmation)) => {
             let id = &confirmation.login.id;

@@ -21,7 +21,7 @@ pub enum AccessDenied {
         kib = MAX_GROUP_BYTES >> 10
     )]
     TooManyGroups(usize),
-    #[error("an administrator has disabled your account on this network")]
+    #[error("an administrator has disabled your account on this network, or has not approved it yet")]
     Suspended,
     #[error("your email address is not verified: verify it with your identity provider, then log in again")]
     UnverifiedEmail,

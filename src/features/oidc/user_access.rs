@@ -53,7 +53,12 @@ pub(super) fn stored_role(rules: &Oidc, user: &User) -> Role {
 
 fn stored_groups(user: &User) -> BTreeSet<String> {
     let name = |group: &String| Some(group.strip_prefix("group:")?.rsplit_once('@')?.0.to_owned());
-    user.access.groups.iter().filter_map(name).collect()
+    user.access
+        .groups
+        .iter()
+        .filter(|group| !quorumscale_state::people::is_assigned_group(group))
+        .filter_map(name)
+        .collect()
 }
 
 /// An entry of a role list. An address never matches a group, because users can create groups at many providers.

@@ -16,6 +16,14 @@ pub(super) fn of(view: &State, check: VirtualIpCheck, before: &Config, after: &C
     let mut warnings = Vec::new();
     if after.server_url != before.server_url {
         warnings.extend(wrong_port(view, after));
+        let has_passkeys =
+            quorumscale_state::people::accounts::all(view).any(|(_, account)| !account.passkeys.is_empty());
+        if has_passkeys && after.server_url.host() != before.server_url.host() {
+            warnings.push(format!(
+                "existing passkeys only work at {}: change server_url back, or run \"users reset\"",
+                before.server_url
+            ));
+        }
         if view.node_count() > 0 {
             warnings.push(format!(
                 "existing nodes still use the URL that they logged in with. Keep {} reachable, or log them in again",

@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;
 use quorumscale_state::AlertKind::{self, *};
 use quorumscale_state::Unapproved::Pending;
+use quorumscale_state::people::access::{self, RequestStatus};
 use quorumscale_state::{
     Alert, AlertData, ConditionGroup, FeatureCommand, HostHealth, MAX_CONDITIONS, NodeId, State, Time,
 };
@@ -113,10 +114,14 @@ fn find(view: &State, kind: AlertKind, now: Time) -> Box<dyn Iterator<Item = Con
         ServiceHostNeedsApproval => {
             Box::new(view.unapproved_hosts(Pending).map(move |(service, node)| of_node(node, &[("service", service)])))
         }
-        // These are events rather than conditions.
-        ReplicaDown | ReplicaBack | QuorumLost | QuorumRestored | ClockCorrected | BackupFailed => {
-            Box::new(std::iter::empty())
+        AccessNeedsApproval => {
+            Box::new(access::requests(view).filter(|(_, it)| it.status == RequestStatus::Pending).map(|(user, it)| {
+                (it.id.to_string(), Alert::data(&[("user", &user.name), ("group", &it.group), ("reason", &it.reason)]))
+            }))
         }
+        // These are events rather than conditions.
+        ReplicaDown | ReplicaBack | QuorumLost | QuorumRestored | ClockCorrected | BackupFailed | UserNeedsApproval
+        | UserApproved => Box::new(std::iter::empty()),
     }
 }
 

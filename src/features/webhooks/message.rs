@@ -45,6 +45,9 @@ fn describe_alert(alert: &Alert, quote: fn(&str) -> String) -> String {
         RouteNeedsApproval => format!("Node {node} needs approval for route {}", field("route")),
         ExitNodeNeedsApproval => format!("Node {node} needs approval as an exit node"),
         ServiceHostNeedsApproval => format!("Node {node} needs approval as a host of {}", field("service")),
+        AccessNeedsApproval => format!("User {} requests access to {}", field("user"), field("group")),
+        UserNeedsApproval => format!("User {} needs approval", field("user")),
+        UserApproved => format!("User {} was approved", field("user")),
     }
 }
 

@@ -221,8 +221,12 @@ fn is_provider_group(group: &str) -> bool {
     group.rsplit_once('@').is_some_and(|(name, provider)| name != "group:" && super::is_provider_name(provider))
 }
 
-/// Returns whether a group has the form that Tailscale gives groups from SCIM: `group:NAME@DOMAIN`. A provider's name
-/// has no dots, so no user is in such a group.
+/// Returns whether one of a user's groups comes from an access request. Only those add to a group in the policy.
+pub(super) fn is_requested(group: &str) -> bool {
+    !group.contains('@')
+}
+
+/// Returns whether a group has the form of groups from SCIM: `group:NAME@DOMAIN`.
 pub(super) fn is_synced_group(group: &str) -> bool {
     let parts = group.strip_prefix("group:").and_then(|rest| rest.rsplit_once('@'));
     parts.is_some_and(|(name, domain)| !name.is_empty() && domain.contains('.'))

@@ -17,13 +17,12 @@ impl Policy {
             |user: Option<UserId>| matches!((owner, user), (Owner::User(owner), Some(user)) if *owner == user);
         let is_match = |approver: &Approver| match approver {
             Approver::User(token) => is_user(token.find(&tailnet.users).map(|policy_user| policy_user.id)),
-            Approver::Group(group) if !self.names.groups.contains_key(group) => tailnet
-                .users
-                .iter()
-                .any(|policy_user| is_user(Some(policy_user.id)) && policy_user.groups.contains(group)),
             Approver::Group(group) => {
-                let members = self.names.groups.get(group).into_iter().flatten();
-                members.into_iter().any(|token| is_user(token.find(&tailnet.users).map(|policy_user| policy_user.id)))
+                let members = self.names.groups.get(group);
+                let is_assigned =
+                    || tailnet.users.iter().any(|user| is_user(Some(user.id)) && user.groups.contains(group));
+                members.into_iter().flatten().any(|token| is_user(token.find(&tailnet.users).map(|user| user.id)))
+                    || ((members.is_none() || super::alias::is_requested(group)) && is_assigned())
             }
             Approver::Member => matches!(owner, Owner::User(_)),
             Approver::Tagged => matches!(owner, Owner::Tags(_)),

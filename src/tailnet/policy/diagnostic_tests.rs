@@ -86,7 +86,6 @@ fn entries_without_effect_get_one_warning() {
         (grant(r#""src": ["bob@", "bob@"], "dst": ["*"]"#), "user \"bob@\" does not exist"),
         (grant(r#""src": ["autogroup:shared"], "dst": ["*"]"#), "matches no users"),
         (grant(r#""src": ["*"], "dst": ["autogroup:it-admin"]"#), "matches no users"),
-        (grant(r#""src": ["group:ops@example.com"], "dst": ["*"]"#), "matches no users"),
         (grant(r#""src": ["*"]"#), "\"dst\" is empty"),
         (grant(r#""src": ["*"], "dst": ["*"], "via": ["tag:a"]"#), "\"via\" applies only to subnets"),
         (ssh(r#""users": ["autogroup:non-root"]"#), "matches no local account"),

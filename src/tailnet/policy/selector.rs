@@ -1,6 +1,7 @@
 //! Selectors: the yes-or-no properties of a node that a policy can test. Each is one bit of the node's class.
 
 use super::Policy;
+use super::alias::is_requested;
 use super::alias::{Alias, Names, domain_of};
 use super::bit_set::BitSet;
 use super::posture::{self, Postures};
@@ -173,7 +174,10 @@ impl Selectors {
         let mut bits: BitSet = named.filter_map(|name| self.by_name.get(name)).flatten().copied().collect();
         let domain = domain_of(&user.email).map(Selector::Domain);
         let roles = user.roles.iter().map(|role| Selector::Role(role.clone()));
-        let groups = user.groups.iter().cloned().map(Selector::ProviderGroup);
+        let groups =
+            user.groups.iter().cloned().map(|group| {
+                if is_requested(&group) { Selector::Group(group) } else { Selector::ProviderGroup(group) }
+            });
         roles
             .chain(groups)
             .chain(domain)

@@ -40,15 +40,21 @@ impl PolicyView {
         let lists = entries.iter().filter_map(|entry| entry["groups"].as_array());
         let shown: BTreeSet<_> = lists.flatten().filter_map(|name| name.as_str()).collect();
         Some(move |user: &User| {
-            let of_policy = self.groups.get_or_init(|| self.groups_by_user()).get(&user.id).into_iter().flatten();
-            // As in rules, the policy's own definition of a group takes precedence.
-            let of_provider = user.access.groups.iter().filter(|name| !self.policy.names.groups.contains_key(*name));
-            of_policy
-                .chain(of_provider)
-                .filter(|name| shown.contains("*") || shown.contains(name.as_str()))
-                .cloned()
-                .collect()
+            self.groups_of(user).filter(|name| shown.contains("*") || shown.contains(name.as_str())).cloned().collect()
         })
+    }
+
+    /// Returns all groups that a user is in.
+    #[doc(hidden)]
+    pub fn groups_of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a String> {
+        let of_policy = self.groups.get_or_init(|| self.groups_by_user()).get(&user.id).into_iter().flatten();
+        // As in rules, the policy's own definition of a group takes precedence.
+        of_policy.chain(user.access.groups.iter().filter(|name| !self.defines_group(name)))
+    }
+
+    #[doc(hidden)]
+    pub fn defines_group(&self, name: &str) -> bool {
+        self.policy.names.groups.contains_key(name)
     }
 
     fn groups_by_user(&self) -> GroupsByUser {

@@ -69,7 +69,7 @@ impl State {
     }
 
     /// Returns the role of a user who exists, is not disabled, and whose identity provider has not been removed.
-    fn active_role(&self, user: UserId) -> Option<Role> {
+    pub(crate) fn active_role(&self, user: UserId) -> Option<Role> {
         self.user(user)
             .filter(|user| !user.is_disabled() && self.provider_removal(user).is_none())
             .map(|user| user.access.role)

@@ -16,6 +16,7 @@
 //! | `approval` | the nodes, routes and service hosts that are pending or rejected |
 //! | `service/` | Tailscale Services, their hosts, and the choice of a host for each client |
 //! | `lock/` | tailnet lock: the consent to enable it, its log, and the nodes' signatures |
+//! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
 //! | [`trash`], [`restoration`] | deleted resources and restored clusters, each with its records and commands |
 //! | `role`, `user_access` | roles, and the groups from an identity provider |
 
@@ -61,6 +62,7 @@ mod node_warnings;
 mod oauth;
 mod old_roles;
 mod outcome;
+pub mod people;
 mod posture;
 mod provider;
 mod provider_registry;

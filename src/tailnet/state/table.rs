@@ -249,6 +249,14 @@ tables! {
     99 TrashLimitsTable trash_limits: Single<(), trash::TrashLimits>, index::none, write_set::none;
     100 RestorationTable restoration: Single<(), restoration::Restoration>, index::none, write_set::none;
     101 StrandedClients stranded_clients: ByKey<String, restoration::StrandedClient>, index::none, write_set::none;
+    102 People people: ById<UserId, people::Person>, people::reindex, write_set::none;
+    103 Accounts accounts: ById<UserId, people::accounts::Account>, index::none, write_set::none;
+    104 UserInvites user_invites: ByKey<String, people::invites::Invite>, index::none, write_set::none;
+    105 SignInBuckets sign_in_buckets: ByKey<(u64, u64), Time>, index::none, write_set::none;
+    106 UserApproval user_approval: Single<(), ()>, index::none, write_set::none;
+    107 Directories directories: ByKey<String, people::directory::Directory>, index::none, write_set::none;
+    108 DirectoryUsers directory_users: ById<UserId, people::directory::DirectoryUser>, index::none, write_set::none;
+    109 DirectoryGroups directory_groups: ByKey<u64, people::directory::DirectoryGroup>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -11,6 +11,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
+use quorumscale_state::SecretHash;
+use quorumscale_state::people::directory;
 use quorumscale_web::ClientIp;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -59,7 +61,8 @@ async fn count(State(failures): State<FailureLimiters>, mut request: Request, ne
     let attempts = AuthAttempts { keys: failures.keys, source: SourceNetwork::of(ip) };
     request.extensions_mut().insert(attempts.clone());
     // These endpoints count their own attempts, because the credential may be in the body.
-    let counts_itself = [oauth::PATH, token_exchange::PATH, console::SIGN_IN_PATH].contains(&request.uri().path());
+    let counts_itself = [oauth::PATH, token_exchange::PATH, console::SIGN_IN_PATH].contains(&request.uri().path())
+        || request.uri().path().starts_with(crate::people::sign_in::ROOT);
     match is_known(&failures.cluster, request.headers()).filter(|_| !counts_itself) {
         Some(is_known) => attempts.count(is_known, next.run(request)).await,
         None => next.run(request).await,
@@ -75,6 +78,9 @@ fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
     let Some(key) = presented(headers) else { return Some(false) };
     if let Some(token) = super::token::read(cluster, &key) {
         return Some(token.grant(&cluster.view()).is_some());
+    }
+    if directory::authenticate(&cluster.view(), SecretHash::of(&key)).is_some() {
+        return Some(true);
     }
     let Some(key) = PresentedKey::parse(&key) else { return Some(false) };
     let view = cluster.view();

@@ -28,7 +28,7 @@ pub mod token;
 
 pub use authenticator::{Authenticator, REVOKED_EVERYWHERE, now};
 pub use caller::{Caller, CurrentSession};
-pub use credentials::{CLIENT_PREFIX, ClientSecret, PresentedKey, basic, key_in_cookie};
+pub use credentials::{CLIENT_PREFIX, ClientSecret, PresentedKey, basic, key_in_cookie, presented};
 pub use federation::{WorkloadError, WorkloadVerifier};
 pub use limiter::{AuthAttempts, limited};
 pub use outage::OutageSessions;

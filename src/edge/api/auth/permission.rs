@@ -94,6 +94,9 @@ permissions! {
     ReadWebhooks        ALL    ALL      ALL      NO      Some("webhooks:read"),          "view webhooks and their deliveries";
     ManageWebhooks      ALL    NO       NO       NO      Some("webhooks"),               "create, change, test or delete webhooks";
     ReadTailnet         ALL    ALL      ALL      NO      None,                           "view the cluster, the audit log or the rest of the tailnet";
+    OwnAccount          OWN    OWN      OWN      OWN     None,                           "manage their own account, or request access";
+    InviteUsers         ALL    NO       NO       NO      None,                           "view or create invitations, or reset accounts";
+    ManageAccess        ALL    NO       NO       NO      None,                           "decide access requests, merge or offboard users, or connect SCIM";
     ManageTrash         ALL    NO       NO       NO      None,                           "restore or purge deleted nodes, users or services";
     TakeBackups         ALL    NO       NO       NO      None,                           "take backups, which contain the server's keys";
     Administer          ALL    NO       NO       NO      None,                           "create or rename users, or manage API keys, logins, the cluster or other settings";

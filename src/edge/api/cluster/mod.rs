@@ -164,7 +164,7 @@ async fn status(
         nodes: view.node_count(),
         nodes_online: view.online_count(),
         has_policy: view.policy().is_some_and(|policy| !policy.text.trim().is_empty()),
-        inbox: crate::inbox::pending_count(&view, &principal),
+        inbox: crate::inbox::pending_count(&view, &principal) + crate::people::access::pending_count(&view),
         pending: view.pending_logins(now).count()
             + view.pending_ssh_checks(now).count()
             + view.nodes_awaiting_approval().count(),

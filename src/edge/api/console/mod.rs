@@ -12,6 +12,7 @@ use crate::auth::{
 };
 use crate::keys::apikeys::{checked_owner, checked_role, revoked_everywhere};
 use crate::openapi::{Describe, Draft};
+use crate::people::sign_in::AccountRules;
 use crate::rest::body::{OptionalBody, read_up_to};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -19,7 +20,7 @@ use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext, peer_address};
 use crate::{Options, types};
 use axum::extract::{Extension, Path, Request, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
@@ -69,7 +70,7 @@ pub fn router(options: Options, authenticator: Authenticator) -> Router {
     Router::new().route(SIGN_IN_PATH, post(sign_in).get(sign_in_methods)).with_state((Arc::new(options), authenticator))
 }
 
-fn render_session(options: &Options, session: &ConsoleSession) -> types::ConsoleSession {
+pub fn render_session(options: &Options, session: &ConsoleSession) -> types::ConsoleSession {
     types::ConsoleSession {
         id: session.id.clone(),
         owner: session.owner.clone(),
@@ -133,7 +134,7 @@ async fn end(
     end_session(&options, ctx, id).await
 }
 
-async fn end_session(options: &Options, ctx: WriteContext, id: String) -> Result<Json<types::Empty>, ApiError> {
+pub async fn end_session(options: &Options, ctx: WriteContext, id: String) -> Result<Json<types::Empty>, ApiError> {
     if outage::end(options, origin_of(&ctx), &id).await {
         return Ok(Json(types::Empty {}));
     }
@@ -212,11 +213,13 @@ struct SignInMethods {
     /// Whether there is a quorum. Without a quorum, signing in requires a link created through the Unix socket.
     /// `/readyz` already exposes this value.
     quorum: bool,
+    #[serde(flatten)]
+    accounts: AccountRules,
 }
 
 async fn sign_in_methods(State((options, _)): State<(Arc<Options>, Authenticator)>) -> Json<SignInMethods> {
     let quorum = *options.cluster.quorum().borrow();
-    Json(SignInMethods { provider: options.has_provider.get(), quorum })
+    Json(SignInMethods { provider: options.has_provider.get(), quorum, accounts: AccountRules::of(&options) })
 }
 
 /// Starts a session from a sign-in link or an API key. Failures count toward the address's rate limit.
@@ -251,21 +254,23 @@ struct SignedIn {
 
 impl SignedIn {
     fn response(self, headers: &HeaderMap) -> Response {
-        // Behind a TLS-terminating proxy, this server uses plain HTTP.
-        let has_tls = self.has_tls || headers.get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
-        let secure = if has_tls { "; Secure" } else { "" };
-        let cookie = format!(
-            "{}={}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict{secure}",
-            self.cookie,
-            self.text,
-            self.lifetime.as_secs()
-        );
-        let mut response = ([(header::CACHE_CONTROL, "no-store")], Json(self.session)).into_response();
-        if let Ok(cookie) = HeaderValue::from_str(&cookie) {
-            response.headers_mut().insert(header::SET_COOKIE, cookie);
-        }
-        response
+        with_cookie(Json(self.session), (self.cookie, &self.text), self.lifetime, self.has_tls, headers)
     }
+}
+
+/// Returns a response that sets a session cookie.
+pub fn with_cookie(
+    body: impl IntoResponse,
+    (name, value): (&str, &str),
+    lifetime: Duration,
+    has_tls: bool,
+    request: &HeaderMap,
+) -> Response {
+    // Behind a TLS-terminating proxy, this server uses plain HTTP.
+    let has_tls = has_tls || request.get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
+    let secure = if has_tls { "; Secure" } else { "" };
+    let cookie = format!("{name}={value}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict{secure}", lifetime.as_secs());
+    ([(header::CACHE_CONTROL, "no-store")], [(header::SET_COOKIE, cookie)], body).into_response()
 }
 
 async fn start(options: &Options, authenticator: &Authenticator, text: &str, from: &str) -> Result<SignedIn, ApiError> {

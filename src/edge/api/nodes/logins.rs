@@ -104,7 +104,7 @@ async fn node_register(
     register(&options, &principal, ctx, &login.user, None, &login.key).await
 }
 
-async fn register(
+pub async fn register(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -121,13 +121,16 @@ async fn register(
     let decide = |view: &Arc<View>| {
         let user = find_user(view, principal, user, user_id)?;
         let login = view.login(&auth_id).ok_or_else(|| ApiError::refused(ACTION, &Refused::LoginNotFound))?;
-        if principal.member().is_some() && !login.hostinfo.request_tags.is_empty() {
+        // Other members request tags through their identity provider's login.
+        let has_account = quorumscale_state::people::accounts::get(view, user).is_some();
+        if principal.member().is_some() && !has_account && !login.hostinfo.request_tags.is_empty() {
             return Err(members::tags_refused());
         }
         let policy = options.policies.in_force(view);
         let owner =
             owner_of_login(&policy, view, user, login).map_err(|refused| ApiError::refused(ACTION, &refused))?;
-        let method = if principal.member().is_some() { RegisterMethod::Oidc } else { RegisterMethod::Cli };
+        let method =
+            if principal.member().is_some() && !has_account { RegisterMethod::Oidc } else { RegisterMethod::Cli };
         Ok::<_, ApiError>(Command::ApproveLogin {
             auth_id: auth_id.clone(),
             user,
@@ -178,7 +181,7 @@ async fn reject(
 }
 
 /// Approves or rejects a pending SSH session or login.
-async fn decide(
+pub async fn decide(
     options: &Options,
     author: RequestAuthor,
     ctx: WriteContext,

@@ -66,7 +66,7 @@ struct Selector {
 
 /// A login or an SSH session, and the decision about it.
 #[derive(JsonSchema, Serialize)]
-struct AuthStatus {
+pub struct AuthStatus {
     auth: types::PendingAuth,
     /// The node that the login registered, if it still exists and the caller may view it.
     node: Option<NodeJson>,
@@ -87,17 +87,26 @@ async fn status(
     ReadState(view): ReadState,
 ) -> Result<Json<AuthStatus>, ApiError> {
     let id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
-    let (now, member) = (Time::cluster_now().max(view.clock()), principal.member());
-    if let Some(check) = view.ssh_check(&id).filter(|check| member.is_none() && now < check.deadline) {
+    status_of(&view, &id, principal.member())
+}
+
+/// A member sees no SSH checks, and only their own nodes.
+pub fn status_of(
+    view: &View,
+    id: &AuthId,
+    member: Option<quorumscale_state::UserId>,
+) -> Result<Json<AuthStatus>, ApiError> {
+    let now = Time::cluster_now().max(view.clock());
+    if let Some(check) = view.ssh_check(id).filter(|check| member.is_none() && now < check.deadline) {
         let status = match check.verdict {
             SshVerdict::Waiting => AuthDecision::Pending,
             SshVerdict::Approved => AuthDecision::Approved,
             SshVerdict::Rejected => AuthDecision::Rejected,
         };
-        return Ok(Json(AuthStatus { auth: render_check(&view, check), node: None, status }));
+        return Ok(Json(AuthStatus { auth: render_check(view, check), node: None, status }));
     }
     let missing = || ApiError::not_found(format!("login {id} has expired or does not exist: log in again on the node"));
-    let login = view.login(&id).filter(|login| now < login.deadline).ok_or_else(missing)?;
+    let login = view.login(id).filter(|login| now < login.deadline).ok_or_else(missing)?;
     let (status, node) = match login.verdict {
         LoginDecision::Waiting => (AuthDecision::Pending, None),
         LoginDecision::Registered(node) => (AuthDecision::Approved, view.node(node)),
@@ -105,7 +114,7 @@ async fn status(
         LoginDecision::Rejected => (AuthDecision::Rejected, None),
     };
     let node = node.filter(|node| member.is_none_or(|member| node.owner == Owner::User(member)));
-    Ok(Json(AuthStatus { auth: render_login(login), node: node.map(|node| render::node(&view, node).into()), status }))
+    Ok(Json(AuthStatus { auth: render_login(login), node: node.map(|node| render::node(view, node).into()), status }))
 }
 
 /// Converts a login.

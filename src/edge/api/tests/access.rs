@@ -54,12 +54,13 @@ fn every_operation_names_a_permission() {
 
 #[tokio::test]
 async fn auditor_key_reads_everything_but_secrets() {
-    const SECRETS: [&str; 3] = ["getAuthStatus", "getBackup", "listPendingAuth"];
+    const SECRETS: [&str; 4] = ["listUserInvites", "getAuthStatus", "getBackup", "listPendingAuth"];
     let network = Network::new().await;
     let before = network.world.cluster.view().state_hash().clone();
     for Operation { method, path, id, .. } in operations() {
         let is_query = ["signOut", "checkPolicy", "testPolicy", "previewImpact"].contains(&id)
             || path.starts_with("/policy/explain")
+            || path.starts_with("/account")
             || path == "/policy/compare";
         let path = example(path);
         let response = network.call(&network.read_only, method.as_str(), &path, Value::Null).await;

@@ -242,7 +242,7 @@ async fn token_gets_501_for_unsupported_operations() {
     let client = Client::new().await;
     let (_, secret) = create_client(&client, &["all"], &[]).await;
     let token_client = token_client(&client, &secret, "").await;
-    for (method, path) in [("GET", "/tailnet/-/contacts"), ("POST", "/tailnet/-/user-invites")] {
+    for (method, path) in [("GET", "/tailnet/-/contacts"), ("POST", "/device/1/device-invites")] {
         assert_eq!(token_client.error(method, path, "{}").await.0, 501, "{method} {path}");
     }
 }

@@ -19,7 +19,6 @@ async fn webhook_round_trips() {
     for (field, value) in new_webhook().as_object().unwrap() {
         assert_eq!(created[field], *value);
     }
-    assert_eq!(created["inactiveSubscriptions"], json!(["userApproved"]));
     assert_eq!(client.ok("GET", "/webhooks/1", Value::Null).await, created);
     assert_eq!(client.ok("GET", ALL, Value::Null).await, json!({"webhooks": [created]}));
 
@@ -59,7 +58,6 @@ async fn invalid_webhook_is_rejected() {
         ("providerType", json!("teams"), "unknown provider type \"teams\": use slack"),
         ("subscriptions", json!([]), "at least one event"),
         ("subscriptions", json!(["nodeAdded"]), "\"nodeAdded\" is not a webhook event: use "),
-        ("subscriptions", json!(["userApproved"]), "never sends userApproved"),
     ] {
         let mut body = new_webhook();
         body[field] = value;

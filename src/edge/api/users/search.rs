@@ -7,6 +7,8 @@ use crate::rest::request::{ReadState, id, invalid_param};
 use crate::rest::{formats, render};
 use crate::types;
 use axum::Json;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::people;
 use quorumscale_state::{Role, State, User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -42,28 +44,43 @@ pub(super) struct UserPage {
 }
 
 #[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
 struct UserSummary {
     user: types::User,
     access: types::UserRole,
     /// The number of nodes that the user owns. Tagged nodes have no user.
     nodes: usize,
+    /// All of the user's groups, including those in the policy.
+    groups: Vec<String>,
+    /// Whether the user has a built-in account.
+    has_account: bool,
+    needs_approval: bool,
+    /// When the user will be disabled.
+    ends_at: Option<String>,
 }
 
 pub(super) async fn search(
+    options: axum::extract::State<std::sync::Arc<crate::Options>>,
     ReadState(view): ReadState,
     Query(query): Query<UserQuery>,
 ) -> Result<Json<UserPage>, ApiError> {
     let filter = Filter::of(&query)?;
     let limit = page_size(&query.limit)?;
     let offset: usize = if query.offset.is_empty() { 0 } else { id("invalid offset", &query.offset)? };
-    let mut matches: Vec<_> = view.users().filter(|user| filter.matches(user)).collect();
+    let policy = options.policies.in_force(&view);
+    let mut matches: Vec<_> = view.users().filter(|user| filter.matches(&policy, user)).collect();
     matches.sort_by_cached_key(|user| user.name.to_lowercase());
-    let users = matches.iter().skip(offset).take(limit).map(|user| summarize(&view, user)).collect();
+    let users = matches.iter().skip(offset).take(limit).map(|user| summarize(&view, &policy, user)).collect();
     Ok(Json(UserPage { total: matches.len(), users }))
 }
 
-fn summarize(view: &State, user: &User) -> UserSummary {
+fn summarize(view: &State, policy: &PolicyView, user: &User) -> UserSummary {
+    let person = people::person(view, user.id);
     UserSummary {
+        groups: policy.groups_of(user).cloned().collect(),
+        has_account: people::accounts::get(view, user.id).is_some(),
+        needs_approval: person.needs_approval,
+        ends_at: person.end.map(|end| end.to_string()),
         user: render::user(user),
         access: roles::render(view, user),
         nodes: view.nodes_of_user(user.id).count(),
@@ -93,8 +110,8 @@ impl Filter {
         Ok(Self { text: search_text(&query.q)?, id, role, is_disabled })
     }
 
-    fn matches(&self, user: &User) -> bool {
-        let mut texts = [&user.name, &user.display_name, &user.email].into_iter().chain(&user.access.groups);
+    fn matches(&self, policy: &PolicyView, user: &User) -> bool {
+        let mut texts = [&user.name, &user.display_name, &user.email].into_iter().chain(policy.groups_of(user));
         self.id.is_none_or(|id| user.id == id)
             && self.role.is_none_or(|role| user.access.role == role)
             && self.is_disabled.is_none_or(|is_disabled| user.is_disabled() == is_disabled)

@@ -26,6 +26,7 @@ mod oauth_settings;
 mod services;
 mod settings;
 pub mod token_exchange;
+mod user_invites;
 mod users;
 pub mod webhook;
 mod webhooks;
@@ -64,6 +65,7 @@ pub fn operations() -> Vec<Operation> {
         group(devices::operations(), ReadNodes, ManageNodes),
         group(services::operations(), ReadServices, ManageServices),
         group(users::operations(), ReadUsers, ManageUsers),
+        group(user_invites::operations(), InviteUsers, InviteUsers),
         keys::operations(),
         group(webhooks::operations(), ReadWebhooks, ManageWebhooks),
         logging::operations(),

@@ -65,6 +65,7 @@ impl Settings {
             acls_externally_managed_on: options.policy_mode == PolicyMode::File || value(MANAGED_EXTERNALLY) == true,
             acls_external_link: value(EXTERNAL_LINK).as_str().unwrap_or_default().into(),
             devices_approval_on: view.requires_approval(),
+            users_approval_on: value("users.approval") == true,
             devices_auto_updates_on: value(AUTO_UPDATE) == true,
             devices_key_duration_days: expiry.as_secs().div_ceil(DAY.as_secs()),
             users_role_allowed_to_join_external_tailnets: "none",
@@ -97,7 +98,7 @@ struct NewSettings {
     /// Sets `node.expiry`. Zero disables key expiry.
     #[schemars(range(max = u32::MAX))]
     devices_key_duration_days: Option<u32>,
-    /// Cannot be changed.
+    /// Sets `users.approval`.
     users_approval_on: Option<bool>,
     /// Cannot be changed.
     users_role_allowed_to_join_external_tailnets: Option<String>,
@@ -114,8 +115,7 @@ struct NewSettings {
 }
 
 /// The fields that cannot be changed, and the reasons.
-const FIXED: [(&str, &str); 7] = [
-    ("usersApprovalOn", "user approval is not supported; use devicesApprovalOn or oidc.allowed_users"),
+const FIXED: [(&str, &str); 6] = [
     ("usersRoleAllowedToJoinExternalTailnets", "users cannot join other tailnets"),
     ("networkFlowLoggingOn", "flow logs are not supported"),
     ("regionalRoutingOn", "regional routing is not supported"),
@@ -141,7 +141,8 @@ impl NewSettings {
     }
 
     fn into_changes(self) -> Result<Changes, ChangeError> {
-        let values: [(&str, Option<Value>); 5] = [
+        let values: [(&str, Option<Value>); 6] = [
+            ("users.approval", self.users_approval_on.map(Value::from)),
             (MANAGED_EXTERNALLY, self.acls_externally_managed_on.map(Value::from)),
             (EXTERNAL_LINK, self.acls_external_link.map(Value::from)),
             ("devices.approval", self.devices_approval_on.map(Value::from)),

@@ -13,6 +13,7 @@ use crate::types::{Empty, ZERO_TIME};
 use crate::users::{refuse_self, roles};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_state::people::person;
 use quorumscale_state::{Command, RoleError, State as View, Time, User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -27,7 +28,7 @@ pub fn operations() -> Vec<Operation> {
         Operation::post("/users/{id}/role", "updateUserRole", "Sets the role of a local user", set_role)
             .description("Users from an identity provider get their role from `oidc.roles`."),
         Operation::post("/users/{id}/approve", "approveUser", "Approves a user", approve)
-            .description("Users never need approval, so this succeeds for every user. It does not lift a suspension."),
+            .description("Admits a new user under `users.approval`. It does not lift a suspension."),
         Operation::post("/users/{id}/suspend", "suspendUser", "Suspends a user", suspend)
             .description("The user's untagged devices, auth keys and console sessions lose access."),
         Operation::post("/users/{id}/restore", "restoreUser", "Restores a suspended user", restore),
@@ -58,7 +59,7 @@ struct Account {
     created: String,
     r#type: &'static str,
     role: &'static str,
-    /// `active`, `idle` or `suspended`.
+    /// `active`, `idle`, `suspended` or `needs-approval`.
     status: &'static str,
     device_count: usize,
     last_seen: String,
@@ -73,6 +74,7 @@ impl Account {
         let currently_connected = nodes.iter().any(|node| view.is_shown_online(node));
         let is_idle = !currently_connected && now.since(last_seen.unwrap_or(user.created)) > IDLE_AFTER;
         let status = match (user.is_disabled(), is_idle) {
+            (true, _) if person(view, user.id).needs_approval => "needs-approval",
             (true, _) => "suspended",
             (false, true) => "idle",
             (false, false) => "active",
@@ -155,10 +157,16 @@ async fn set_role(
 
 async fn approve(
     State(options): State<Arc<Options>>,
+    ctx: WriteContext,
     Path(id): Path<String>,
     _: OptionalBody<Empty>,
 ) -> Result<Json<Empty>, ApiError> {
-    user(&*options.cluster.linearizable().await?, &id)?;
+    let view = options.cluster.linearizable().await?;
+    let user = user(&view, &id)?.id;
+    if person(&view, user).needs_approval {
+        let written = options.cluster.write_once(ctx.0, Command::SetUserDisabled { user, disabled: false }).await;
+        written.map_err(|error| ApiError::write("approving user", error))?;
+    }
     Ok(Json(Empty {}))
 }
 

@@ -227,14 +227,6 @@ fn parse_subscriptions(names: Vec<String>) -> Result<Vec<WebhookSubscription>, A
     if subscriptions.is_empty() {
         return Err(ApiError::bad_request("subscriptions must contain at least one event, such as nodeCreated"));
     }
-    if subscriptions.iter().all(WebhookSubscription::is_inactive) {
-        let names: Vec<_> = subscriptions.iter().map(WebhookSubscription::as_str).collect();
-        return Err(ApiError::bad_request(format!(
-            "this server never sends {}, because it has no user approval: subscribe to another event, \
-             such as userCreated or nodeNeedsApproval",
-            names.join(" or ")
-        )));
-    }
     Ok(subscriptions)
 }
 

@@ -39,6 +39,7 @@ let isWaiting = false;
 let mustReload = false;
 
 async function start() {
+  if (location.hash.startsWith("#invite=")) return acceptInvitation();
   const link = /^#signin=(.+)$/.exec(location.hash);
   if (link) {
     // Keep the single-use key out of the browser history.
@@ -56,6 +57,24 @@ async function start() {
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) return signedOut(link ? error.message : "");
     return fail(error, start);
+  }
+}
+
+/** @returns {Promise<void>} */
+async function acceptInvitation() {
+  leaveSession();
+  const { invitationPage } = await import("./pages/account/signin.js");
+  const forgetKey = () => history.replaceState(null, "", location.pathname);
+  try {
+    // The reload also ends the event stream of a previous session.
+    await invitationPage(location.hash.slice("#invite=".length), () => {
+      forgetKey();
+      location.reload();
+    });
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status !== 404) return fail(error, start);
+    forgetKey();
+    await signedOut(error.message);
   }
 }
 
@@ -86,11 +105,15 @@ async function applySession(current) {
 
 /** @param {string} problem */
 function signedOut(problem) {
+  leaveSession();
+  return signIn(problem, start);
+}
+
+function leaveSession() {
   isSignedIn = false;
   session = null;
   navigationId += 1;
   runCleanUps();
-  return signIn(problem, start);
 }
 
 /** @param {Session} current */
@@ -223,7 +246,7 @@ function fail(error, retry) {
 }
 
 addEventListener("hashchange", () => {
-  if (location.hash.startsWith("#signin=")) void start();
+  if (/^#(signin|invite)=/.test(location.hash)) void start();
   else if (session) void open();
   else rememberPage();
 });

@@ -1,6 +1,7 @@
 //! The steps of a login.
 
 mod reload;
+mod test_login;
 
 use super::access_rules::{self, AccessDenied};
 use super::claims::Claims;
@@ -127,6 +128,9 @@ struct SealedState {
     server_url: String,
     #[serde(rename = "d")]
     deadline: Time,
+    /// The login only shows its claims.
+    #[serde(rename = "t", default, skip_serializing_if = "std::ops::Not::not")]
+    is_test: bool,
 }
 
 /// The contents of the encrypted confirmation token.
@@ -147,13 +151,14 @@ struct SealedConfirmation {
 impl Oidc {
     /// Starts a login at each provider that has completed discovery.
     pub fn begin(&self, purpose: &LoginPurpose) -> Vec<LoginRedirect> {
-        let redirects: Vec<_> = self.providers.iter().filter_map(|idp| self.begin_at(idp, purpose.clone())).collect();
+        let redirects: Vec<_> =
+            self.providers.iter().filter_map(|idp| self.begin_at(idp, purpose.clone(), false)).collect();
         metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "begun")
             .increment((!redirects.is_empty()).into());
         redirects
     }
 
-    fn begin_at(&self, idp: &DiscoveredProvider, purpose: LoginPurpose) -> Option<LoginRedirect> {
+    fn begin_at(&self, idp: &DiscoveredProvider, purpose: LoginPurpose, is_test: bool) -> Option<LoginRedirect> {
         let metadata = idp.provider.metadata()?;
         let server_url = self.environment.server_url.get();
         let sealed_state = SealedState {
@@ -161,6 +166,7 @@ impl Oidc {
             provider: Some(idp.rules.name.clone()),
             server_url,
             deadline: self.now() + self.lifetime(),
+            is_test,
         };
         let (attempt, state) = self.states.seal(&sealed_state);
         let mut query = form_urlencoded::Serializer::new(String::new());
@@ -202,16 +208,7 @@ impl Oidc {
 
     async fn finish_unrecorded(&self, params: &CallbackParams<'_>) -> Result<CallbackOutcome, LoginError> {
         let (attempt, sealed_state, idp) = self.open_state(params)?;
-        if let Some(reason) = params.error {
-            return Err(LoginError::Denied(excerpt(reason)));
-        }
-        let code = params.code.filter(|code| !code.is_empty()).ok_or(LoginError::MissingParameters)?;
-        let source = SourceNetwork::of(params.ip);
-        if let Some(wait) = self.callback_limiter.wait(source) {
-            metrics::counter!("quorumscale_limited_total", "what" => "provider logins").increment(1);
-            return Err(LoginError::TooMany(wait.as_secs() + 1));
-        }
-        self.callback_limiter.spend(source);
+        let code = self.code_of(params)?;
         // A code can be redeemed only once, so check for a quorum first. If there is none, the code stays valid and a
         // proxy can retry the 503 on another replica.
         self.environment.cluster.linearizable().await?;
@@ -237,6 +234,10 @@ impl Oidc {
         {
             self.store_access(&user, access, token, None, params.ip).await?;
         }
+        // A first login may belong to a user who needs approval, or whom SCIM has deactivated.
+        if user.suspended {
+            return Err(AccessDenied::Suspended.into());
+        }
         match sealed_state.purpose {
             LoginPurpose::Registration(id) => {
                 self.show_confirmation(&attempt, self.confirmation_token(idp, id, &user, &claims)).await
@@ -247,6 +248,21 @@ impl Oidc {
                 Ok(CallbackOutcome::SignedIn { cookie, login })
             }
         }
+    }
+
+    /// Returns a callback's authorization code, subject to the rate limit.
+    fn code_of<'a>(&self, params: &CallbackParams<'a>) -> Result<&'a str, LoginError> {
+        if let Some(reason) = params.error {
+            return Err(LoginError::Denied(excerpt(reason)));
+        }
+        let code = params.code.filter(|code| !code.is_empty()).ok_or(LoginError::MissingParameters)?;
+        let source = SourceNetwork::of(params.ip);
+        if let Some(wait) = self.callback_limiter.wait(source) {
+            metrics::counter!("quorumscale_limited_total", "what" => "provider logins").increment(1);
+            return Err(LoginError::TooMany(wait.as_secs() + 1));
+        }
+        self.callback_limiter.spend(source);
+        Ok(code)
     }
 
     /// Returns true if `state` belongs to a console sign-in.

@@ -78,7 +78,7 @@ pub(super) fn check_members(document: &Document, names: &Names, text: &str, span
         Some("it-admin" | "billing-admin") => "the available roles are admin, network-admin and auditor",
         Some(SHARED) => "nodes cannot be shared with other tailnets",
         None if is_synced_group(text) && !names.groups.contains_key(text) => {
-            "define it in \"groups\", or use group:NAME@PROVIDER with the name of an identity provider, such as oidc"
+            return document.uses_new_syntax(span, text);
         }
         _ => return,
     };

@@ -5,7 +5,7 @@ use super::super::*;
 use super::transaction::Transaction;
 use super::webhooks::{append, edit_queue};
 
-pub(super) fn publish(txn: &mut Transaction, alert: &Alert) {
+pub(crate) fn publish(txn: &mut Transaction, alert: &Alert) {
     for id in txn.alert_subscribers(alert.kind) {
         // Clients can cause any number of requests, which must not push other events out of the queue.
         if alert.kind.is_request() && txn.webhook_queue(id).pending() >= MAX_WEBHOOK_BACKLOG / 2 {

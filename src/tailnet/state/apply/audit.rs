@@ -29,6 +29,20 @@ pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done) {
     super::audit_quota::append(txn, proposal, done, record, text);
 }
 
+/// Records a change that a tick made. Ticks have no origin of their own.
+pub(crate) fn record_timer(txn: &mut Transaction, action: &str, subject: String) {
+    let proposal = Proposal {
+        format: FEATURE_FORMAT,
+        request: RequestId { incarnation: 0, sequence: 0, acknowledged: 0 },
+        deadline: txn.now(),
+        time: txn.now(),
+        idempotency_key: None,
+        origin: Some(Origin::new("the cluster", "timer")),
+        command: Command::Note(AdminAction { action: action.into(), subject, detail: String::new() }),
+    };
+    record(txn, &proposal, &Done::Nothing);
+}
+
 /// The command-specific fields of an entry.
 pub(super) struct AuditEvent {
     action: String,
@@ -56,7 +70,8 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
             let detail = if nodes.is_empty() { nodes } else { format!("with the nodes {nodes}") };
             event("user.delete", user_name(txn.before(), *id), detail)
         }
-        Command::SetUserAccess { user, access, .. } => {
+        Command::SetUserAccess { user, .. } => {
+            let access = &txn.user(*user)?.access;
             txn.before().user(*user).filter(|existing| existing.access != *access)?;
             match access.disabled {
                 true => event("user.disable", user_name(txn, *user), "the identity provider no longer confirms them"),

@@ -44,6 +44,7 @@ pub(super) fn correct(txn: &mut Transaction, to: Time, observer: ReplicaId) -> O
     let restored_nodes = rewind_nodes(txn, &rewind);
     rewind_credentials(txn, &rewind);
     trash::rewind(txn);
+    people::rewind(txn, &|issued, expiry| rewind.expiry(issued, expiry));
     rewind_timers(txn, &rewind);
     rewind_histories(txn, &rewind);
     super::alerts::publish(txn, &Alert::new(to, AlertKind::ClockCorrected, &[("seconds", &rewind.amount().as_secs())]));

@@ -13,7 +13,7 @@ const MAX_PER_ISSUER: usize = 100;
 const MAX_DEPTH: usize = 4;
 
 /// Stores a session or link. If `link` is given, it is consumed and the session inherits its role and issuer.
-pub(super) fn start(txn: &mut Transaction, mut session: ConsoleSession, link: Option<&str>) -> Outcome {
+pub(crate) fn start(txn: &mut Transaction, mut session: ConsoleSession, link: Option<&str>) -> Outcome {
     if txn.console_session(&session.id).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }
@@ -57,7 +57,7 @@ pub(super) fn end(txn: &mut Transaction, id: &str) -> Outcome {
 }
 
 /// Signs a user out of every browser.
-pub(super) fn end_all_of(txn: &mut Transaction, user: UserId) {
+pub(crate) fn end_all_of(txn: &mut Transaction, user: UserId) {
     keep_newest(txn, 0, |session| session.kind == ConsoleSessionKind::Member(user));
 }
 
@@ -93,7 +93,7 @@ pub(super) fn end_revoked(txn: &mut Transaction, command: &Command) {
 }
 
 /// Deletes the sessions and links that no longer work.
-pub(super) fn end_invalid(txn: &mut Transaction) {
+pub(crate) fn end_invalid(txn: &mut Transaction) {
     let invalid = txn.console_sessions().filter(|session| txn.session_authority(session, txn.now()).is_none());
     for id in invalid.map(|session| session.id.clone()).collect::<Vec<_>>() {
         txn.delete::<ConsoleSessions>(&id);
@@ -101,7 +101,7 @@ pub(super) fn end_invalid(txn: &mut Transaction) {
 }
 
 /// Deletes all but the `count` newest of the matching sessions.
-pub(super) fn keep_newest(txn: &mut Transaction, count: usize, matches: impl Fn(&ConsoleSession) -> bool) {
+pub(crate) fn keep_newest(txn: &mut Transaction, count: usize, matches: impl Fn(&ConsoleSession) -> bool) {
     let found = txn.console_sessions().filter(|session| matches(session));
     let mut found: Vec<_> = found.map(|session| (session.created, session.id.clone())).collect();
     found.sort();

@@ -6,7 +6,7 @@ use super::audit::{AuditEvent, event};
 use super::oauth::describe_access;
 use super::transaction::Transaction;
 
-pub(super) fn edit(txn: &mut Transaction, id: &str, edit: &FederationEdit) -> Outcome {
+pub(crate) fn edit(txn: &mut Transaction, id: &str, edit: &FederationEdit) -> Outcome {
     let existing = txn.federated_identity(id).cloned();
     let identity = match (edit.clone(), existing) {
         (FederationEdit::Create { .. }, Some(_)) => return Err(Refused::KeyPrefixTaken),

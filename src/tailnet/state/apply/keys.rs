@@ -84,7 +84,7 @@ pub(super) fn expire_pre_auth_key(txn: &mut Transaction, id: AuthKeyId) -> Outco
 }
 
 /// Revokes a key. Revoking it again reports that it was not found.
-pub(super) fn revoke_pre_auth_key(txn: &mut Transaction, id: AuthKeyId) -> Outcome {
+pub(crate) fn revoke_pre_auth_key(txn: &mut Transaction, id: AuthKeyId) -> Outcome {
     let key = txn.pre_auth_key(id).filter(|key| key.revoked.is_none()).ok_or(Refused::AuthKeyNotFound)?;
     let expiration = Some(now_or_before(txn, key.expiration));
     let key = PreAuthKey { expiration, revoked: Some(txn.now()), ..PreAuthKey::clone(key) };

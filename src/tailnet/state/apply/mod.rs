@@ -5,7 +5,7 @@
 //! deduplication records.
 
 mod acme_challenge;
-mod alerts;
+pub(super) mod alerts;
 pub(super) mod audit;
 mod audit_detail;
 mod audit_quota;
@@ -15,11 +15,11 @@ mod client_update;
 mod clock;
 mod cluster;
 mod cluster_event;
-mod console;
+pub(super) mod console;
 mod dedupe;
 mod disposable_keys;
 pub(super) mod dns;
-mod federation;
+pub(super) mod federation;
 pub(super) mod fixed_addresses;
 mod former_names;
 mod former_url;
@@ -36,9 +36,9 @@ mod lock_nodes;
 mod log_stream;
 mod login;
 mod login_retry;
-mod nodes;
-mod oauth;
-mod owner;
+pub(super) mod nodes;
+pub(super) mod oauth;
+pub(super) mod owner;
 mod policy;
 mod posture;
 mod provider;
@@ -57,7 +57,7 @@ mod transaction;
 mod undo_log;
 pub(super) mod users;
 mod webhook_events;
-mod webhooks;
+pub(super) mod webhooks;
 mod wireguard;
 
 use super::*;
@@ -132,7 +132,7 @@ pub(super) fn apply_feature(state: &mut State, index: u64, header: Proposal<()>,
             apply_as(state, index, &header.with_command(*command).0, Some(&credential))
         }
         FeatureCommand::Edit { credential, edit } => transact(state, index, &header, |txn| {
-            let fingerprint = || SecretHash::of(&String::from_utf8_lossy(&table::stored_value(&edit)));
+            let fingerprint = || edit.fingerprint();
             run_request(txn, &header, credential.as_ref(), fingerprint, |txn| run_edit(txn, &header, &edit))
         }),
         FeatureCommand::WithOwnedTags { policy_version, command } => {
@@ -184,6 +184,7 @@ fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done) -> Outcom
     funnel::protect_ingresses(txn)?;
     // These rules follow the records that were written, so they cover every command.
     if txn.has_feature_format() {
+        people::reconcile(txn);
         key_owners::reconcile(txn, &proposal.command, &done)?;
         trash::capture(txn, proposal);
         restoration::reconcile(txn, &proposal.command);

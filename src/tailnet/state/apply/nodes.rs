@@ -158,7 +158,7 @@ pub(super) fn set_tags(txn: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>, 
     Ok(Done::Node(id))
 }
 
-pub(super) fn delete(txn: &mut Transaction, id: NodeId) -> Outcome {
+pub(crate) fn delete(txn: &mut Transaction, id: NodeId) -> Outcome {
     if txn.node(id).is_none() {
         return Err(Refused::NodeNotFound);
     }

@@ -48,7 +48,7 @@ pub(super) fn describe_access(scopes: &BTreeSet<Scope>, tags: &BTreeSet<Tag>) ->
 }
 
 /// Deletes a client, which invalidates its tokens.
-pub(super) fn delete(txn: &mut Transaction, id: &str) -> Outcome {
+pub(crate) fn delete(txn: &mut Transaction, id: &str) -> Outcome {
     if txn.oauth_client(id).is_none() {
         return Err(Refused::OauthClientNotFound);
     }

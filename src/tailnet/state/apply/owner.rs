@@ -5,7 +5,7 @@ use super::transaction::Transaction;
 
 /// Makes a user the owner of a node. Unlike a login as another user, this is an admin's decision, so the node keeps
 /// its approvals and posture attributes, as it does when it is tagged.
-pub(super) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
+pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     let node = txn.node(id).cloned().ok_or(Refused::NodeNotFound)?;
     let name = &txn.user(user).ok_or(Refused::UserNotFound)?.name;
     let owner = Owner::User(user);

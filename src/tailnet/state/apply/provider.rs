@@ -18,6 +18,7 @@ pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
         return Err(Refused::InvalidUserName { name: String::new(), reason });
     }
     let existing = txn.user_by_provider_id(&new.provider_id).cloned();
+    let existing = existing.or_else(|| people::directory::link(txn, new).and_then(|id| txn.user(id).cloned()));
     let id = match &existing {
         Some(user) => user.id,
         None => UserId(txn.update_counters(|c| {
@@ -27,7 +28,7 @@ pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
     };
     let name = choose_name(txn, id, new, existing.as_deref());
     let email = choose_email(txn, new, existing.as_deref());
-    let user = User {
+    let mut user = User {
         id,
         name,
         display_name: new.display_name.clone(),
@@ -39,6 +40,9 @@ pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
         suspended: existing.as_ref().is_some_and(|user| user.suspended),
         created: existing.as_ref().map_or(txn.now(), |user| user.created),
     };
+    if existing.is_none() {
+        people::admit(txn, &mut user);
+    }
     if existing.is_none_or(|existing| *existing != user) {
         txn.put::<Users>(id, user.clone());
     }
@@ -91,6 +95,11 @@ fn choose_name(txn: &Transaction, id: UserId, new: &ProviderUser, existing: Opti
     let is_free = |name: &String| users::validate(name).is_ok() && !refers_to_other_user(txn, id, name, false);
     let is_allowed =
         |name: &String| users::validate(name).is_ok() && !refers_to_other_user(txn, id, name, new.shares_name);
+    // A name that looks like an email address must follow the address.
+    let is_kept = |user: &&User| !user.name.contains('@') || new.email.as_ref() == Some(&user.name);
+    if let Some(user) = existing.filter(is_kept).filter(|_| people::person(txn, id).keeps_name) {
+        return user.name.clone();
+    }
     if let Some(name) = new.name.clone().filter(is_allowed) {
         return name;
     }

@@ -48,6 +48,7 @@ pub(super) fn tick(txn: &mut Transaction) -> Outcome {
         keys::delete_pre_auth_key(txn, id)?;
     }
     trash::expire(txn);
+    people::access::expire(txn)?;
     super::posture::expire(txn);
     super::lock::expire_consent(txn);
     let is_due = |invitation: &&Arc<Invitation>| invitation.expires + INVITATION_KEPT <= now;
@@ -82,6 +83,7 @@ pub(crate) fn next_due(state: &State) -> Option<Time> {
         ix.incarnation.get_min().map(|(time, _)| *time),
         ix.remembered_request.get_min().map(|(at, _)| *at + IDEMPOTENCY_AGE),
         trash::next_due(state),
+        ix.access_end.get_min().map(|(time, _)| *time),
         super::lock::next_due(state),
         super::webhook_events::next_due(state),
         // There are few invitations, so a scan is cheap.

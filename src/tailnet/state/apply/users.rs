@@ -8,7 +8,7 @@ use super::{console, keys, nodes};
 /// The maximum length of a user name in bytes, enough for an email address (RFC 5321).
 const MAX_NAME: usize = 254;
 
-pub(super) fn create(
+pub(crate) fn create(
     txn: &mut Transaction,
     name: &str,
     display_name: &str,
@@ -50,7 +50,7 @@ pub(super) fn rename(txn: &mut Transaction, id: UserId, name: &str) -> Outcome {
 }
 
 /// Disables or enables a user. Enabling also restores a user who was rejected by the identity provider.
-pub(super) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) -> Outcome {
+pub(crate) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) -> Outcome {
     let mut user = User::clone(txn.user(id).ok_or(Refused::UserNotFound)?);
     user.suspended = disabled;
     user.access.disabled &= disabled;
@@ -67,7 +67,7 @@ pub(super) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) ->
 }
 
 /// Rejects the login if the user is disabled.
-pub(super) fn check_enabled(state: &State, id: UserId) -> Result<(), Refused> {
+pub(crate) fn check_enabled(state: &State, id: UserId) -> Result<(), Refused> {
     match state.user(id) {
         Some(user) if state.has_strict_access() && user.is_disabled() => Err(Refused::Conflict(format!(
             "user {} is disabled: ask an admin to run \"quorumscale users enable --identifier {id}\"",
@@ -77,7 +77,7 @@ pub(super) fn check_enabled(state: &State, id: UserId) -> Result<(), Refused> {
     }
 }
 
-pub(super) fn delete(txn: &mut Transaction, id: UserId) -> Outcome {
+pub(crate) fn delete(txn: &mut Transaction, id: UserId) -> Outcome {
     if txn.user(id).is_none() {
         return Err(Refused::UserNotFound);
     }
@@ -94,7 +94,7 @@ pub(super) fn delete(txn: &mut Transaction, id: UserId) -> Outcome {
     Ok(Done::Nothing)
 }
 
-pub(super) fn delete_with_nodes(txn: &mut Transaction, id: UserId) -> Outcome {
+pub(crate) fn delete_with_nodes(txn: &mut Transaction, id: UserId) -> Outcome {
     let owned: Vec<_> = txn.nodes_of_user(id).map(|node| node.id).collect();
     owned.into_iter().for_each(|node| nodes::remove(txn, node));
     delete(txn, id)

@@ -98,7 +98,7 @@ fn update(txn: &mut Transaction, webhook: Webhook) -> Outcome {
     Ok(Done::Webhook(webhook))
 }
 
-fn delete(txn: &mut Transaction, id: u64) -> Outcome {
+pub(crate) fn delete(txn: &mut Transaction, id: u64) -> Outcome {
     let webhook = Webhook { deleted: true, ..find(txn, id)? };
     let deleted: Vec<u64> = txn.webhooks_including_deleted().filter(|old| old.deleted).map(|old| old.id).collect();
     if deleted.len() >= MAX_WEBHOOKS {

@@ -40,6 +40,14 @@ pub enum FeatureCommand {
 pub enum FeatureEdit {
     Trash(trash::TrashEdit),
     Restoration(restoration::RestorationEdit),
+    People(people::PeopleEdit),
+    /// An edit that contains secrets, which differ each time it is built. A retry is recognized by `request`, and
+    /// returns the first `salt`, from which the caller derives the same secrets.
+    Salted {
+        request: SecretHash,
+        salt: String,
+        edit: people::PeopleEdit,
+    },
 }
 
 impl FeatureEdit {
@@ -47,6 +55,18 @@ impl FeatureEdit {
         match self {
             Self::Trash(edit) => edit.apply(txn),
             Self::Restoration(edit) => edit.apply(txn),
+            Self::People(edit) => edit.apply(txn),
+            Self::Salted { salt, edit, .. } => {
+                Ok(apply::Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? })
+            }
+        }
+    }
+
+    /// Identifies the retries of a request.
+    pub(crate) fn fingerprint(&self) -> SecretHash {
+        match self {
+            Self::Salted { request, .. } => *request,
+            _ => SecretHash::of(&String::from_utf8_lossy(&table::stored_value(self))),
         }
     }
 }

@@ -41,6 +41,9 @@ pub enum AlertKind {
     RouteNeedsApproval,
     ExitNodeNeedsApproval,
     ServiceHostNeedsApproval,
+    AccessNeedsApproval,
+    UserNeedsApproval,
+    UserApproved,
 }
 
 /// The conditions of one kind that one observer keeps track of. Each causes one alert when it begins.
@@ -86,6 +89,9 @@ impl AlertKind {
                 | RouteNeedsApproval
                 | ExitNodeNeedsApproval
                 | ServiceHostNeedsApproval
+                | AccessNeedsApproval
+                | UserNeedsApproval
+                | UserApproved
         )
     }
 }

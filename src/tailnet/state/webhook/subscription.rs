@@ -7,9 +7,8 @@ use serde::{Deserialize, Serialize};
 const TAILNET_MANAGEMENT: &str = "categoryTailnetManagement";
 const DEVICE_MISCONFIGURATIONS: &str = "categoryDeviceMisconfigurations";
 
-/// Tailscale's events for user approval, which this server doesn't have. Existing Terraform configurations list them,
-/// so they are accepted and reported as inactive.
-const INACTIVE: [&str; 2] = ["userNeedsApproval", "userApproved"];
+/// Release 0.3.0 accepts these names, although it never sends the events.
+const USER_APPROVAL: [&str; 2] = ["userNeedsApproval", "userApproved"];
 
 /// The name of an event or a category of events. Categories are not expanded, because Terraform compares the names
 /// with the ones that it sent.
@@ -25,16 +24,16 @@ pub struct WebhookSubscriptionError(pub String);
 impl WebhookSubscription {
     /// Returns all valid names.
     pub fn names() -> impl Iterator<Item = &'static str> {
-        active_names().chain(INACTIVE)
+        active_names()
     }
 
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Returns true if this server never sends the event.
+    /// Returns true if this server never sends the event. Since 0.4.0, it sends all of them.
     pub fn is_inactive(&self) -> bool {
-        INACTIVE.contains(&self.as_str())
+        false
     }
 
     /// Returns true if this is the name of the event or of its category.
@@ -51,7 +50,7 @@ impl WebhookSubscription {
 
     /// Returns the first command format that has this name.
     pub(crate) fn format(&self) -> u32 {
-        if alert_names().any(|name| name == self.0) { 11 } else { 10 }
+        if alert_names().any(|name| name == self.0 && !USER_APPROVAL.contains(&name)) { 11 } else { 10 }
     }
 }
 

@@ -9,11 +9,14 @@ type Rules = [(Role, &'static str, &'static str)];
 
 #[rustfmt::skip]
 const V1: &Rules = &[
-    (Member, "", "getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
+    (Member, "", "getAccount addSignInMethod removeSignInMethod endOwnSession linkAccount getOwnLogin \
+        approveOwnLogin listReachable listOwnAccessRequests requestAccess withdrawAccessRequest \
+        getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox isLockEnabled"),
-    (Auditor, "", "listTrash previewImpact listStrandedClients \
+    (Auditor, "", "listAccessRequests listUserAssets listScimConnections \
+        listTrash previewImpact listStrandedClients \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
         verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \
         getLockStatus listReservations listNodeAttributes getNodePeers \
@@ -24,7 +27,9 @@ const V1: &Rules = &[
         releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
         removeNameservers setBaseDomain changeSettings"),
-    (Admin, "", "restoreTrash purgeTrash emptyTrash \
+    (Admin, "", "listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
+        mergeUser setUserEndDate connectScim disconnectScim \
+        restoreTrash purgeTrash emptyTrash \
         createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \
         getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
         expireApiKey deleteApiKey deleteApiKeyById rotateIdTokenKey allowLockInit revokeLockInit setNodeAttribute \
@@ -66,6 +71,7 @@ const V2: &Rules = &[
     (Admin, "feature_settings", "updateTailnetSettings"),
     (Auditor, "users", "listUsers getUser"),
     (Admin, "users", "updateUserRole approveUser suspendUser restoreUser deleteUser"),
+    (Admin, "", "listUserInvites createUserInvites getUserInvite deleteUserInvite resendUserInvite"),
     (Auditor, "webhooks", "listWebhooks getWebhook listWebhookDeliveries"),
     (Admin, "webhooks", "createWebhook updateWebhook deleteWebhook testWebhook rotateWebhookSecret"),
     (Auditor, "services", "listServices getService listVipServices getVipService"),
@@ -85,6 +91,8 @@ fn allows(rights: Rights, is_v2: bool, id: &str) -> bool {
     match rights {
         Rights::Role(role) if lists(SELF_SERVICE, id) => matches!(role, Admin | Member),
         Rights::Role(role) => role >= *least,
+        // An invitation would let a token sign in as an admin.
+        Rights::Scope(_) if id.contains("UserInvite") => false,
         Rights::Scope("all") => is_v2,
         Rights::Scope("all:read") => is_v2 && *least == Auditor,
         Rights::Scope(scope) => lists(scopes, scope),

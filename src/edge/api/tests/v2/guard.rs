@@ -35,7 +35,7 @@ async fn unsupported_operations_return_501() {
     let client = Client::new().await;
     for (method, path) in [
         ("GET", "/tailnet/-/contacts"),
-        ("POST", "/tailnet/-/user-invites"),
+        ("POST", "/device/1/device-invites"),
         ("GET", "/device/1/device-invites"),
         ("DELETE", "/posture/integrations/1"),
     ] {

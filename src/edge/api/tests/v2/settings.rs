@@ -27,7 +27,6 @@ async fn settings_read_back_as_written() {
 async fn rejected_field_changes_nothing() {
     let client = Client::new().await;
     for (name, value, status, text) in [
-        ("usersApprovalOn", json!(true), 409, "usersApprovalOn must be false"),
         ("usersRoleAllowedToJoinExternalTailnets", json!("admin"), 409, "must be \"none\""),
         ("networkFlowLoggingOn", json!(true), 409, "flow logs"),
         ("regionalRoutingOn", json!(true), 409, "regional routing"),

@@ -134,6 +134,13 @@ const ROUTES = [
     keywords: "history changes streaming",
     load: () => import("../pages/audit/audit.js"),
   },
+  {
+    path: "account",
+    title: "My account",
+    icon: "user",
+    keywords: "password passkey authenticator",
+    load: () => import("../pages/account/account.js"),
+  },
 ];
 
 /**
@@ -145,7 +152,7 @@ export function preload(path) {
   route?.load().catch(() => {});
 }
 
-const MEMBER_ROUTES = ["machines", "approve", "add", "keys"]
+const MEMBER_ROUTES = ["machines", "approve", "add", "keys", "account"]
   .flatMap((path) => ROUTES.filter((route) => route.path === path))
   .map((route) => ({ ...route, group: undefined, title: route.path === "machines" ? "My machines" : route.title }));
 

@@ -17,7 +17,7 @@ const QUORUM_INTERVAL = 3000;
 
 /** Remembers the requested page. */
 export function rememberPage() {
-  if (location.hash.length > 2 && !location.hash.startsWith("#signin=")) {
+  if (location.hash.length > 2 && !/^#(signin|invite)=/.test(location.hash)) {
     localStorage.setItem(RETURN_PAGE_KEY, JSON.stringify({ hash: location.hash, at: Date.now() }));
   }
 }
@@ -39,6 +39,14 @@ export async function signIn(problem, start) {
   rememberPage();
   const form = keyForm(problem, start);
   const provider = h("div");
+  const forAdmins = h(
+    "div",
+    {},
+    form,
+    divider(),
+    help("Run this on a server and open the link that it prints:"),
+    copyable("quorumscale console"),
+  );
   const outage = outageNotice();
   const isApproving = /^#\/approve(\/|$)/.test(location.hash);
   const panel = card(
@@ -46,10 +54,7 @@ export async function signIn(problem, start) {
     h("h1", {}, "Sign in"),
     help(isApproving ? "Sign in to review the request." : `Manage your tailnet at ${location.host}.`),
     provider,
-    form,
-    divider(),
-    help("Run this on a server and open the link that it prints:"),
-    copyable("quorumscale console"),
+    forAdmins,
   );
   const footer = h(
     "div",
@@ -68,9 +73,14 @@ export async function signIn(problem, start) {
   if (methods.provider) {
     show(provider, linkButton("Sign in with single sign-on", "/console/login", { class: "main" }), divider());
     form.querySelector("button")?.classList.remove("main");
-  } else {
-    form.querySelector("input")?.focus();
   }
+  if (methods.hasAccounts) {
+    const { accountForm } = await import("../pages/account/signin.js");
+    form.querySelector(".problem")?.replaceChildren();
+    const more = h("details", {}, h("summary", {}, "Use an API key or a link"), forAdmins);
+    provider.after(accountForm(methods, problem, start), divider(), more);
+  }
+  if (!methods.provider) panel.querySelector("input")?.focus();
 }
 
 const divider = () => h("div", { class: "sign-in-or" }, "or");
@@ -97,7 +107,7 @@ function keyForm(problem, start) {
 /** Creates a notice that is visible while the cluster has no quorum. */
 function outageNotice() {
   const text =
-    "API keys and single sign-on do not work until a majority of the replicas is running. For a read-only session, run this on a surviving replica and open the link:";
+    "Accounts, API keys and single sign-on do not work until a majority of the replicas is running. For a read-only session, run this on a surviving replica and open the link:";
   const notice = h(
     "div",
     { role: "status", hidden: true },

@@ -111,7 +111,19 @@ export function field({ label, hint, manual }, control) {
  * @returns {Control}
  */
 function createControl(spec) {
-  const { name, type = "text", value, checked, options, required, placeholder, min, max, maxlength } = spec;
+  const {
+    name,
+    type = "text",
+    value,
+    checked,
+    options,
+    required,
+    placeholder,
+    min,
+    max,
+    maxlength,
+    autocomplete = "off",
+  } = spec;
   const props = { id: `field-${name}`, name, required };
   if (type === "segmented") return radioGroup(props.id, spec);
   if (type === "tags") {
@@ -133,11 +145,11 @@ function createControl(spec) {
     const list = h("select", props, optionElements(options, value));
     return { element: list, read: () => list.value };
   }
-  const text = { ...props, value, placeholder, maxlength, autocomplete: "off", spellcheck: "false" };
+  const text = { ...props, value, placeholder, maxlength, autocomplete, spellcheck: "false" };
   const element = type === "textarea" ? h("textarea", { ...text, rows: 4 }) : h("input", { ...text, type, min, max });
   // Otherwise typing would insert text before the initial value.
   if (type === "text") element.selectionStart = element.value.length;
-  return { element, read: () => element.value.trim() };
+  return { element, read: () => (autocomplete.endsWith("password") ? element.value : element.value.trim()) };
 }
 
 /**

@@ -51,6 +51,8 @@ export interface Field {
   min?: number | string;
   max?: number | string;
   maxlength?: number;
+  /** A token for password managers. The passwords that they fill in are not trimmed. */
+  autocomplete?: string;
   /** Starts a group of fields. */
   heading?: string;
   options?: readonly Option[];

@@ -13,12 +13,20 @@ import { canDecide, decide } from "./decide.js";
 import { follow } from "../../core/follow.js";
 import { COLUMNS, KINDS, keyOf, subject } from "./items.js";
 import { linkPage } from "./link.js";
+import { requestsToDecide } from "../account/access.js";
 
 /** @typedef {import("../../types").App} App */
 /** @typedef {import("./types").Inbox} Inbox */
 /** @typedef {import("./types").InboxItem} InboxItem */
 
 const PAGE_SIZE = 50;
+
+const pending = { machines: 0, people: 0 };
+/** @type {(kind: keyof pending, total: number) => void} */
+const setPending = (kind, total) => {
+  pending[kind] = total;
+  showPending(pending.machines + pending.people);
+};
 
 /**
  * `#/approve` lists all requests, and `#/approve/ID` shows a single login.
@@ -39,18 +47,29 @@ export default async function approve(app) {
   /** @param {Inbox & { offset: number }} inbox */
   const render = (inbox) => {
     show(views, statusTabs(inbox, rejected));
-    if (!app.isMember) showPending(inbox.pending);
+    if (!app.isMember) setPending("machines", inbox.pending);
     filter.update(inbox.counts);
     list.setRows(inbox.items);
     show(pages, pager({ ...inbox, limit: PAGE_SIZE, onPage: (offset) => navigate({ offset: offset || null }) }));
   };
   const refresh = follow(app, () => loadPage(rejected, query().get("kind") ?? "", requestedOffset()), render);
+  const people = !app.isMember && (await requestsToDecide(app, (total) => setPending("people", total)));
   await refresh();
   const description = app.isMember
     ? "Your machines that need an admin's approval."
     : "Logins, devices, routes, service hosts and SSH sessions that need a decision.";
   const header = pageHeader({ title: "Approve", description, manual: "guides/approvals" });
-  return h("div", {}, header, views, !app.isMember && filter.element, list.element, pages, footnote(app, rejected));
+  return h(
+    "div",
+    {},
+    header,
+    people,
+    views,
+    !app.isMember && filter.element,
+    list.element,
+    pages,
+    footnote(app, rejected),
+  );
 }
 
 const requestedOffset = () =>

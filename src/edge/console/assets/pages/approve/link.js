@@ -11,6 +11,8 @@ import { osName, shortVersion } from "../machines/labels.js";
 import { joinedText, ownerLabel, register } from "./decide.js";
 import { follow } from "../../core/follow.js";
 import { ownerChoice } from "./owner.js";
+import { getOptional } from "../account/optional.js";
+import { signInAgain } from "../account/signin.js";
 
 /** @typedef {import("../../types").App} App */
 /** @typedef {import("../../types").Pending} Pending */
@@ -24,12 +26,15 @@ export async function linkPage(app, id) {
   const header = pageHeader({ title: "Approve", back: { label: "All requests", href: "#/approve" } });
   const [details, result] = [h("div"), h("div", { role: "status" })];
   const page = h("div", { class: "inbox-link" }, header, result);
-  if (app.session.isOutage || !(app.canWrite || app.isMember)) {
+  const isOwn = !app.canWrite && Boolean((await getOptional("/account"))?.handle);
+  const path = (isOwn ? "/account/logins/" : "/auth/status?authId=") + encodeURIComponent(id);
+  if (app.session.isOutage || !(app.canWrite || app.isMember || isOwn)) {
     show(result, noPermission(app));
     return page;
   }
-  const first = await loadStatus(id);
-  const question = first?.status === "pending" ? await requestCard(app, first.auth, details, () => refresh()) : null;
+  const first = await loadStatus(path);
+  const ask = isOwn ? ownCard : requestCard;
+  const question = first?.status === "pending" ? await ask(app, first.auth, details, () => refresh()) : null;
   let isDecided = false;
   /** @param {AuthStatus | null} current */
   const render = (current) => {
@@ -40,18 +45,18 @@ export async function linkPage(app, id) {
     isDecided = true;
   };
   /** @type {() => Promise<void>} */
-  const refresh = follow(app, () => loadStatus(id), render);
+  const refresh = follow(app, () => loadStatus(path), render);
   if (question) page.append(question);
   render(first);
   return page;
 }
 
 /**
- * @param {string} id
+ * @param {string} path
  * @returns {Promise<AuthStatus | null>}
  */
-function loadStatus(id) {
-  return get(`/auth/status?authId=${encodeURIComponent(id)}`).catch((error) => {
+function loadStatus(path) {
+  return get(path).catch((error) => {
     if (error instanceof ApiError && [400, 404].includes(error.status)) return null;
     throw error;
   });
@@ -83,6 +88,25 @@ async function requestCard(app, { authId, kind, name, destination, tags }, detai
   const title = isLogin ? `Add ${name || "this machine"} to the tailnet?` : `Allow SSH from ${name} to ${destination}?`;
   const description = "Approve only a request that you started or expect.";
   return card({ title, description, manual: "guides/approvals#approve-a-login-from-its-link" }, details, controls);
+}
+
+/**
+ * Asks a user with a built-in account about their own login or SSH session.
+ * @param {App} app
+ * @param {Pending} auth
+ * @param {HTMLElement} details
+ * @param {() => Promise<void>} refresh
+ */
+function ownCard({ session }, { authId, kind, name, destination, createdAt }, details, refresh) {
+  const [isLogin, main] = [kind === "login", { class: "main" }];
+  const approve = () => request("POST", `/account/logins/${authId}/approve`).then(refresh);
+  const action =
+    !isLogin && Date.parse(session.createdAt) < Date.parse(createdAt)
+      ? writeButton("Sign in again to approve", signInAgain, main)
+      : writeButton(isLogin ? "Approve my machine" : "Approve", approve, main);
+  const title = isLogin ? `Add ${name || "this machine"} to the tailnet?` : `Allow SSH from ${name} to ${destination}?`;
+  const description = "If someone else sent you this link, close it. Approving would give them access as you.";
+  return card({ title, description }, details, h("div", { class: "actions" }, action));
 }
 
 /** @param {Pending} auth */

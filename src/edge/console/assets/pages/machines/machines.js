@@ -47,5 +47,18 @@ export default async function machines(app) {
       linkButton("Add a machine", "#/add", { icon: "plus", class: "main" }),
     ],
   });
-  return h("div", { class: "machines" }, header, filters.element, list.element);
+  return h(
+    "div",
+    { class: "machines" },
+    header,
+    filters.element,
+    list.element,
+    app.isMember && (await memberSections(app)),
+  );
+}
+
+/** @param {import("../../types").App} app */
+async function memberSections(app) {
+  const { reachable, ownRequests } = await import("../account/access.js");
+  return Promise.all([reachable(app), ownRequests(app)]);
 }

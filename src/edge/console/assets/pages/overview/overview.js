@@ -1,5 +1,6 @@
 // The Overview page: the cluster's health and activity at a glance.
 
+import { get } from "../../core/api.js";
 import { linkButton } from "../../ui/buttons.js";
 import { h } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
@@ -14,6 +15,7 @@ import { details } from "./details.js";
 import { RECENT_EVENTS, recentEvents } from "./recent.js";
 import { topology } from "./topology.js";
 import { strandedNotice } from "../cluster/stranded.js";
+import { accountOffer } from "../users/invites.js";
 
 /** @type {import("../../types").Page} */
 export default async function overview(app) {
@@ -52,7 +54,7 @@ export default async function overview(app) {
     if (hasQuorum(status)) void alerts.refresh();
     void recent.refresh(events);
   });
-  return h("div", {}, pageHeader({ title: "Overview", actions }), headline, body);
+  return h("div", {}, pageHeader({ title: "Overview", actions }), headline, await firstAccount(app), body);
 }
 
 /**
@@ -64,4 +66,10 @@ function shortcuts(app, { inbox: pending }) {
     pending > 0 && linkButton(count(pending, "pending approval"), "#/approve", { icon: "inbox" }),
     app.canWrite && linkButton("Add a machine", "#/add", { class: "main", icon: "plus" }),
   ];
+}
+
+/** @param {import("../../types").App} app */
+async function firstAccount(app) {
+  const methods = app.session.role === "admin" && (await get("/console/signin").catch(() => null));
+  return methods?.hasAccounts === false && !methods.provider && accountOffer();
 }

@@ -21,6 +21,7 @@ import { review, showChanges } from "./review.js";
 import { addRule } from "./rule-form.js";
 import { createTextArea } from "./textarea.js";
 import { liveValidation } from "./validation.js";
+import { editEntry } from "./entry-form.js";
 
 /** @typedef {import("../../types").App} App */
 /** @typedef {{ draft: Draft, editor: PolicyEditor, validation: ReturnType<typeof liveValidation> }} Workspace */
@@ -43,6 +44,7 @@ export async function editTab(app) {
   const tools = app.canChangeNetwork
     ? [
         button("Add rule", () => addRule(editor, suggest), { icon: "plus", class: "small" }),
+        button("Edit entry", () => editEntry(editor), { icon: "edit", class: "small" }),
         button("Insert example", () => pickExample(editor), { icon: "book", class: "small" }),
       ]
     : badge("Read-only", "", { icon: "lock" });

@@ -79,7 +79,7 @@ function contains(text, { entries }, { key, value }) {
  * @param {SyntaxNode} parent
  * @param {Omit<Addition, "path">} addition
  */
-function append(text, parent, addition) {
+export function append(text, parent, addition) {
   const last = parent.entries.at(-1);
   const outer = indentAt(text, parent.from);
   const startsLine = last && linePrefix(text, last.from).trim() === "";

@@ -70,6 +70,21 @@ export class SettingsSection {
   }
 
   /**
+   * Shows an easier alternative first, and folds the rows away unless the URL names one.
+   * @param {HTMLElement} controls
+   */
+  lead(controls) {
+    const open = this.rows.some(({ key }) => location.hash.endsWith(key));
+    const rows = h(
+      "details",
+      { open },
+      h("summary", {}, "Advanced settings"),
+      this.rows.map((row) => row.element),
+    );
+    this.element.querySelector("h2")?.after(controls, rows);
+  }
+
+  /**
    * Shows the rows that contain all words, and returns true if there are any. Edited rows stay visible, because saving
    * includes them.
    * @param {string[]} words
@@ -77,6 +92,7 @@ export class SettingsSection {
   filter(words) {
     const matches = this.rows.filter((row) => words.every((word) => row.searchText.includes(word)));
     for (const row of this.rows) row.element.hidden = !matches.includes(row) && !row.isEdited();
+    if (words.some(Boolean)) this.element.querySelector(":scope > details")?.setAttribute("open", "");
     return matches.length > 0;
   }
 

@@ -11,6 +11,7 @@ import { notify } from "../../ui/toast.js";
 import { sectionTitle } from "./labels.js";
 import { BACKUP_DESTINATIONS, BACKUPS_ENABLED } from "./save.js";
 import { SettingsSection } from "./section.js";
+import { providerActions } from "./provider.js";
 
 /** @typedef {import("../../types").Setting} Setting */
 /** @typedef {import("../../types").Settings} Settings */
@@ -36,6 +37,7 @@ export default async function settingsPage(app) {
         options,
       ),
   );
+  if (app.canWrite) offerPresets(sections, all);
   const rows = new Map(sections.flatMap((section) => section.rows).map((row) => [row.key, row]));
   const notices = h("div");
   const importing = writeButton("Import from the file", () => importFile(render), {
@@ -149,4 +151,13 @@ async function importFile(render) {
   await request("POST", "/settings/import", {});
   render(await get("/settings"));
   notify("The settings were imported.");
+}
+
+/**
+ * @param {SettingsSection[]} sections
+ * @param {Setting[]} settings
+ */
+function offerPresets(sections, settings) {
+  const server = settings.find(({ key }) => key === "server_url")?.value ?? location.origin;
+  sections.find(({ rows }) => rows.some(({ key }) => key === "oidc.issuer"))?.lead(providerActions(String(server)));
 }

@@ -7,6 +7,9 @@ import { count, date, relativeTime } from "../../ui/format.js";
 import { menu } from "../../ui/menu.js";
 import { cell } from "../../ui/table.js";
 import { ROLES, deleteUser, disableUser, editRole, enableUser, renameUser } from "./actions.js";
+import { editGroups } from "./groups.js";
+import { inviteAgain } from "./invites.js";
+import { mergeUser, offboardUser, setEndDate } from "./lifecycle.js";
 
 /** @typedef {import("./types").UserSummary} UserSummary */
 /** @typedef {import("../../types").App} App */
@@ -48,7 +51,7 @@ function profile({ user }) {
 }
 
 /** @param {UserSummary} row */
-function roleAndGroups({ access: { role, groups } }) {
+function roleAndGroups({ access: { role, groups: stored }, groups = stored }) {
   const list = badges(groups.map((group) => badge(group)));
   return h(
     "div",
@@ -61,11 +64,12 @@ function roleAndGroups({ access: { role, groups } }) {
 }
 
 /** @param {UserSummary} row */
-function status({ access }) {
+function status({ access, needsApproval, endsAt }) {
+  if (needsApproval) return statusDot("warn", "Needs approval");
   if (access.disabled)
     return cell(statusDot("bad", "Disabled"), access.disabledByAdmin ? "By an admin" : "By the identity provider");
   const refreshed = access.refreshedAt && h("div", {}, "Refreshed ", relativeTime(access.refreshedAt));
-  if (!access.loginDeadline) return cell(statusDot("good", "Active"), refreshed);
+  if (!access.loginDeadline) return cell(statusDot("good", "Active"), endsAt ? ["Until ", date(endsAt)] : refreshed);
   return cell(statusDot("warn", "Must log in again"), ["Deadline ", relativeTime(access.loginDeadline), refreshed]);
 }
 
@@ -98,7 +102,9 @@ function links({ user }) {
  * @param {() => Promise<void>} reload
  * @returns {MenuItem[]}
  */
-function edits({ user, access }, reload) {
+function edits({ user, access, hasAccount = false, endsAt }, reload) {
+  /** @type {(label: string, icon: import("../../ui/types").IconName, run: () => Promise<unknown>) => MenuItem} */
+  const item = (label, icon, run) => ({ label, icon, writes: true, action: () => run().then(reload) });
   return [
     "separator",
     !user.provider && {
@@ -107,11 +113,18 @@ function edits({ user, access }, reload) {
       writes: true,
       action: () => editRole(user, access.role).then(reload),
     },
+    item("Edit groups", "users", () => editGroups(user)),
+    !access.disabled &&
+      (hasAccount || !user.provider) &&
+      item(hasAccount ? "Reset account" : "Invite", "key", () => inviteAgain(user, hasAccount)),
+    item("Set end date", "log", () => setEndDate(user, endsAt)),
+    item("Merge", "user", () => mergeUser(user)),
     { label: "Rename", icon: "edit", writes: true, action: () => renameUser(user).then(reload) },
     access.disabled
       ? { label: "Enable", icon: "check-circle", writes: true, action: () => enableUser(user).then(reload) }
       : { label: "Disable", icon: "lock", writes: true, action: () => disableUser(user).then(reload) },
     "separator",
+    item("Offboard", "sign-out", () => offboardUser(user)),
     { label: "Delete", icon: "trash", danger: true, writes: true, action: () => deleteUser(user).then(reload) },
   ];
 }

@@ -4,6 +4,10 @@ export interface UserSummary {
   user: User;
   access: UserRole;
   nodes: number;
+  groups?: string[];
+  hasAccount?: boolean;
+  needsApproval?: boolean;
+  endsAt?: string;
 }
 
 export interface UserPage {

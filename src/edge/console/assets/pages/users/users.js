@@ -12,6 +12,8 @@ import { notify } from "../../ui/toast.js";
 import { follow } from "../../core/follow.js";
 import { ROLES, createUser } from "./actions.js";
 import { columns } from "./columns.js";
+import { inviteUser, openInvites } from "./invites.js";
+import { manageScim } from "./scim.js";
 
 const PAGE_SIZE = 50;
 const FILTERS = ["q", "id", "role", "status"];
@@ -52,10 +54,21 @@ export default async function usersPage(app) {
     title: "Users",
     description: "Users own the machines that have no tags. Their role determines what they can manage.",
     manual: "guides/groups-and-roles#find-a-user",
-    actions:
-      app.canWrite && writeButton("Create a user", () => createUser().then(reload), { class: "main", icon: "plus" }),
+    actions: app.canWrite && [
+      writeButton("SCIM", manageScim),
+      writeButton("Create a user", () => createUser().then(reload)),
+      writeButton("Invite a user", () => inviteUser().then(reload), { class: "main", icon: "plus" }),
+    ],
   });
-  return h("div", {}, header, toolbar(filters(navigate), summary), list.element, footer);
+  return h(
+    "div",
+    {},
+    header,
+    toolbar(filters(navigate), summary),
+    list.element,
+    footer,
+    app.session.role === "admin" && (await openInvites(app)),
+  );
 }
 
 /**
@@ -94,7 +107,7 @@ function empty() {
   return emptyState({
     icon: "users",
     title: "No users yet",
-    text: "Create a user, or connect an identity provider to create users at their first login.",
+    text: "Invite a user, or connect an identity provider to create users at their first login.",
     manual: "guides/oidc",
   });
 }

@@ -63,6 +63,9 @@ const CATEGORIES = [
       routeNeedsApproval: "Route needs approval",
       exitNodeNeedsApproval: "Exit node needs approval",
       serviceHostNeedsApproval: "Service host needs approval",
+      accessNeedsApproval: "Access request needs approval",
+      userNeedsApproval: "User needs approval",
+      userApproved: "User approved",
     },
   },
 ];

@@ -1,0 +1,80 @@
+//! The `scim` commands.
+
+use super::client::segment;
+use super::context::Context;
+use super::error::Error;
+use super::output::Format;
+use super::table::Table;
+use clap::{Args, Subcommand};
+use quorumscale_api::scim::{ScimConnection, ScimConnections, ScimToken};
+use serde_json::{Value, json};
+
+const PATH: &str = "/api/v1/scim";
+
+#[derive(Debug, Args)]
+pub(super) struct Group {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Print a new SCIM token for a domain, and revoke its previous one
+    ///
+    /// Policies refer to the provisioned groups as group:NAME@DOMAIN.
+    Connect {
+        #[arg(value_name = "DOMAIN")]
+        domain: String,
+        /// OpenID issuer that these users log in with (default: oidc.issuer)
+        #[arg(long, value_name = "string")]
+        issuer: Option<String>,
+        /// How logins are matched with provisioned users: email (default) or external-id
+        #[arg(long, value_name = "string")]
+        link_by: Option<String>,
+    },
+    /// List connected domains
+    #[command(visible_alias = "ls")]
+    List,
+    /// Revoke a domain's token and remove its groups, but keep its users
+    Disconnect {
+        #[arg(value_name = "DOMAIN")]
+        domain: String,
+    },
+}
+
+pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
+    match group.command {
+        Command::Connect { domain, issuer, link_by } => {
+            connect(context, json!({"domain": domain, "issuer": issuer, "linkBy": link_by})).await
+        }
+        Command::List => list(context).await,
+        Command::Disconnect { domain } => {
+            context.require_confirmation(&format!("Stop provisioning {domain:?}, and remove its groups?"))?;
+            let response: Value =
+                context.client()?.delete("disconnecting SCIM", &format!("{PATH}/{}", segment(&domain))).await?;
+            context.show(format!("Disconnected {domain}"), &response)
+        }
+    }
+}
+
+async fn connect(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
+    let new: ScimToken = context.client()?.post("connecting SCIM", PATH, &body).await?;
+    context.show(&new.token, &new)?;
+    if context.format == Format::Human {
+        context.eprintln(&format!("Enter this token and the URL {} in your identity provider.", new.url));
+    }
+    if new.issuer.is_empty() {
+        context.warn("oidc.issuer is not set. If you add single sign-on, run this command again to link its logins");
+    }
+    Ok(())
+}
+
+async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let ScimConnections { connections } = context.client()?.get("listing SCIM connections", PATH).await?;
+    let mut table = Table::new(&["Domain", "Token", "Users", "Groups", "Issuer", "Linked by"]);
+    for ScimConnection { domain, issuer, link_by, has_token, users, groups } in &connections {
+        let token = if *has_token { "valid" } else { "revoked" };
+        table.row([domain, token, &users.to_string(), &groups.to_string(), issuer, link_by].map(Into::into).into());
+    }
+    context.show(table.render(context.terminal.style()), &connections)
+}

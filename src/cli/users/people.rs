@@ -1,0 +1,189 @@
+//! The commands that invite, merge and offboard users.
+
+use super::id_of;
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use crate::cli::identifier::{self, Identifier};
+use crate::cli::output::Format;
+use crate::cli::relative_time;
+use crate::cli::table::{Table, sanitize};
+use clap::{Args, Subcommand};
+use jiff::Timestamp;
+use quorumscale_api::people::invites::{UserInvite, UserInvites};
+use quorumscale_api::people::lifecycle::{Offboarded, UserAssets};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const INVITES: &str = "/api/v1/invites";
+/// The server waits for the mail server.
+const EMAIL_TIMEOUT: Duration = Duration::from_secs(15);
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Print a single-use link with which a new or existing user sets a passkey or password
+    Invite {
+        #[arg(value_name = "NAME")]
+        name: String,
+        /// Role: admin, network-admin, auditor or member
+        #[arg(long, value_name = "string")]
+        role: Option<String>,
+        /// Email address, which receives the link if SMTP is configured
+        #[arg(short, long, value_name = "string")]
+        email: Option<String>,
+    },
+    /// List open invitations
+    Invites,
+    /// Revoke a user's invitation
+    Uninvite {
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+    /// Delete a user's sign-in methods and sessions, and print a new invitation
+    Reset {
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+    /// Move a user's logins, nodes and keys to another user, and delete the first
+    Merge {
+        #[arg(value_name = "USER", value_parser = identifier::parse)]
+        user: Identifier,
+        /// Name or ID of the user who remains
+        #[arg(long, value_name = "string", required = true, value_parser = identifier::parse)]
+        into: Identifier,
+    },
+    /// Set when a user will be disabled
+    ///
+    /// TIME is a duration such as 90d, a date (at 00:00 UTC), an RFC 3339 time, or "never".
+    SetEndDate {
+        #[arg(value_name = "USER", value_parser = identifier::parse)]
+        user: Identifier,
+        #[arg(value_name = "TIME")]
+        time: String,
+    },
+    /// Disable a user, and revoke or transfer everything that they own or created
+    Offboard(Offboard),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Offboard {
+    #[arg(value_name = "USER", value_parser = identifier::parse)]
+    user: Identifier,
+    /// Items to transfer instead of revoking them, such as node:7,webhook:1
+    #[arg(long, value_name = "strings", value_delimiter = ',')]
+    transfer: Vec<String>,
+    /// Name or ID of the user who receives those items
+    #[arg(long, value_name = "string", value_parser = identifier::parse)]
+    to: Option<Identifier>,
+    /// List the items without changing anything
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(), Error> {
+    match command {
+        Command::Invite { name, role, email } => {
+            invite(context, json!({"name": name, "role": role, "email": email})).await
+        }
+        Command::Invites => list(context).await,
+        Command::Uninvite { name } => uninvite(context, &name).await,
+        Command::Reset { name } => {
+            context.require_confirmation(&format!("Delete the passkeys, password and sessions of {name:?}?"))?;
+            invite(context, json!({"name": name, "reset": true})).await
+        }
+        Command::Merge { user, into } => merge(context, &user, &into).await,
+        Command::SetEndDate { user, time } => set_end_date(context, &user, time).await,
+        Command::Offboard(args) => offboard(context, args).await,
+    }
+}
+
+async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
+    let invite: UserInvite =
+        context.client()?.with_min_timeout(EMAIL_TIMEOUT).post("inviting user", INVITES, &body).await?;
+    context.show(&invite.url, &invite)?;
+    invite.email_error.iter().for_each(|error| context.warn(&sanitize(error)));
+    if context.format == Format::Human {
+        let is_sent = invite.emailed_at.is_some() && invite.email_error.is_none();
+        let step =
+            if is_sent { format!("Emailed to {}", invite.email) } else { format!("Send this link to {}", invite.user) };
+        context.eprintln(&sanitize(&format!("{step}. It works once, until {:.10}.", invite.expires_at)));
+    }
+    Ok(())
+}
+
+async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let UserInvites { invites } = context.client()?.get("listing invitations", INVITES).await?;
+    let mut table = Table::new(&["User", "Email", "Role", "Expires"]);
+    for UserInvite { user, email, role, expires_at, .. } in &invites {
+        let expires = relative_time::short(Some(expires_at), Timestamp::now());
+        table.row([user, email, role, &expires].map(|text| text.as_str().into()).into());
+    }
+    let text = if invites.is_empty() { "No open invitations.".into() } else { table.render(context.terminal.style()) };
+    context.show(text, &invites)
+}
+
+async fn uninvite(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
+    let UserInvites { invites } = context.client()?.get("listing invitations", INVITES).await?;
+    let missing =
+        || Error::message(format!("{name:?} has no open invitation: see \"{} users invites\"", context.invocation()));
+    let invite = invites.iter().find(|invite| invite.user == name).ok_or_else(missing)?;
+    let response: Value =
+        context.client()?.delete("revoking the invitation", &format!("{INVITES}/{}", invite.id)).await?;
+    context.show("Invitation revoked", &response)
+}
+
+async fn merge(context: &mut Context<'_>, user: &Identifier, into: &Identifier) -> Result<(), Error> {
+    let (from, target) = (id_of(context, user).await?, id_of(context, into).await?);
+    context.require_confirmation(&format!("Merge user {user} into user {into}? This cannot be undone."))?;
+    let response: Value = context
+        .client()?
+        .post("merging users", &format!("/api/v1/user/{from}/merge"), &json!({"into": target}))
+        .await?;
+    context.show(format!("Merged user {user} into user {into}"), &response)
+}
+
+async fn set_end_date(context: &mut Context<'_>, user: &Identifier, time: String) -> Result<(), Error> {
+    let relative =
+        quorumscale_config::duration::prometheus(&time).ok().and_then(|it| Timestamp::now().checked_add(it).ok());
+    let end = relative.or_else(|| format!("{time}T00:00:00Z").parse().ok()).map_or(time, |end| format!("{end:.0}"));
+    let path = format!("/api/v1/user/{}/end-date", id_of(context, user).await?);
+    let response: Value = context.client()?.put("setting the end date", &path, &json!({"end": end})).await?;
+    context.show(format!("End date of user {user}: {end}"), &response)
+}
+
+async fn offboard(context: &mut Context<'_>, Offboard { user, transfer, to, dry_run }: Offboard) -> Result<(), Error> {
+    let to = match (&to, transfer.is_empty()) {
+        (None, true) => None,
+        (Some(to), false) => Some(id_of(context, to).await?),
+        _ => return Err(Error::message("specify both --transfer and --to, or neither")),
+    };
+    let path = format!("/api/v1/user/{}", id_of(context, &user).await?);
+    let owned: UserAssets = context.client()?.get("listing the user's items", &format!("{path}/assets")).await?;
+    if let Some(unknown) = transfer.iter().find(|id| owned.assets.iter().all(|asset| asset.id != **id)) {
+        return Err(Error::message(format!(
+            "user {user} has no item {unknown:?}: use only --dry-run to list their items"
+        )));
+    }
+    let plan = plan(&owned, &transfer).render(context.terminal.style());
+    if dry_run {
+        return context.show(plan, &owned);
+    }
+    context.require_confirmation(&format!("{plan}\nOffboard user {user}?"))?;
+    let done: Offboarded = context
+        .client()?
+        .post("offboarding user", &format!("{path}/offboard"), &json!({"transfer": transfer, "to": to}))
+        .await?;
+    let lines: String = done.results.iter().map(|line| sanitize(line) + "\n").collect();
+    context.show(format!("{lines}User {user} is disabled and can no longer sign in."), &done)
+}
+
+fn plan(owned: &UserAssets, transfer: &[String]) -> Table {
+    let mut table = Table::new(&["Item", "Name", "Action"]);
+    for asset in &owned.assets {
+        let action = if transfer.contains(&asset.id) { "transfer" } else { "revoke" };
+        table.row([&asset.id, &asset.name, action].map(Into::into).into());
+    }
+    for key in &owned.lock_keys {
+        table.row(["lock key", key, "run \"tailscale lock remove\" first"].map(Into::into).into());
+    }
+    table
+}

@@ -1,0 +1,139 @@
+//! Merges and offboards users, and sets their end dates.
+
+use super::write;
+use crate::Options;
+use crate::auth::Principal;
+use crate::keys::apikeys::revoked_everywhere;
+use crate::rest::body::{Body, OptionalBody};
+use crate::rest::formats;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::request::{ReadState, WriteContext, id};
+use crate::types::Empty;
+use crate::users::refuse_self;
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::access::AccessEdit;
+use quorumscale_state::people::offboarding::{self, Offboarding};
+use quorumscale_state::{Done, Time, UserId};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+pub(crate) fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/user/{id}/assets", "listUserAssets", "Lists everything that a user owns or created", assets),
+        Operation::post(
+            "/user/{id}/offboard",
+            "offboardUser",
+            "Disables a user, and revokes or transfers their assets",
+            offboard,
+        ),
+        Operation::post("/user/{id}/merge", "mergeUser", "Moves a user's logins and assets to another user", merge),
+        Operation::put("/user/{id}/end-date", "setUserEndDate", "Sets when a user will be disabled", set_end_date),
+    ]
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UserAssets {
+    pub assets: Vec<UserAsset>,
+    /// The trusted tailnet lock keys on the user's nodes, which only a signing node can remove.
+    pub lock_keys: Vec<String>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct UserAsset {
+    /// The kind and ID, such as `node:7`.
+    pub id: String,
+    pub name: String,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Transfers {
+    /// The IDs of the assets to transfer. All others are revoked.
+    transfer: Vec<String>,
+    /// The ID of the user who receives them.
+    #[schemars(with = "formats::IdOrEmpty")]
+    to: String,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct Offboarded {
+    pub results: Vec<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct MergeTarget {
+    /// The ID of the user who remains.
+    #[schemars(with = "formats::IdOrEmpty", length(min = 1))]
+    into: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct EndDate {
+    /// A time in RFC 3339 format, or `never`.
+    end: String,
+}
+
+fn user_id(text: &str) -> Result<UserId, ApiError> {
+    id("invalid user id", text)
+}
+
+async fn assets(Path(user): Path<String>, ReadState(view): ReadState) -> Result<Json<UserAssets>, ApiError> {
+    let user = super::user(&view, user_id(&user)?)?;
+    let assets = offboarding::assets(&view, &user)
+        .into_iter()
+        .map(|asset| UserAsset { id: asset.id.to_string(), name: asset.name });
+    Ok(Json(UserAssets { assets: assets.collect(), lock_keys: Vec::from_iter(offboarding::lock_keys(&view, user.id)) }))
+}
+
+async fn offboard(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Path(user): Path<String>,
+    OptionalBody(body): OptionalBody<Transfers>,
+) -> Result<Json<Offboarded>, ApiError> {
+    const ACTION: &str = "offboarding user";
+    let user = user_id(&user)?;
+    refuse_self(&principal, user, "offboard")?;
+    let transfer = match (body.to.is_empty(), body.transfer.is_empty()) {
+        (true, true) => None,
+        (false, false) => Some((user_id(&body.to)?, body.transfer.into_iter().collect())),
+        _ => return Err(ApiError::conflict("specify both what to transfer and to whom, or neither")),
+    };
+    let done = write(&options, ctx.0, ACTION, PeopleEdit::Offboard(Offboarding { user, transfer })).await?;
+    revoked_everywhere(&options).await;
+    let Done::Changes(results) = done else { return Err(unexpected(ACTION, &done)) };
+    Ok(Json(Offboarded { results }))
+}
+
+async fn merge(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(user): Path<String>,
+    Body(body): Body<MergeTarget>,
+) -> Result<Json<Empty>, ApiError> {
+    write(&options, ctx.0, "merging users", PeopleEdit::Merge { from: user_id(&user)?, into: user_id(&body.into)? })
+        .await?;
+    Ok(Json(Empty {}))
+}
+
+async fn set_end_date(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Path(user): Path<String>,
+    Body(EndDate { end }): Body<EndDate>,
+) -> Result<Json<Empty>, ApiError> {
+    let user = user_id(&user)?;
+    refuse_self(&principal, user, "change the end date for")?;
+    let time = (end != "never").then(|| end.parse().map(Time::from_jiff)).transpose();
+    let end =
+        time.map_err(|_| ApiError::conflict(format!("{end:?} is not a time such as 2030-01-31T17:00:00Z, or never")))?;
+    write(&options, ctx.0, "setting the end date", PeopleEdit::Access(AccessEdit::SetEndDate { user, end })).await?;
+    Ok(Json(Empty {}))
+}

@@ -1,0 +1,154 @@
+//! Serves `/scim/v2`.
+
+use super::resources::{Resources, select};
+use crate::Options;
+use crate::auth::presented;
+use crate::nodes::listing::scan;
+use crate::rest::body::read_up_to;
+use crate::rest::problem::ApiError;
+use crate::rest::request::peer_address;
+use axum::Router;
+use axum::extract::Request;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::http::{HeaderValue, header};
+use axum::response::{IntoResponse, Response};
+use quorumscale_cluster::WriteError;
+use quorumscale_scim::schema::{self, Kind};
+use quorumscale_scim::{Error, patch};
+use quorumscale_state::Origin;
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::directory::{self, DirectoryEdit, Provision};
+use quorumscale_state::{Done, FeatureEdit, Refused, SecretHash};
+use serde_json::Value;
+use std::sync::Arc;
+use tokio::sync::Mutex;
+
+const ROOT: &str = "/scim/v2";
+const MAX_BODY: usize = 2 << 20;
+/// How often a change is recomputed after another replica has changed the same resource.
+const ATTEMPTS: usize = 10;
+
+struct Endpoint {
+    options: Options,
+    /// Clients change a group's members in parallel, and those writes would keep invalidating each other.
+    group_writes: Mutex<()>,
+}
+
+/// An authenticated request.
+struct Call {
+    endpoint: Arc<Endpoint>,
+    token: SecretHash,
+    from: String,
+}
+
+pub fn router(options: Options) -> Router {
+    let endpoint = Arc::new(Endpoint { options, group_writes: Mutex::default() });
+    Router::new().route(&format!("{ROOT}/{{*path}}"), axum::routing::any(serve)).with_state(endpoint)
+}
+
+pub(super) fn base_url(options: &Options) -> String {
+    format!("{}{ROOT}", options.server_url.get().trim_end_matches('/'))
+}
+
+impl From<ApiError> for Error {
+    fn from(error: ApiError) -> Self {
+        Self::new(error.status().as_u16(), error.to_string())
+    }
+}
+
+async fn serve(State(endpoint): State<Arc<Endpoint>>, Path(path): Path<String>, request: Request) -> Response {
+    let (status, body) =
+        respond(endpoint, &path, request).await.unwrap_or_else(|error| (error.status, error.to_json()));
+    let text = if body.is_null() { String::new() } else { body.to_string() };
+    let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let mut response = (status, [(header::CONTENT_TYPE, "application/scim+json")], text).into_response();
+    let location = body["meta"]["location"].as_str().and_then(|url| HeaderValue::from_str(url).ok());
+    response.headers_mut().extend(location.map(|url| (header::LOCATION, url)));
+    response
+}
+
+fn unauthorized() -> Error {
+    Error::new(401, "the bearer token is missing or invalid: create one with \"quorumscale scim connect\"")
+}
+
+async fn respond(endpoint: Arc<Endpoint>, path: &str, request: Request) -> Result<(u16, Value), Error> {
+    let token = SecretHash::of(&presented(request.headers()).ok_or_else(unauthorized)?);
+    let call = Call { endpoint, token, from: peer_address(request.extensions()) };
+    let (resources, method) = (call.resources().await?, request.method().clone());
+    let query: Value = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes()).collect();
+    let path = path.trim_matches('/');
+    let (name, id) = path.split_once('/').map_or((path, None), |(name, id)| (name, Some(id)));
+    let not_allowed = || Error::new(405, format!("{path:.100} does not support {method}"));
+    let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.endpoint() == name) else {
+        if path == ".search" {
+            return call.search(Kind::ALL.into(), read(request).await?).await;
+        }
+        let document =
+            schema::discover(name, id).ok_or_else(|| Error::new(404, format!("{path:.100} does not exist")))?;
+        return (method == "GET").then_some((200, document)).ok_or_else(not_allowed);
+    };
+    let (status, id) = match (method.as_str(), id.map(String::from)) {
+        ("GET", None) => return call.search(vec![kind], query).await,
+        ("GET", Some(id)) => return Ok((200, select(resources.find(kind, &id)?.0, &query))),
+        ("POST", Some(id)) if id == ".search" => return call.search(vec![kind], read(request).await?).await,
+        ("POST", None) => {
+            let body = read(request).await?;
+            (201, call.write(kind, Arc::new(move |all| all.put(kind, None, &body))).await?)
+        }
+        ("PUT" | "PATCH", Some(id)) => {
+            let (body, is_patch) = (read(request).await?, method == "PATCH");
+            let update = move |all: &Resources| {
+                let (current, version) = all.find(kind, &id)?;
+                all.put(kind, Some(version), &if is_patch { patch(current, &body)? } else { body.clone() })
+            };
+            (200, call.write(kind, Arc::new(update)).await?)
+        }
+        ("DELETE", Some(id)) => {
+            let delete = if kind == Kind::User { Provision::DeleteUser } else { Provision::DeleteGroup };
+            call.write(kind, Arc::new(move |all| Ok(delete(all.find(kind, &id)?.1.0)))).await?;
+            return Ok((204, Value::Null));
+        }
+        _ => return Err(not_allowed()),
+    };
+    let resources = Resources { view: call.endpoint.options.cluster.view(), ..resources };
+    Ok((status, select(resources.find(kind, &id)?.0, &query)))
+}
+
+async fn read(request: Request) -> Result<Value, Error> {
+    let body = serde_json::from_slice(&read_up_to(MAX_BODY, request).await?);
+    body.map_err(|error| Error::invalid("invalidSyntax", format!("the body is not valid JSON: {error}")))
+}
+
+type Decide = Arc<dyn Fn(&Resources) -> Result<Provision, Error> + Send + Sync>;
+
+impl Call {
+    async fn resources(&self) -> Result<Resources, Error> {
+        let view = self.endpoint.options.cluster.linearizable().await.map_err(ApiError::from)?;
+        let domain = directory::authenticate(&view, self.token).ok_or_else(unauthorized)?.into();
+        Ok(Resources { view, domain, base_url: base_url(&self.endpoint.options) })
+    }
+
+    async fn search(&self, kinds: Vec<Kind>, query: Value) -> Result<(u16, Value), Error> {
+        let resources = self.resources().await?;
+        Ok((200, scan(move || Ok(resources.search(&kinds, &query))).await??))
+    }
+
+    /// Writes a change that depends on the current resources, and returns the ID of the changed one.
+    async fn write(&self, kind: Kind, decide: Decide) -> Result<String, Error> {
+        let _turn = if kind == Kind::Group { Some(self.endpoint.group_writes.lock().await) } else { None };
+        for _ in 0..ATTEMPTS {
+            let (resources, decide) = (self.resources().await?, decide.clone());
+            let origin = Origin::new(format!("SCIM client {}", resources.domain), self.from.clone());
+            let change = scan(move || Ok(decide(&resources))).await??.into();
+            let edit = PeopleEdit::Directory(DirectoryEdit::Provision { token: self.token, change });
+            match self.endpoint.options.cluster.edit(origin.into(), FeatureEdit::People(edit)).await {
+                Ok(Done::Changes(id)) => return Ok(id.concat()),
+                Ok(_) => return Ok(String::new()),
+                Err(WriteError::Refused(Refused::Stale)) => {}
+                Err(error) => return Err(ApiError::write("provisioning", error).into()),
+            }
+        }
+        Err(Error::new(503, "this resource is being changed by other requests: try again"))
+    }
+}

@@ -1,0 +1,144 @@
+//! Provisioning through SCIM, and the operations that connect its clients.
+
+pub(crate) mod endpoint;
+mod resources;
+
+use crate::Options;
+use crate::auth::Principal;
+use crate::people::{SecretWrite, setting, write};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::types::Empty;
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_state::SecretHash;
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::directory::{self, Directory, DirectoryEdit, LinkBy};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+pub(crate) fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/scim", "listScimConnections", "Lists the domains that are provisioned through SCIM", list),
+        Operation::post("/scim", "connectScim", "Creates or replaces the SCIM token of a domain", connect),
+        Operation::delete(
+            "/scim/{domain}",
+            "disconnectScim",
+            "Revokes a SCIM token, and removes its groups",
+            disconnect,
+        ),
+    ]
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct ScimConnections {
+    pub connections: Vec<ScimConnection>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ScimConnection {
+    pub domain: String,
+    pub issuer: String,
+    pub link_by: String,
+    pub has_token: bool,
+    pub users: usize,
+    pub groups: usize,
+}
+
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct NewConnection {
+    /// The suffix of the groups in policies, as in `group:ops@example.com`.
+    domain: String,
+    /// The OpenID provider that these users log in with. The default is the current value, or else `oidc.issuer`.
+    issuer: Option<String>,
+    /// How logins are matched with provisioned users: `email` (the default) or `external-id`.
+    link_by: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct ScimToken {
+    pub url: String,
+    pub token: String,
+    /// Empty if no logins are linked to the provisioned users.
+    pub issuer: String,
+}
+
+async fn list(ReadState(view): ReadState) -> Json<ScimConnections> {
+    let connections = directory::all(&view).map(|(domain, connection)| ScimConnection {
+        domain: domain.into(),
+        issuer: connection.issuer.clone(),
+        link_by: connection.link_by.to_string(),
+        has_token: connection.token.is_some(),
+        users: directory::users(&view, domain).count(),
+        groups: directory::groups(&view, domain).count(),
+    });
+    Json(ScimConnections { connections: connections.collect() })
+}
+
+impl NewConnection {
+    fn domain(&self) -> Result<String, ApiError> {
+        let is_label = |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
+        let is_valid = self.domain.len() <= 253 && self.domain.contains('.') && self.domain.split('.').all(is_label);
+        let invalid =
+            || ApiError::conflict(format!("{:?} is not a domain: use a name such as example.com", self.domain));
+        is_valid.then(|| self.domain.to_ascii_lowercase()).ok_or_else(invalid)
+    }
+
+    fn issuer(&self, options: &Options, current: Option<&Directory>) -> Result<String, ApiError> {
+        match self.issuer.as_ref().or(current.map(|it| &it.issuer).filter(|issuer| !issuer.is_empty())) {
+            None => Ok(setting(options, "oidc.issuer").as_str().unwrap_or_default().into()),
+            Some(issuer) if issuer.parse::<http::Uri>().is_ok_and(|url| url.scheme().is_some()) => Ok(issuer.clone()),
+            Some(issuer) => {
+                Err(ApiError::conflict(format!("{issuer:?} is not a URL: use the issuer from the oidc settings")))
+            }
+        }
+    }
+}
+
+async fn connect(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Body(body): Body<NewConnection>,
+) -> Result<Json<ScimToken>, ApiError> {
+    let (domain, view) = (body.domain()?, options.cluster.linearizable().await?);
+    let current = directory::all(&view).find(|(other, _)| *other == domain).map(|(_, current)| current);
+    let link_by = match &body.link_by {
+        Some(text) => text
+            .parse()
+            .map_err(|_| ApiError::conflict(format!("cannot link by {text:?}: use email or external-id")))?,
+        None => current.map_or(LinkBy::Email, |current| current.link_by),
+    };
+    let (issuer, mut write) = (body.issuer(&options, current)?, SecretWrite::new(&options, ctx.0));
+    let token = |write: &SecretWrite| format!("hskey-scim-{}-{}", &write.secret("prefix")[..12], write.secret("token"));
+    let new = Directory {
+        token: Some(SecretHash::of(&token(&write))),
+        issuer: issuer.clone(),
+        link_by,
+        creator: principal.user(&view),
+    };
+    write
+        .commit("connecting SCIM", &format!("{body:?}"), PeopleEdit::Directory(DirectoryEdit::Connect(domain, new)))
+        .await?;
+    Ok(Json(ScimToken { url: endpoint::base_url(&options), token: token(&write), issuer }))
+}
+
+async fn disconnect(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(domain): Path<String>,
+) -> Result<Json<Empty>, ApiError> {
+    write(
+        &options,
+        ctx.0,
+        "disconnecting SCIM",
+        PeopleEdit::Directory(DirectoryEdit::Disconnect(domain.to_ascii_lowercase())),
+    )
+    .await?;
+    Ok(Json(Empty {}))
+}

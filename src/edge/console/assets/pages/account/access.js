@@ -1,0 +1,150 @@
+// Access requests, for their authors and for admins, and what a user can reach.
+
+import { request, resync } from "../../core/api.js";
+import { follow } from "../../core/follow.js";
+import { statusDot } from "../../ui/badges.js";
+import { writeButton } from "../../ui/buttons.js";
+import { copyValue } from "../../ui/copy.js";
+import { h, show } from "../../ui/dom.js";
+import { form } from "../../ui/form.js";
+import { relativeTime } from "../../ui/format.js";
+import { help, section } from "../../ui/layout.js";
+import { cell, pagedTable } from "../../ui/table.js";
+import { getOptional } from "./optional.js";
+
+/** @typedef {import("../../types").App} App */
+/** @typedef {import("./types").AccessRequests} AccessRequests */
+
+const MANUAL = "guides/groups-and-roles#access-requests";
+const RELOAD_INTERVAL = 2000;
+const DURATIONS = Object.entries({
+  "15 minutes": 900,
+  "1 hour": 3600,
+  "4 hours": 14400,
+  "1 day": 86400,
+  "1 week": 604800,
+  "30 days": 2592000,
+});
+
+/** @type {(label: string, method: string, path: string) => HTMLElement} */
+const action = (label, method, path) =>
+  writeButton(label, () => request(method, path).then(resync), { class: "small" });
+
+/**
+ * Returns an element that follows a resource, and is empty if there is none.
+ * @template T
+ * @param {App} app
+ * @param {string} path
+ * @param {(data: T) => import("../../types").Children} render
+ */
+async function live(app, path, render) {
+  const element = h("div");
+  await follow(
+    app,
+    () => getOptional(path),
+    (data) => show(element, data && render(data)),
+    RELOAD_INTERVAL,
+  )();
+  return element;
+}
+
+/** @param {import("./types").AccessRequest} item */
+function state({ status, endsAt, duration }) {
+  if (status === "active") return cell(statusDot("good", "Active"), ["Ends ", relativeTime(endsAt)]);
+  if (status === "pending") return cell(statusDot("warn", "Pending"), `For ${duration}`);
+  return statusDot("", status === "ended" ? "Ended" : "Rejected");
+}
+
+/** @param {AccessRequests} rules */
+function ask({ requestableGroups, maxSeconds }) {
+  const options = DURATIONS.filter(([, seconds]) => seconds <= maxSeconds).map(([label, seconds]) => ({
+    label,
+    value: `${seconds}s`,
+  }));
+  if (options.at(-1)?.value !== `${maxSeconds}s`)
+    options.push({ label: "As long as allowed", value: `${maxSeconds}s` });
+  const fields = [
+    { name: "group", label: "Group", options: requestableGroups },
+    { name: "duration", label: "Duration", options, value: "3600s" },
+    { name: "reason", label: "Reason", required: true, maxlength: 200 },
+  ];
+  return form("Request access", fields, "Send request", (values) =>
+    request("POST", "/account/access", values).then(resync),
+  );
+}
+
+/** @param {App} app */
+export function ownRequests(app) {
+  return live(app, "/account/access", (/** @type {AccessRequests} */ all) => {
+    const rows = all.requests.map((item) => [
+      cell(item.group, item.reason),
+      state(item),
+      item.endsAt && action("Withdraw", "DELETE", `/account/access/${item.id}`),
+    ]);
+    const actions = all.requestableGroups.length > 0 && writeButton("Request access", () => ask(all));
+    return (
+      (actions || rows.length > 0) &&
+      section(
+        { title: "Temporary access", actions },
+        pagedTable(["Group", "Status", "Actions"], rows, "No requests yet.", 5),
+      )
+    );
+  });
+}
+
+/**
+ * @param {App} app
+ * @param {(pending: number) => void} onCount
+ */
+export function requestsToDecide(app, onCount) {
+  /** @type {(...buttons: import("../../types").Children[]) => HTMLElement | false} */
+  const actions = (...buttons) => app.canWrite && h("div", { class: "actions" }, buttons);
+  return live(app, "/access", (/** @type {AccessRequests} */ { requests, unapprovedUsers }) => {
+    onCount(unapprovedUsers.length + requests.filter(({ status }) => status === "pending").length);
+    const rows = [
+      ...unapprovedUsers.map(({ id, name, email }) => [
+        cell(name, email),
+        statusDot("warn", "New user"),
+        actions(action("Reject", "POST", `/user/${id}/offboard`), action("Approve", "POST", `/user/${id}/enable`)),
+      ]),
+      ...requests.map((item) => [
+        cell(`${item.user} in ${item.group}`, item.reason),
+        state(item),
+        actions(
+          action(item.status === "active" ? "Revoke" : "Reject", "DELETE", `/access/${item.id}`),
+          item.status === "pending" && action("Approve", "POST", `/access/${item.id}/approve`),
+        ),
+      ]),
+    ];
+    return (
+      rows.length > 0 && [
+        section(
+          { title: "People", description: "Admins cannot approve their own requests.", manual: MANUAL },
+          pagedTable(["Request", "Status", "Actions"], rows, "", 10),
+        ),
+        section({ title: "Machines" }),
+      ]
+    );
+  });
+}
+
+/** @param {App} app */
+export function reachable(app) {
+  /** @param {{ nodes: { name: string, addresses: string[], online: boolean }[], services: string[], hasMore: boolean }} all */
+  const render = ({ nodes, services, hasMore }) => {
+    const rows = [
+      ...services.map((name) => [name, "Service"]),
+      ...nodes.map(({ name, addresses, online }) => [
+        cell(copyValue(name), addresses[0]),
+        online ? statusDot("good", "Online") : statusDot("", "Offline"),
+      ]),
+    ];
+    const empty = "Your machines cannot connect to anyone else's yet.";
+    return section(
+      { title: "What you can reach" },
+      pagedTable(["Name", "Status"], rows, empty, 10),
+      hasMore && help("Your Tailscale app lists more machines."),
+    );
+  };
+  return live(app, "/account/reachable", render);
+}

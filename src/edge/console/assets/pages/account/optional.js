@@ -1,0 +1,14 @@
+// Loads data that a session or an older replica may not have.
+
+import { ApiError, get } from "../../core/api.js";
+
+/**
+ * Returns `null` instead of failing with 404.
+ * @param {string} path
+ */
+export function getOptional(path) {
+  return get(path).catch((error) => {
+    if (error instanceof ApiError && error.status === 404) return null;
+    throw error;
+  });
+}

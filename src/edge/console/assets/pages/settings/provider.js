@@ -1,0 +1,87 @@
+// Sets up an identity provider from a preset.
+
+import { linkButton, writeButton } from "../../ui/buttons.js";
+import { copyable } from "../../ui/copy.js";
+import { h } from "../../ui/dom.js";
+import { form } from "../../ui/form.js";
+import { notify } from "../../ui/toast.js";
+import { splitList } from "../policy/list-input.js";
+import { saveSettings } from "./save.js";
+
+/** @type {Record<string, { example: string, scopes: string[], settings?: Record<string, unknown> }>} */
+const PRESETS = {
+  Google: {
+    example: "https://accounts.google.com",
+    scopes: [],
+    settings: { "oidc.extra_params": { access_type: "offline", prompt: "consent" } },
+  },
+  "Microsoft Entra ID": {
+    example: "https://login.microsoftonline.com/TENANT/v2.0",
+    scopes: ["offline_access"],
+    settings: { "oidc.trust_usernames": true },
+  },
+  Okta: { example: "https://example.okta.com", scopes: ["groups", "offline_access"] },
+  Keycloak: {
+    example: "https://id.example.com/realms/staff",
+    scopes: ["offline_access"],
+    settings: { "oidc.omits_empty_groups": true },
+  },
+  Authentik: { example: "https://id.example.com/application/o/quorumscale/", scopes: ["offline_access"] },
+  "Pocket ID": { example: "https://id.example.com", scopes: ["groups"] },
+  Other: { example: "https://id.example.com", scopes: [] },
+};
+/** One preset's values must not outlive a switch to another. */
+const UNSET = Object.fromEntries(
+  Object.values(PRESETS).flatMap(({ settings = {} }) => Object.keys(settings).map((key) => [key, null])),
+);
+
+/** @param {string} server */
+export function providerActions(server) {
+  const base = server.replace(/\/$/, "");
+  const test = linkButton("Test login", `${base}/console/login/test`, { target: "_blank" });
+  return h(
+    "div",
+    { class: "actions" },
+    writeButton("Set up single sign-on", () => setUp(base), { class: "main" }),
+    test,
+  );
+}
+
+/** @param {string} server */
+async function setUp(server) {
+  const name = await form(
+    "Set up single sign-on",
+    [{ name: "provider", label: "Provider", options: Object.keys(PRESETS) }],
+    "Continue",
+    (values) => values.provider,
+  );
+  const preset = PRESETS[String(name)];
+  if (!preset) return;
+  // Anyone can have a Google account.
+  const isPublic = name === "Google";
+  const fields = [
+    !isPublic && { name: "issuer", label: "Issuer URL", hint: `For example, ${preset.example}`, required: true },
+    { name: "client", label: "Client ID", required: true },
+    { name: "secret", label: "Client secret", type: "password", required: true },
+    { name: "domains", label: "Allowed email domains", placeholder: "example.com", required: isPublic },
+  ];
+  /** @param {Record<string, string>} values */
+  const save = async ({ issuer = preset.example, client, secret, domains }) => {
+    await saveSettings({
+      ...UNSET,
+      ...preset.settings,
+      ...(domains && { "oidc.allowed_domains": splitList(domains) }),
+      "oidc.issuer": issuer,
+      "oidc.client_id": client,
+      "oidc.client_secret": secret,
+      "oidc.pkce.enabled": true,
+      "oidc.scope": ["openid", "profile", "email", ...preset.scopes],
+    });
+    notify("Single sign-on is set up. Use Test login to check its claims.");
+  };
+  const description = [
+    "At the provider, create a web application with this redirect URI:",
+    copyable(`${server}/oidc/callback`),
+  ];
+  await form(`Single sign-on: ${name}`, fields, "Save", save, { description });
+}

@@ -1,0 +1,99 @@
+// Invitations and account resets.
+
+import { request, resync } from "../../core/api.js";
+import { follow } from "../../core/follow.js";
+import { button, writeButton } from "../../ui/buttons.js";
+import { copyable } from "../../ui/copy.js";
+import { confirm, dialog } from "../../ui/dialog.js";
+import { h, show } from "../../ui/dom.js";
+import { form } from "../../ui/form.js";
+import { date, relativeTime } from "../../ui/format.js";
+import { callout, card, section } from "../../ui/layout.js";
+import { cell, pagedTable } from "../../ui/table.js";
+import { getOptional } from "../account/optional.js";
+import { ROLES } from "./actions.js";
+
+/** @typedef {{ id: string, user: string, email: string, url: string, expiresAt: string, emailedAt?: string, emailError?: string }} Invite */
+
+const NAME = {
+  name: "name",
+  label: "Name",
+  hint: "Identifies the user in commands and in the policy.",
+  required: true,
+};
+const EMAIL = { name: "email", label: "Email address", type: "email", placeholder: "Optional" };
+
+/** @param {Invite} invite */
+function showLink({ user, email, url, expiresAt, emailError }, wasEmailed = false) {
+  resync();
+  return dialog(`Invitation for ${user}`, (close) => [
+    emailError && callout("warn", "The email was not sent", emailError),
+    h(
+      "p",
+      {},
+      wasEmailed ? `This link was emailed to ${email}.` : "Send them this link.",
+      " It works once, until ",
+      date(expiresAt),
+      ".",
+    ),
+    copyable(url),
+    h("div", { class: "actions" }, button("Done", close, { class: "main" })),
+  ]);
+}
+
+/** @param {Invite} invite */
+const showNewLink = (invite) => showLink(invite, Boolean(invite.emailedAt) && !invite.emailError);
+
+export async function inviteUser() {
+  const fields = [NAME, EMAIL, { name: "role", label: "Role", options: ROLES }];
+  const invite = await form("Invite a user", fields, "Create link", (values) => request("POST", "/invites", values));
+  if (invite) await showNewLink(/** @type {Invite} */ (invite));
+}
+
+/**
+ * @param {import("../../types").User} user
+ * @param {boolean} reset
+ */
+export async function inviteAgain({ name }, reset) {
+  const text =
+    "Their passkeys, password and sessions are deleted, and you get a new invitation link. Their machines stay connected.";
+  if (reset && !(await confirm({ title: `Reset the account of ${name}?`, text, action: "Reset" }))) return;
+  await showNewLink(await request("POST", "/invites", { name, reset }));
+}
+
+/** Offers an account to an admin who signed in with a link or an API key. */
+export function accountOffer() {
+  const create = () =>
+    form("Create your account", [NAME, EMAIL], "Continue", async (values) => {
+      const { url } = await request("POST", "/invites", { ...values, role: "admin" });
+      location.assign(new URL(url).hash);
+    });
+  const description = "Sign in with a passkey or password next time, without a shell on the server.";
+  return card({ title: "Your admin account", description, actions: writeButton("Create my account", create) });
+}
+
+/** @param {import("../../types").App} app */
+export async function openInvites(app) {
+  const element = h("div");
+  /** @param {Invite} invite */
+  const row = (invite) => [
+    cell(invite.user, invite.email),
+    relativeTime(invite.expiresAt),
+    h(
+      "div",
+      { class: "actions" },
+      button("Show link", () => showLink(invite), { class: "small" }),
+      writeButton("Revoke", () => request("DELETE", `/invites/${invite.id}`).then(resync), { class: "small" }),
+    ),
+  ];
+  /** @param {{ invites: Invite[] } | null} all */
+  const render = (all) =>
+    show(
+      element,
+      all &&
+        all.invites.length > 0 &&
+        section({ title: "Open invitations" }, pagedTable(["User", "Expires", "Actions"], all.invites.map(row), "")),
+    );
+  await follow(app, () => getOptional("/invites"), render, 2000)();
+  return element;
+}

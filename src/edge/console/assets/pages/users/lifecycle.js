@@ -1,0 +1,101 @@
+// The dialogs that merge users and end their access.
+
+import { get, request } from "../../core/api.js";
+import { copyable } from "../../ui/copy.js";
+import { form } from "../../ui/form.js";
+import { count } from "../../ui/format.js";
+import { callout } from "../../ui/layout.js";
+import { notify } from "../../ui/toast.js";
+
+/** @typedef {import("../../types").User} User */
+
+/** @type {Record<string, string>} */
+const KINDS = {
+  node: "Machine",
+  "auth-key": "Auth key",
+  "api-key": "API key",
+  webhook: "Webhook",
+  "scim-token": "SCIM token for",
+};
+const CHOICES = ["Revoke", "Transfer"];
+
+/**
+ * Returns a field that selects another active user.
+ * @param {User} user
+ * @param {string} label
+ */
+async function otherUser(user, label) {
+  /** @type {{ users: User[] }} */
+  const { users } = await get("/user");
+  const others = users.filter(({ id, disabled }) => id !== user.id && !disabled);
+  const options = others.map(({ id, name, provider }) => ({
+    value: id,
+    label: provider ? `${name} (single sign-on)` : name,
+  }));
+  return { name: "to", label, required: true, options: [{ value: "", label: "Choose a user" }, ...options] };
+}
+
+/** @param {User} user */
+export async function offboardUser(user) {
+  /** @type {{ assets: { id: string, name: string }[], lockKeys: string[] }} */
+  const { assets, lockKeys } = await get(`/user/${user.id}/assets`);
+  /** @param {Record<string, string>} values */
+  const kept = (values) => assets.map(({ id }) => id).filter((id) => values[id] === "Transfer");
+  /** @type {import("../../ui/form.js").Fields} */
+  const fields = [
+    ...assets.map(({ id, name }) => ({
+      name: id,
+      label: `${KINDS[id.replace(/:.*/, "")] ?? ""} ${name}`,
+      type: "segmented",
+      options: CHOICES,
+    })),
+    {
+      ...(await otherUser(user, "Transfer to")),
+      hint: `Transferred items keep their secrets, which ${user.name} may know.`,
+      when: (values) => kept(values).length > 0,
+    },
+  ];
+  const description = [
+    `The user is disabled, and their sign-in methods are deleted. They own or created ${count(assets.length, "item")}.`,
+    lockKeys.length > 0 &&
+      callout("warn", "First run this on a signing machine", copyable(`tailscale lock remove ${lockKeys.join(" ")}`)),
+  ];
+  /** @param {Record<string, string>} values */
+  const submit = async (values) => {
+    await request("POST", `/user/${user.id}/offboard`, { transfer: kept(values), to: values.to });
+    notify(`Offboarded ${user.name}.`);
+  };
+  await form(`Offboard ${user.name}?`, fields, "Offboard user", submit, { description, danger: true });
+}
+
+/** @param {User} user */
+export async function mergeUser(user) {
+  const description =
+    "The other user keeps their name, and receives this user's logins, machines and keys. If either uses single sign-on, the provider determines the role. This cannot be undone.";
+  await form(
+    `Merge ${user.name}`,
+    [await otherUser(user, "Merge into")],
+    "Merge",
+    ({ to }) => request("POST", `/user/${user.id}/merge`, { into: to }),
+    { description, danger: true },
+  );
+}
+
+/**
+ * @param {User} user
+ * @param {string} [current]
+ */
+export function setEndDate(user, current) {
+  // The Swedish locale has the format of a date input.
+  const value = current && new Date(current).toLocaleDateString("sv");
+  const field = {
+    name: "day",
+    label: "End date",
+    type: "date",
+    value,
+    hint: "The user is disabled when this day begins. Leave it empty for no end date.",
+  };
+  return form(`End date of ${user.name}`, [field], "Save", ({ day }) =>
+    request("PUT", `/user/${user.id}/end-date`, { end: day ? new Date(`${day}T00:00`).toISOString() : "never" }),
+  );
+}

@@ -1,0 +1,71 @@
+//! Checks and hashes passwords.
+
+use argon2::{Algorithm, Argon2, Params, Version};
+use quorumscale_util::sensitive::Sensitive;
+use subtle::ConstantTimeEq;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+const MIN_CHARACTERS: usize = 12;
+const MAX_CHARACTERS: usize = 256;
+/// The first byte of a stored hash. It stands for Argon2id with OWASP's parameters: 19 MiB, two passes and one lane.
+const VERSION: u8 = 1;
+
+/// One hash runs at a time, which leaves the other cores to the control plane.
+static WORKER: Semaphore = Semaphore::const_new(1);
+/// Strangers have their own queue, so that they cannot crowd out known users.
+static STRANGERS: Semaphore = Semaphore::const_new(16);
+static KNOWN: Semaphore = Semaphore::const_new(16);
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum WeakPassword {
+    #[error("a password must have between {MIN_CHARACTERS} and {MAX_CHARACTERS} characters")]
+    Length,
+    #[error("this password is easy to guess: use several unrelated words, or a password manager")]
+    Guessable,
+}
+
+/// A place in the queue for hashing.
+pub struct Hasher(SemaphorePermit<'static>);
+
+impl Hasher {
+    /// Returns `None` if the queue is full.
+    pub fn reserve(is_known: bool) -> Option<Self> {
+        if is_known { &KNOWN } else { &STRANGERS }.try_acquire().ok().map(Self)
+    }
+
+    /// Hashes a new password. `context` has the words that someone would try for this user.
+    pub async fn hash(self, password: &str, context: [String; 2]) -> Result<Vec<u8>, WeakPassword> {
+        if !(MIN_CHARACTERS..=MAX_CHARACTERS).contains(&password.chars().count()) {
+            return Err(WeakPassword::Length);
+        }
+        self.run(password, move |password| {
+            let words = [&context[0], &context[1], "quorumscale", "headscale", "tailscale", "tailnet"];
+            let is_strong = zxcvbn::zxcvbn(password, &words).score() >= zxcvbn::Score::Three;
+            is_strong.then(|| encode(password, rand::random())).ok_or(WeakPassword::Guessable)
+        })
+        .await
+    }
+
+    /// Takes as long for an empty `stored` as for a real hash, so that timing doesn't reveal who has an account.
+    pub async fn verify(self, password: &str, stored: &[u8]) -> bool {
+        let salt = stored.get(1..).and_then(<[u8]>::first_chunk).copied().unwrap_or_default();
+        self.run(password, move |password| encode(password, salt)).await.ct_eq(stored).into()
+    }
+
+    async fn run<T: Send + 'static>(self, password: &str, work: impl FnOnce(&str) -> T + Send + 'static) -> T {
+        let (permits, password) = ((self.0, WORKER.acquire().await), Sensitive::new(password.to_owned()));
+        let task = tokio::task::spawn_blocking(move || {
+            // The hash continues after its request is canceled.
+            let _held = permits;
+            work(&password)
+        });
+        task.await.expect("hashing should not panic")
+    }
+}
+
+fn encode(password: &str, salt: [u8; 16]) -> Vec<u8> {
+    let (params, mut hash) = (Params::new(19 << 10, 2, 1, None).expect("the parameters should be valid"), [0; 32]);
+    let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
+    argon2.hash_password_into(password.as_bytes(), &salt, &mut hash).expect("the lengths should be valid");
+    [&[VERSION][..], &salt, &hash].concat()
+}

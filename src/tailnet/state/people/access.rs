@@ -1,0 +1,184 @@
+//! Access that ends by itself: requested group memberships, and users' end dates.
+
+use super::*;
+use crate::apply::{audit, users};
+use std::time::Duration;
+
+/// How long a request waits for a decision.
+const PENDING_FOR: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+/// The number of requests that are kept for each user. A new one replaces the oldest closed one.
+const MAX_REQUESTS: usize = 20;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccessRequest {
+    pub id: u64,
+    pub group: String,
+    pub reason: String,
+    /// Counted from the approval.
+    pub duration: Duration,
+    pub created: Time,
+    pub status: RequestStatus,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RequestStatus {
+    Pending,
+    Active { until: Time },
+    Rejected,
+    Ended,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum AccessEdit {
+    Request {
+        user: UserId,
+        group: String,
+        reason: String,
+        duration: Duration,
+    },
+    Approve {
+        id: u64,
+        by: Option<UserId>,
+    },
+    /// Rejects or withdraws a pending request, or ends an active one.
+    Close {
+        id: u64,
+        by: Option<UserId>,
+    },
+    SetEndDate {
+        user: UserId,
+        end: Option<Time>,
+    },
+}
+
+impl AccessRequest {
+    /// Returns when the request closes by itself, or `None` if it is closed.
+    pub fn end(&self) -> Option<Time> {
+        match self.status {
+            RequestStatus::Pending => Some(self.created + PENDING_FOR),
+            RequestStatus::Active { until } => Some(until),
+            RequestStatus::Rejected | RequestStatus::Ended => None,
+        }
+    }
+}
+
+pub fn requests(state: &State) -> impl Iterator<Item = (&User, &AccessRequest)> {
+    all(state).flat_map(|(user, person)| person.requests.iter().map(move |request| (user, request)))
+}
+
+pub fn request(state: &State, id: u64) -> Result<(User, AccessRequest), Refused> {
+    let found = requests(state).find(|(_, request)| request.id == id);
+    let missing = || Refused::Missing(format!("no access request has the ID {id}: see \"quorumscale access list\""));
+    found.map(|(user, request)| (user.clone(), request.clone())).ok_or_else(missing)
+}
+
+impl AccessEdit {
+    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        match *self {
+            Self::Request { user, ref group, ref reason, duration } => {
+                let (group, reason, status) = (group.clone(), audit::sanitize(reason), RequestStatus::Pending);
+                add(txn, user, AccessRequest { id: txn.index(), group, reason, duration, created: txn.now(), status })
+            }
+            Self::Approve { id, by } => {
+                let (user, request) = request(txn, id)?;
+                if by == Some(user.id) {
+                    return conflict("you cannot approve your own request: ask another admin");
+                }
+                if request.status != RequestStatus::Pending {
+                    return conflict(format!("request {id} is no longer pending"));
+                }
+                users::check_enabled(txn, user.id)?;
+                let until = txn.now() + request.duration;
+                set_status(txn, user.id, id, RequestStatus::Active { until });
+                audited("access.approve", &user, format!("{} until {until}", request.group))
+            }
+            Self::Close { id, by } => {
+                let (user, request) = request(txn, id)?;
+                let (action, status) = match request.status {
+                    RequestStatus::Pending if by != Some(user.id) => ("access.reject", RequestStatus::Rejected),
+                    RequestStatus::Pending | RequestStatus::Active { .. } => ("access.revoke", RequestStatus::Ended),
+                    RequestStatus::Rejected | RequestStatus::Ended => {
+                        return conflict(format!("request {id} is already closed"));
+                    }
+                };
+                set_status(txn, user.id, id, status);
+                audited(action, &user, request.group)
+            }
+            Self::SetEndDate { end: Some(end), .. } if end <= txn.now() => {
+                conflict(format!("{end} is in the past: choose a later time, or disable the user"))
+            }
+            Self::SetEndDate { user, end } => {
+                edit_person(txn, user, |person| person.end = end);
+                audited("user.end_date", &find(txn, user)?, end.map_or("none".into(), |end| end.to_string()))
+            }
+        }
+    }
+}
+
+fn add(txn: &mut Transaction, user: UserId, new: AccessRequest) -> Result<Edited, Refused> {
+    let (mut requests, user) = (person(txn, user).requests, find(txn, user)?);
+    if requests.iter().any(|other| other.group == new.group && other.status == RequestStatus::Pending) {
+        return conflict(format!("your request for {} is still pending: withdraw it first", new.group));
+    }
+    if requests.len() >= MAX_REQUESTS {
+        let Some(closed) = requests.iter().position(|other| other.end().is_none()) else {
+            return conflict(format!("you can have at most {MAX_REQUESTS} open requests: withdraw one first"));
+        };
+        requests.remove(closed);
+    }
+    let detail = format!("{}: {}", new.group, new.reason);
+    requests.push(new);
+    edit_person(txn, user.id, |person| person.requests = requests);
+    audited("access.request", &user, detail)
+}
+
+fn set_status(txn: &mut Transaction, user: UserId, id: u64, status: RequestStatus) {
+    edit_person(txn, user, |person| {
+        person.requests.iter_mut().filter(|request| request.id == id).for_each(|request| request.status = status);
+    });
+}
+
+pub(super) fn granted_groups(state: &State, user: UserId) -> impl Iterator<Item = String> {
+    let requests = person(state, user).requests.into_iter();
+    requests.filter(|request| matches!(request.status, RequestStatus::Active { .. })).map(|request| request.group)
+}
+
+pub(super) fn next_end(person: &Person) -> Option<Time> {
+    person.requests.iter().filter_map(AccessRequest::end).chain(person.end).min()
+}
+
+/// Ends everything that is due.
+pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
+    let (now, mut ended) = (txn.now(), Vec::new());
+    let is_due = |end: Option<Time>| end.is_some_and(|end| end <= now);
+    while let Some((_, id)) = txn.indexes.access_end.get_min().filter(|(end, _)| *end <= now).copied() {
+        let (name, Person { requests, end, .. }) = (find(txn, id)?.name, person(txn, id));
+        for request in requests.iter().filter(|request| is_due(request.end())) {
+            set_status(txn, id, request.id, RequestStatus::Ended);
+            ended.extend((request.status != RequestStatus::Pending).then(|| format!("{name} in {}", request.group)));
+        }
+        if is_due(end) {
+            edit_person(txn, id, |person| person.end = None);
+            users::set_disabled(txn, id, true)?;
+            ended.push(name);
+        }
+    }
+    if !ended.is_empty() {
+        audit::record_timer(txn, "access.expire", ended.join(", "));
+    }
+    Ok(())
+}
+
+pub(super) fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time) {
+    let now = txn.now();
+    for user in txn.tables.people.clone().keys() {
+        edit_person(txn, user, |person| {
+            for request in &mut person.requests {
+                request.created = request.created.min(now);
+                if let RequestStatus::Active { until } = &mut request.status {
+                    *until = expiry(*until - request.duration, *until).min(now + request.duration);
+                }
+            }
+        });
+    }
+}

@@ -1,0 +1,55 @@
+//! Merges two users who are the same person.
+
+use super::*;
+use crate::apply::{console, users};
+use crate::table::RefreshTokens;
+
+/// Moves everything from one user to another, and deletes the first.
+pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result<Edited, Refused> {
+    let (source, mut target) = (find(txn, from)?, find(txn, into)?);
+    check(txn, &source, &target)?;
+    for asset in offboarding::assets(txn, &source) {
+        asset.id.transfer(txn, &target)?;
+    }
+    if let Some(account) = accounts::get(txn, from).cloned() {
+        txn.put::<Accounts>(into, account);
+        invites::revoke_all(txn, into);
+    }
+    if let Some(token) = txn.refresh_token(from).map(|token| RefreshToken::clone(token)) {
+        txn.put::<RefreshTokens>(into, token);
+    }
+    directory::reassign(txn, from, into);
+    users::delete(txn, from)?;
+    let gains_provider = !source.provider_id.is_empty();
+    if gains_provider {
+        target = User { id: into, name: target.name, created: target.created, ..source.clone() };
+    } else if target.email.is_empty() && target.provider_id.is_empty() {
+        target.email = source.email;
+    }
+    txn.put::<Users>(into, target.clone());
+    let moved = person(txn, from);
+    edit_person(txn, into, |person| {
+        person.requests.extend(moved.requests.into_iter().filter(|request| request.end().is_some()));
+        person.end = person.end.into_iter().chain(moved.end).min();
+        person.keeps_name |= gains_provider;
+    });
+    console::end_invalid(txn);
+    audited("user.merge", &target, format!("with {} (ID {from})", source.name))
+}
+
+fn check(state: &State, source: &User, target: &User) -> Result<(), Refused> {
+    if source.id == target.id {
+        return conflict(format!("{} cannot be merged with themselves: choose two different users", source.name));
+    }
+    let both = |has: &dyn Fn(&User) -> bool| has(source) && has(target);
+    let problem = if both(&|user| !user.provider_id.is_empty()) {
+        "come from an identity provider: offboard one, and transfer their nodes to the other"
+    } else if both(&|user| directory::user(state, user.id).is_some()) {
+        "are provisioned through SCIM: remove one in the identity provider"
+    } else if both(&|user| accounts::get(state, user.id).is_some()) {
+        "have a built-in account: reset one of them first"
+    } else {
+        return users::check_enabled(state, source.id).and(users::check_enabled(state, target.id));
+    };
+    conflict(format!("both {} and {} {problem}", source.name, target.name))
+}

@@ -1,0 +1,182 @@
+//! A colleague's time in the tailnet, in Chromium.
+
+use super::*;
+use crate::console::{capture, signed_in};
+use crate::support::Chromium;
+use tokio::net::{TcpListener, TcpStream};
+
+/// Gives the replicas one name at which browsers offer passkeys. Connections go to the first that is up.
+async fn load_balancer(cluster: &Cluster, order: [u64; 2]) -> String {
+    let (listener, replicas) =
+        (TcpListener::bind("127.0.0.1:0").await.unwrap(), order.map(|id| (cluster.address(id), 8080).into()));
+    let url = format!("http://localhost:{}", listener.local_addr().unwrap().port());
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            tokio::spawn(async move {
+                let mut upstream = TcpStream::connect::<&[std::net::SocketAddr]>(&replicas).await?;
+                tokio::io::copy_bidirectional(&mut client, &mut upstream).await
+            });
+        }
+    });
+    cluster.cli(order[1], &format!("settings set server_url {url}"));
+    url
+}
+
+async fn open(browser: &Chromium, page: &str, expected: &str) {
+    browser.run(&format!("location.hash = '#/{page}'")).await;
+    browser.shows(expected, TIMEOUT).await;
+}
+
+async fn copyable(browser: &Chromium) -> String {
+    const CODE: &str = "document.querySelector('dialog :is(code, pre)')";
+    browser.until(CODE, TIMEOUT).await;
+    text(&browser.run(&format!("return {CODE}.textContent")).await)
+}
+
+async fn invite(admin: &Chromium) -> Chromium {
+    open(admin, "users", "Invite a user").await;
+    admin.press("Invite a user").await;
+    admin.fill("#field-name", "bob").await;
+    admin.press("Create link").await;
+    let bob = Chromium::start().await;
+    bob.visit(&copyable(admin).await).await;
+    admin.press("Done").await;
+    bob.shows("Welcome, bob", TIMEOUT).await;
+    capture(&bob, "invitation").await;
+    bob
+}
+
+/// Continues from the approval of Bob's laptop to his offboarding.
+async fn work_and_leave(admin: &Chromium, bob: &Chromium, laptop: &Tailscaled) {
+    bob.press("Approve my machine").await;
+    bob.shows("has joined as bob", TIMEOUT).await;
+    open(bob, "machines", "cannot connect to anyone").await;
+    bob.press("Request access").await;
+    bob.fill("#field-reason", "<b>outage").await;
+    bob.press("Send request").await;
+    open(admin, "approve", "<b>outage").await;
+    capture(admin, "access-request").await;
+    admin.press("Approve").await;
+    reaches_database(laptop, true).await;
+    bob.shows("database", TIMEOUT).await;
+    capture(bob, "member-home").await;
+    open(bob, "account", "This browser").await;
+    capture(bob, "own-account").await;
+
+    open(admin, "users?q=oncall", "1 user").await;
+    admin.choose("Actions for bob", "Offboard").await;
+    admin.shows("created 1 item", TIMEOUT).await;
+    capture(admin, "offboard").await;
+    admin.press("Offboard user").await;
+    bob.shows("Your session has ended", TIMEOUT).await;
+    reaches_database(laptop, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn passkey_survives_a_replica_killed_during_sign_in() {
+    /// Holds the assertion back, and keeps the request for a replay.
+    const INTERCEPT: &str = "const send = fetch; window.fetch = async (url, options) => {
+        if (String(url).endsWith('account/signin')) await (window.held ??= new Promise((resume) => { window.resume = resume; window.sent = options.body }));
+        return send(url, options) }";
+    let mut cluster = Cluster::start(3).await;
+    let leader = cluster.leader(1).await;
+    let follower = leader % 3 + 1;
+    let (_database, laptop) = (database(&cluster, follower).await, Tailscaled::start().await);
+    cluster.cli(1, "settings set access_requests.groups group:oncall");
+    let url = load_balancer(&cluster, [leader, follower]).await;
+    let admin = signed_in(&cluster, follower, "admin").await;
+    let bob = invite(&admin).await;
+    bob.devtools("WebAuthn.enable", json!({})).await;
+    let options = json!({"protocol": "ctap2", "transport": "internal", "hasResidentKey": true, "hasUserVerification": true, "isUserVerified": true});
+    bob.devtools("WebAuthn.addVirtualAuthenticator", json!({"options": options})).await;
+    bob.press("Create a passkey").await;
+    bob.press("Sign out").await;
+    bob.shows("Sign in with a passkey", TIMEOUT).await;
+    capture(&bob, "sign-in-account").await;
+
+    let up = laptop.start_up(&cluster.url(follower), &[]);
+    bob.visit(&format!("{url}/register/{}", auth_id(&up).await)).await;
+    bob.press("Sign in to the console").await;
+    bob.shows("Sign in with a passkey", TIMEOUT).await;
+    bob.run(INTERCEPT).await;
+    bob.press("Sign in with a passkey").await;
+    bob.until("window.sent", TIMEOUT).await;
+    cluster.kill(leader);
+    let sent = bob.run("resume(); return JSON.parse(sent)").await;
+    bob.shows("Approve my machine", TIMEOUT).await;
+    refused(sign_in(&cluster, follower, sent).await, 409, "already used");
+    work_and_leave(&admin, &bob, &laptop).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn password_and_app_work_at_an_ip_address() {
+    let cluster = Cluster::start(3).await;
+    let (_database, laptop, admin) =
+        (database(&cluster, 2).await, Tailscaled::start().await, signed_in(&cluster, 1, "admin").await);
+    capture(&admin, "first-account").await;
+    admin.press("Create my account").await;
+    admin.fill("#field-name", "alice").await;
+    admin.press("Continue").await;
+    admin.press("Set a password").await;
+    admin.fill("#field-password", PASSWORD).await;
+    admin.press("Save").await;
+    admin.shows("Overview", TIMEOUT).await;
+
+    cluster.cli(1, "settings set access_requests.groups group:oncall users.require_second_factor true");
+    let bob = invite(&admin).await;
+    bob.press("Set a password").await;
+    let secret = copyable(&bob).await;
+    capture(&bob, "set-password").await;
+    bob.fill("#field-password", PASSWORD).await;
+    bob.fill("#field-code", &code(&secret, 0)).await;
+    bob.press("Save").await;
+    bob.press("Done").await;
+    bob.shows("What you can reach", TIMEOUT).await;
+
+    let up = laptop.start_up(&cluster.url(3), &[]);
+    bob.visit(&format!("{}/register/{}", cluster.url(3), auth_id(&up).await)).await;
+    bob.press("Sign in to the console").await;
+    bob.fill("#field-name", "bob").await;
+    bob.fill("#field-password", PASSWORD).await;
+    bob.press("Sign in with a password").await;
+    bob.fill("#field-code", &code(&secret, 1)).await;
+    bob.press("Verify").await;
+    work_and_leave(&admin, &bob, &laptop).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn forms_edit_the_policy_and_set_up_a_provider() {
+    let (cluster, provider) = (Cluster::start(1).await, Provider::start().await);
+    cluster.create_user(1, "bob");
+    cluster.set_policy(1, POLICY);
+    let admin = signed_in(&cluster, 1, "admin").await;
+    open(&admin, "users", "Invite a user").await;
+    admin.choose("Actions for bob", "Edit groups").await;
+    admin.fill("#field-groups", "oncall").await;
+    admin.key("Enter").await;
+    admin.press("Review").await;
+    admin.press("Save").await;
+    admin.shows("Saved the groups", TIMEOUT).await;
+    assert_eq!(cluster.cli(1, "policy get"), POLICY.replace("[]", r#"["bob@"]"#));
+
+    open(&admin, "policy", "Edit entry").await;
+    admin.press("Edit entry").await;
+    admin.press("Edit group:oncall").await;
+    admin.fill("#field-groups", "carol@").await;
+    admin.press("Update draft").await;
+    admin.shows(r#"{"group:oncall": ["carol@"]}, // Temporary"#, TIMEOUT).await;
+
+    open(&admin, "settings", "Test login").await;
+    admin.press("Set up single sign-on").await;
+    admin.run("document.querySelector('#field-provider').value = 'Keycloak'").await;
+    admin.press("Continue").await;
+    assert_eq!(copyable(&admin).await, format!("{}/oidc/callback", cluster.url(1)));
+    for (field, value) in
+        [("issuer", &*provider.issuer), ("client", "quorumscale"), ("secret", "a secret: with + signs")]
+    {
+        admin.fill(&format!("#field-{field}"), value).await;
+    }
+    admin.press("Save").await;
+    admin.shows("Single sign-on is set up", TIMEOUT).await;
+    assert!(cluster.cli(1, "settings get oidc.scope").contains("offline_access"));
+}

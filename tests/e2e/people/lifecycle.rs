@@ -1,0 +1,136 @@
+//! How people gain and lose access.
+
+use super::*;
+use crate::support::{Machine, Session, server_key};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn access_ends_on_time_across_a_leader_change() {
+    let mut cluster = Cluster::start(3).await;
+    let follower = cluster.leader(1).await % 3 + 1;
+    let (_database, laptop) = (database(&cluster, follower).await, Tailscaled::start().await);
+    let (bob, carol) = (Person::invite(&cluster, "bob --role admin").await, Person::invite(&cluster, "carol").await);
+    laptop.join(&cluster.url(follower), "laptop", &cluster.cli(1, "preauthkeys create --user bob"), &[]);
+    let long = bob.request_access(&cluster, "1h").await;
+    refused(bob.call("POST", &format!("/access/{long}/approve"), json!({})).await, 409, "your own request");
+    refused(carol.call("DELETE", &format!("/account/access/{long}"), json!({})).await, 404, "no access request");
+    for (group, duration, reason) in [("group:oncall", "2d", "and 1d"), ("group:root", "1h", "cannot be requested")] {
+        refused(
+            carol.call("POST", "/account/access", json!({"group": group, "reason": "x", "duration": duration})).await,
+            409,
+            reason,
+        );
+    }
+    cluster.cli(1, &format!("access approve {long}"));
+    reaches_database(&laptop, true).await;
+    cluster.cli(1, &format!("access approve {}", bob.request_access(&cluster, "8s").await));
+    cluster.cli(1, &format!("access revoke {long}"));
+    assert!(cluster.cli(1, "users roles").contains("group:oncall"), "the overlapping request should remain");
+    cluster.cli(1, "users set-end-date carol 8s");
+    cluster.kill_leader().await;
+    laptop.omits(&["status"], "database").await;
+    reaches_database(&laptop, false).await;
+    eventually("carol is disabled", TIMEOUT, || cluster.cli(follower, "users roles").contains("disabled")).await;
+    assert!(cluster.cli(follower, "audit list").contains("bob in group:oncall"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_role_approves_own_tags_and_ssh_checks() {
+    let cluster = Cluster::start(1).await;
+    cluster.set_policy(1, POLICY);
+    let (bob, server) = (Person::invite(&cluster, "bob --role auditor").await, Machine::new("server"));
+    crate::policy::join(&cluster, &server, &cluster.cli(1, "preauthkeys create --tags tag:db")).await;
+    crate::policy::join(&cluster, &Machine::new("laptop"), &cluster.cli(1, "preauthkeys create --user bob")).await;
+    let tagged = Tailscaled::start().await;
+    let up = tagged.start_up(&cluster.url(1), &["--advertise-tags=tag:db"]);
+    let approve = format!("/account/logins/{}/approve", auth_id(&up).await);
+    assert!(bob.call("POST", &approve, json!({})).await.body.contains("not permitted"));
+    cluster.cli(1, &format!("access approve {}", bob.request_access(&cluster, "1h").await));
+    bob.ok("POST", &approve, json!({})).await;
+    tagged.prints(&["status"], "tagged-devices").await;
+
+    let mut session = Session::open(cluster.address(1), &server_key(&cluster.url(1)).await, &server).await.unwrap();
+    let (_, action) = session.get("/machine/ssh/action/2/to/1?local_user=root").await.unwrap();
+    let id = action.split_once("auth_id=").unwrap().1.split(['"', '&']).next().unwrap();
+    let approve = format!("/account/logins/{id}/approve");
+    assert_eq!(Person::invite(&cluster, "carol").await.call("POST", &approve, json!({})).await.status, 404);
+    refused(bob.call("POST", &approve, json!({})).await, 409, "sign in again");
+    let bob = Person::signed_in(&cluster, &sign_in(&cluster, 1, json!({"name": "bob", "password": PASSWORD})).await);
+    bob.ok("POST", &approve, json!({})).await;
+    assert_eq!(bob.ok("GET", &format!("/account/logins/{id}"), json!({})).await["status"], "approved");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn offboarding_revokes_or_transfers_everything() {
+    let cluster = Cluster::start(1).await;
+    let bob = Person::invite(&cluster, "bob --role admin").await;
+    crate::policy::join(&cluster, &Machine::new("nas"), &cluster.cli(1, "preauthkeys create --user bob --reusable"))
+        .await;
+    bob.ok("POST", "/apikey", json!({})).await;
+    bob.ok("POST", "/scim", json!({"domain": "example.com"})).await;
+    bob.ok("POST", "/v2/tailnet/-/keys", json!({"keyType": "client", "scopes": ["dns"]})).await;
+    cluster.cli(1, "settings set outbound.allowed_networks 127.0.0.0/8");
+    let webhook =
+        json!({"endpointUrl": format!("https://{}", cluster.address_of(40)), "subscriptions": ["userApproved"]});
+    bob.ok("POST", "/v2/tailnet/-/webhooks", webhook).await;
+    let invites =
+        bob.ok("POST", "/v2/tailnet/-/user-invites", json!([{"email": "eve@example.com", "role": "admin"}])).await;
+    assert_eq!(bob.ok("GET", "/v2/tailnet/-/user-invites", json!({})).await, invites);
+    cluster.create_user(1, "carol");
+    cluster.cli(1, "users rename --name bob --new-name robert");
+
+    let count = |name| cluster.json(1, &["users", "offboard", name, "--dry-run"])["assets"].as_array().unwrap().len();
+    refused(bob.call("POST", "/user/1/offboard", json!({})).await, 409, "yourself");
+    cluster.refuses(1, "users offboard robert --force --transfer node:1 --to robert", "another user");
+    assert_eq!(count("robert"), 6);
+    cluster.cli(1, "users offboard robert --force --transfer node:1,webhook:1 --to carol");
+    assert_eq!([count("robert"), count("carol")], [0, 2]);
+    cluster.cli(1, "users enable --name robert");
+    assert!(!bob.is_signed_in().await);
+    assert_eq!(sign_in(&cluster, 1, json!({"name": "robert", "password": PASSWORD})).await.status, 401);
+    assert_eq!(accept(&cluster, 1, &text(&invites[0]["inviteUrl"]), PASSWORD).await.status, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn approved_user_links_both_logins() {
+    let (cluster, provider) = with_provider().await;
+    cluster.cli(1, "settings set users.approval true");
+    cluster.set_policy(1, POLICY);
+    let local = Person::invite(&cluster, "ali --email alice@example.com").await;
+    cluster.cli(1, &format!("access approve {}", local.request_access(&cluster, "1h").await));
+    let users = || cluster.json(1, &["users", "list"]).as_array().unwrap().len();
+    let report = single_sign_on(&cluster, &provider, "login/test", "alice").await.body;
+    assert!(report.contains("Allowed as member") && report.contains("alice@example.com") && users() == 1, "{report}");
+
+    let log_in = || single_sign_on(&cluster, &provider, "login", "alice");
+    refused(log_in().await, 403, "not approved");
+    assert!(cluster.cli(1, "access list").contains("users approve -i 2"));
+    cluster.cli(1, "users approve -i 2");
+    let second = Person::signed_in(&cluster, &log_in().await);
+    refused(second.call("POST", "/account/methods", json!({"password": PASSWORD})).await, 409, "no built-in account");
+    refused(second.call("POST", "/account/link", json!({"name": "ali", "password": "x"})).await, 400, "wrong");
+    second.ok("POST", "/account/link", json!({"name": "ali", "password": PASSWORD})).await;
+    assert_eq!(Person::signed_in(&cluster, &log_in().await).ok("GET", "/account", json!({})).await["name"], "ali");
+    assert!(users() == 1 && local.is_signed_in().await && cluster.cli(1, "users roles").contains("group:oncall"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make check-all"]
+async fn external_mail_server_receives_invitations() {
+    let cluster = Cluster::start(1).await;
+    let host = cluster.address_of(40);
+    cluster.cli(1, &format!("settings set smtp.host {host} smtp.port 2525 smtp.from vpn@example.com"));
+    let invite = || cluster.json(1, &["users", "invite", "bob", "--email", "bob@example.com"]);
+    assert!(text(&invite()["emailError"]).contains("smtp settings"));
+    let mut command = std::process::Command::new("aiosmtpd");
+    command.env("PYTHONUNBUFFERED", "1").args(["-n", "-l", &format!("{host}:2525")]);
+    let server = crate::support::Process::start(&mut command, &cluster.dir().join("mail"));
+    eventually("plain text is refused", TIMEOUT, || text(&invite()["emailError"]).contains("STARTTLS")).await;
+    cluster.cli(1, "settings set smtp.security none");
+    let link = text(&invite()["url"]);
+    assert!(server.output().replace("=\n", "").replace("=3D", "=").contains(&link), "{}", server.output());
+
+    Person::invite(&cluster, "alice --role admin --email alice@example.com").await;
+    cluster.set_policy(1, POLICY);
+    Person::signed_in(&cluster, &accept(&cluster, 1, &link, PASSWORD).await).request_access(&cluster, "1h").await;
+    eventually("the admin is notified", TIMEOUT, || server.output().contains("bob requests group:oncall")).await;
+}
