@@ -338,7 +338,7 @@ derp:
     automatically_add_embedded_derp_region: true
   # The URLs of additional relay (DERP) maps. If a URL is unreachable, its last response is used.
   urls: []
-  # Files with additional relay maps, in YAML.
+  # Files with additional relay maps, in YAML or HuJSON.
   paths: []
   # An additional relay map, as YAML text in the format of the files in derp.paths. Default: none.
   # map: "regions: {1: null}"
@@ -369,7 +369,7 @@ dns:
   # 100.64.0.3}].
   extra_records: []
   #  - { name: grafana.tailnet.internal, type: A, value: 100.64.0.3 }
-  # A JSON file of extra DNS records, as an alternative to dns.extra_records. It is reloaded when it
+  # A JSON or YAML file of DNS records, as an alternative to dns.extra_records. It is reloaded when it
   # changes. Default: none.
   # extra_records_path: extra-records.json
   # Certificates for node names (docs/guides/certificates.md). Configure this on every replica.

@@ -18,7 +18,7 @@ pub(super) struct Group {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// List pending and active access requests, and users who need approval
+    /// List open access requests, users who need approval, and end dates
     #[command(visible_alias = "ls")]
     List,
     /// Approve an access request
@@ -62,7 +62,10 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     };
     for user in &all.unapproved_users {
         let (name, program) = (sanitize(&user.name), context.invocation());
-        text += &format!("\nUser {name} needs approval: run \"{program} users approve -i {}\"", user.id);
+        text += &format!("\nUser {name} needs approval: run \"{program} users approve {}\"", user.id);
+    }
+    for end in &all.end_dates {
+        text += &format!("\nUser {} will be disabled at {}", sanitize(&end.user), end.ends_at);
     }
     context.show(text, &all)
 }

@@ -97,10 +97,15 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::Records(command) => records(context, command).await,
         Command::Nameservers(command) => nameservers(context, command).await,
-        Command::SetDomain { domain, preview } => match preview.proceeds(context, "domain".into()).await? {
-            true => set_domain(context, &domain).await,
-            false => Ok(()),
-        },
+        Command::SetDomain { domain, preview } => {
+            if preview.dry_run {
+                domain.parse::<quorumscale_state::DnsName>().map_err(Error::message)?;
+            }
+            match preview.proceeds(context, "domain".into()).await? {
+                true => set_domain(context, &domain).await,
+                false => Ok(()),
+            }
+        }
     }
 }
 

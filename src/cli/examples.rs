@@ -22,6 +22,7 @@ const EXAMPLES: &[&str] = &[
     "users invites",
     "users uninvite daniel",
     "users reset dan",
+    "users approve erin",
     "users merge daniel --into dan",
     "users set-end-date dan 90d",
     "users offboard dan --dry-run",

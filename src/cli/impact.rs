@@ -10,7 +10,7 @@ use serde_json::json;
 pub(super) struct Preview {
     /// Show the consequences, and change nothing
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
 }
 
 impl Preview {

@@ -77,7 +77,13 @@ pub(super) async fn restore(context: &mut Context<'_>, targets: &[String]) -> Re
 }
 
 async fn purge(context: &mut Context<'_>, targets: &[String]) -> Result<(), Error> {
-    let selection = if targets.is_empty() { "everything in the trash".into() } else { targets.join(", ") };
+    let describe =
+        |target: &String| target.parse::<u64>().map_or(target.clone(), |id| format!("all items of deletion {id}"));
+    let selection = if targets.is_empty() {
+        "everything in the trash".into()
+    } else {
+        targets.iter().map(describe).collect::<Vec<_>>().join(", ")
+    };
     context.require_confirmation(&format!("Permanently erase {}?", sanitize(&selection)))?;
     let result = match targets {
         [] => context.client()?.delete("purging", TRASH).await?,

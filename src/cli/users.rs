@@ -46,7 +46,7 @@ enum Command {
     #[command(visible_alias = "suspend")]
     Disable(Selector),
     /// Re-enable a user who was disabled by an admin or the identity provider
-    #[command(visible_aliases = ["restore", "approve"])]
+    #[command(visible_alias = "restore")]
     Enable(Selector),
     /// List each user's role, status and identity provider groups
     #[command(visible_alias = "groups")]

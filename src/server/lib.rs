@@ -245,7 +245,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     quorumscale_cluster::end_process_after(STOP_TIMEOUT);
     // Hand over the virtual IP first, because that requires a write.
     stop_access.cancel();
-    let _ = access.await;
+    let _ = tokio::join!(access, quorumscale_cluster::archive::flush(&cluster));
     cluster.leave().await;
     let streams = u32::try_from(hub.streams()).unwrap_or(u32::MAX);
     hub.drain(DRAIN.min(DRAIN_PER_STREAM.saturating_mul(streams))).await;

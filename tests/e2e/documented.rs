@@ -492,6 +492,9 @@ async fn command_reference() {
         cluster.create_user(1, name);
     }
     cluster.set_policy(1, r#"{"tagOwners": {"tag:ci": []}}"#);
+    // This needs an identity provider, so `people::lifecycle` runs it instead.
+    page.run_until("quorumscale users approve").await;
+    page.skip_mention("quorumscale users approve").await;
     for group in ["oauth-clients", "federated-identities"] {
         page.run_until(&format!("quorumscale {group} update")).await;
         page.fill("CLIENT_ID", cluster.json(1, &[group, "list"])[0]["id"].as_str().expect("an ID"));
@@ -541,7 +544,7 @@ async fn command_reference() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn accounts_and_scim() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start(3).await;
     cluster.create_user(1, "robert");
     for name in ["docs/guides/accounts.md", "docs/guides/scim.md"] {
         Page::open(name).with(&cluster).finish().await;

@@ -127,7 +127,7 @@ async fn session_tracks_current_role() {
     laptop.join(&cluster.url(1), "laptop", key, &[]);
     browser.visit(&format!("{}/console/?#/machines", cluster.url(1))).await;
     browser.shows("laptop", TIMEOUT).await;
-    assert!(!browser.text().await.contains("wiki"));
+    assert!(!browser.text().await.split_once("What you can reach").unwrap().0.contains("wiki"));
     browser.visit(&format!("{}/console/#/machines/2", cluster.url(1))).await;
     browser.choose("Actions for laptop", "Rename").await;
     browser.fill("dialog input", "travel").await;

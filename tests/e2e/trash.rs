@@ -84,3 +84,13 @@ async fn console_undoes_a_deletion() {
     browser.shows("The trash is empty", TIMEOUT).await;
     assert!(cluster.cli(1, "users list").contains("alice"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mistakes_are_reported_before_any_change() {
+    let cluster = Cluster::start(1).await;
+    for _ in 0..2 {
+        cluster.cli(1, &format!("users destroy --force -i {}", cluster.create_user(1, "bob")));
+    }
+    cluster.refuses(1, "trash restore bob", "use user:1 or user:2");
+    cluster.refuses(1, "dns set-domain bad..domain --dry-run", "bad..domain");
+}

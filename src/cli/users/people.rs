@@ -9,6 +9,7 @@ use crate::cli::relative_time;
 use crate::cli::table::{Table, sanitize};
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
+use quorumscale_api::people::access::AccessRequests;
 use quorumscale_api::people::invites::{UserInvite, UserInvites};
 use quorumscale_api::people::lifecycle::{Offboarded, UserAssets};
 use serde_json::{Value, json};
@@ -24,10 +25,10 @@ pub(super) enum Command {
     Invite {
         #[arg(value_name = "NAME")]
         name: String,
-        /// Role: admin, network-admin, auditor or member
+        /// Set the user's role: admin, network-admin, auditor or member
         #[arg(long, value_name = "string")]
         role: Option<String>,
-        /// Email address, which receives the link if SMTP is configured
+        /// Set the user's email address, which receives the link if SMTP is configured
         #[arg(short, long, value_name = "string")]
         email: Option<String>,
     },
@@ -42,6 +43,11 @@ pub(super) enum Command {
     Reset {
         #[arg(value_name = "NAME")]
         name: String,
+    },
+    /// Approve a new user from an identity provider
+    Approve {
+        #[arg(value_name = "USER", value_parser = identifier::parse)]
+        user: Identifier,
     },
     /// Move a user's logins, nodes and keys to another user, and delete the first
     Merge {
@@ -87,9 +93,11 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
         Command::Invites => list(context).await,
         Command::Uninvite { name } => uninvite(context, &name).await,
         Command::Reset { name } => {
+            super::preferred_id(context, &name, false).await?;
             context.require_confirmation(&format!("Delete the passkeys, password and sessions of {name:?}?"))?;
             invite(context, json!({"name": name, "reset": true})).await
         }
+        Command::Approve { user } => approve(context, &user).await,
         Command::Merge { user, into } => merge(context, &user, &into).await,
         Command::SetEndDate { user, time } => set_end_date(context, &user, time).await,
         Command::Offboard(args) => offboard(context, args).await,
@@ -105,7 +113,10 @@ async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
         let is_sent = invite.emailed_at.is_some() && invite.email_error.is_none();
         let step =
             if is_sent { format!("Emailed to {}", invite.email) } else { format!("Send this link to {}", invite.user) };
-        context.eprintln(&sanitize(&format!("{step}. It works once, until {:.10}.", invite.expires_at)));
+        context.eprintln(&sanitize(&format!(
+            "{step}. Their role is {}. The link works once, until {:.10}.",
+            invite.role, invite.expires_at
+        )));
     }
     Ok(())
 }
@@ -131,6 +142,19 @@ async fn uninvite(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
     context.show("Invitation revoked", &response)
 }
 
+async fn approve(context: &mut Context<'_>, user: &Identifier) -> Result<(), Error> {
+    let (id, client) = (id_of(context, user).await?, context.client()?);
+    let waiting: AccessRequests = client.get("listing unapproved users", "/api/v1/access").await?;
+    if waiting.unapproved_users.iter().all(|other| other.id != id) {
+        return Err(Error::message(format!(
+            "user {user} is not waiting for approval: see \"{} access list\"",
+            context.invocation()
+        )));
+    }
+    let response: Value = client.post("approving user", &format!("/api/v2/users/{id}/approve"), &json!({})).await?;
+    context.show(format!("User {user} is approved, and can log in now"), &response)
+}
+
 async fn merge(context: &mut Context<'_>, user: &Identifier, into: &Identifier) -> Result<(), Error> {
     let (from, target) = (id_of(context, user).await?, id_of(context, into).await?);
     context.require_confirmation(&format!("Merge user {user} into user {into}? This cannot be undone."))?;
@@ -144,7 +168,11 @@ async fn merge(context: &mut Context<'_>, user: &Identifier, into: &Identifier) 
 async fn set_end_date(context: &mut Context<'_>, user: &Identifier, time: String) -> Result<(), Error> {
     let relative =
         quorumscale_config::duration::prometheus(&time).ok().and_then(|it| Timestamp::now().checked_add(it).ok());
-    let end = relative.or_else(|| format!("{time}T00:00:00Z").parse().ok()).map_or(time, |end| format!("{end:.0}"));
+    let end = match relative.or(time.parse().ok()).or(format!("{time}T00:00:00Z").parse().ok()) {
+        Some(end) => format!("{end:.0}"),
+        None if time == "never" => time,
+        None => return Err(Error::message(format!("{time:?} is not an end date: use 90d, 2030-01-31 or never"))),
+    };
     let path = format!("/api/v1/user/{}/end-date", id_of(context, user).await?);
     let response: Value = context.client()?.put("setting the end date", &path, &json!({"end": end})).await?;
     context.show(format!("End date of user {user}: {end}"), &response)

@@ -17,7 +17,7 @@ mod tests;
 mod writer;
 
 pub(crate) use progress::Progress;
-pub use progress::{ArchiveStatus, set_enabled, status};
+pub use progress::{ArchiveStatus, flush, set_enabled, status};
 pub use recovery::{RecoveryError, recover};
 pub use storage::Storage;
 pub(crate) use writer::Archiver;

@@ -23,6 +23,8 @@ pub struct ArchiveStatus {
 #[derive(Default)]
 pub struct Progress {
     pub(super) is_enabled: watch::Sender<bool>,
+    /// Each writer holds a receiver until it has stored its last segment.
+    pub(super) is_stopping: watch::Sender<bool>,
     directory: Mutex<Destination>,
     bucket: Mutex<Destination>,
 }
@@ -59,6 +61,16 @@ impl Progress {
 /// Applies `cluster.backup.continuous`. The archive is off until this is called.
 pub fn set_enabled(cluster: &Cluster, is_enabled: bool) {
     cluster.replica.backups.archive.is_enabled.send_if_modified(|old| std::mem::replace(old, is_enabled) != is_enabled);
+}
+
+/// Stores the remaining changes before the replica stops.
+pub async fn flush(cluster: &Cluster) {
+    const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
+    let is_stopping = &cluster.replica.backups.archive.is_stopping;
+    is_stopping.send_replace(true);
+    if tokio::time::timeout(TIMEOUT, is_stopping.closed()).await.is_err() {
+        tracing::warn!("the continuous archive may lack the latest changes, because its storage is slow or down");
+    }
 }
 
 /// Returns the archive that reaches furthest, among the replicas that respond.

@@ -118,7 +118,7 @@ impl Archiver {
 impl Writer<'_> {
     async fn run(self) {
         let mut delay = RETRY_DELAY;
-        loop {
+        while !*self.archiver.backups.archive.is_stopping.borrow() {
             if !self.is_responsible() {
                 self.update(|it| *it = Destination { report: std::mem::take(&mut it.report), ..Default::default() });
                 sleep(RETRY_DELAY).await;
@@ -216,11 +216,16 @@ impl Writer<'_> {
     ) -> Result<(), BackupError> {
         let Archiver { source, node, .. } = self.archiver;
         let (started, mut latest, mut number, mut bytes) = (Instant::now(), chain.start.time, 0, 0);
-        while self.is_responsible() && source.now() + CLOCK_TOLERANCE >= latest && self.schedule.key.load()? == *key {
-            sleep(SEGMENT_INTERVAL).await;
+        let (mut stopping, mut is_last) = (self.archiver.backups.archive.is_stopping.subscribe(), false);
+        while !is_last
+            && self.is_responsible()
+            && source.now() + CLOCK_TOLERANCE >= latest
+            && self.schedule.key.load()? == *key
+        {
+            is_last = timeout(SEGMENT_INTERVAL, stopping.wait_for(|is_stopping| *is_stopping)).await.is_ok();
             // Only a quorum can confirm that nothing is missing up to now.
             let now = source.now();
-            let is_current = matches!(timeout(RETRY_DELAY, source.current()).await, Ok(Ok(_)));
+            let is_current = !is_last && matches!(timeout(RETRY_DELAY, source.current()).await, Ok(Ok(_)));
             let steps = pending.lock().await.take(node.feed().view()).await;
             let Some(Step { index, time, hash, .. }) = steps.last() else {
                 if is_current {

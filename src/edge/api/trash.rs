@@ -20,7 +20,7 @@ pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/trash", "listTrash", "Lists the deletions that can be undone, newest first", list),
         Operation::post("/trash/restore", "restoreTrash", "Restores deleted nodes, users or services", restore)
-            .description("A name selects the latest item that had it. If any item has a conflict, nothing is restored.")
+            .description("A name must be unambiguous. If any item has a conflict, nothing is restored.")
             .errors(&[404, 409]),
         Operation::post("/trash/purge", "purgeTrash", "Permanently erases items in the trash", purge)
             .description("A name selects all items that had it.")

@@ -29,7 +29,7 @@ pub enum ParseError {
     Yaml(Box<serde_saphyr::Error>),
     #[error("not a DERP map: {0}")]
     Structure(serde_json::Error),
-    #[error("must be a YAML map with at least one entry under \"regions\"")]
+    #[error("must be a YAML map or JSON object with at least one entry under \"regions\"")]
     NoRegions,
     #[error("{field} {value:.40}: must be a whole number")]
     NotInteger { field: String, value: String },
@@ -93,8 +93,12 @@ pub fn json(bytes: &[u8]) -> Result<ParsedMap, ParseError> {
 
 /// Parses a map in YAML or HuJSON. Errors include the position and the cause.
 pub fn yaml(text: &str) -> Result<ParsedMap, ParseError> {
-    if let Ok(value @ Value::Object(_)) = jsonc_parser::parse_to_serde_value(text, &Default::default()) {
-        return part(value);
+    match jsonc_parser::parse_to_serde_value(text, &Default::default()) {
+        Ok(value @ Value::Object(_)) => return part(value),
+        Err(error) if text.trim_start().starts_with('/') => {
+            return Err(ParseError::Json(serde::de::Error::custom(error)));
+        }
+        _ => {}
     }
     // Without this, the region code "no" (Norway) and the name "n" would be read as booleans. A snippet could
     // contain a secret if the wrong file was given.

@@ -34,7 +34,7 @@ pub struct ExtraRecord {
 /// An invalid record or records file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
-    #[error("invalid JSON: {0}")]
+    #[error("invalid JSON or YAML: {0}")]
     Json(String),
     #[error("expected a list of records, each with \"name\", \"type\" and \"value\"")]
     NotAList,
@@ -107,7 +107,11 @@ impl RecordsFile {
 fn parse(text: &str) -> Result<RecordsFile, RecordError> {
     // The file is edited by hand, so comments and trailing commas are allowed.
     let json: Value = jsonc_parser::parse_to_serde_value(text, &jsonc_parser::ParseOptions::default())
-        .or_else(|error| yaml(text).ok_or_else(|| RecordError::Json(error.to_string())))?;
+        // YAML would misread some mistakes in JSON.
+        .or_else(
+            |error| if text.trim_start().starts_with(['[', '{', '/']) { Err(error.to_string()) } else { yaml(text) },
+        )
+        .map_err(RecordError::Json)?;
     let Value::Array(items) = json else { return Err(RecordError::NotAList) };
     let mut file = RecordsFile::default();
     for (number, item) in items.iter().enumerate() {
@@ -129,15 +133,14 @@ fn parse(text: &str) -> Result<RecordsFile, RecordError> {
     Ok(file)
 }
 
-/// Parses a YAML list. Text that starts like JSON is left out, because YAML would misread some mistakes in it.
-fn yaml(text: &str) -> Option<Value> {
+fn yaml(text: &str) -> Result<Value, String> {
     let options = serde_saphyr::options! {
         strict_booleans: true,
+        with_snippet: false,
         budget: serde_saphyr::budget! { max_total_scalar_bytes: 2 * MAX_FILE as usize },
     };
     serde_saphyr::from_str_with_options(text, options)
-        .ok()
-        .filter(|value: &Value| value.is_array() && !text.trim_start().starts_with('['))
+        .map_err(|error| error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
 }
 
 /// Returns the valid records in a file, as [`RecordsFile::read`] does.
@@ -282,6 +285,8 @@ mod tests {
     fn rejects_invalid_records_with_reason() {
         for (text, reason) in [
             ("{", "invalid JSON"),
+            ("- name: a\n\tvalue: b", "line 2"),
+            ("extra_records: []", "expected a list"),
             ("{}", "expected a list"),
             (r#"[{"name": "a"}]"#, "record 1 must be an object"),
             (r#"[7]"#, "record 1 must be an object"),

@@ -83,7 +83,7 @@ async fn search_opens_results(browser: &Chromium) {
         ("carol", "#/users?id=1"),
         ("kiosks", "#/keys?q=kiosks"),
         ("ledger", "#/services/svc:ledger"),
-        ("oncall", "#/policy?find=group:oncall"),
+        ("oncall", "#/users?id=1"),
         ("devices.approval", "#/settings/devices.approval"),
         ("derp", "#/network"),
     ] {
@@ -91,6 +91,9 @@ async fn search_opens_results(browser: &Chromium) {
         browser.key("Enter").await;
         arrives_at(browser, fragment).await;
     }
+    search(browser, "oncall").await;
+    browser.click("dialog [href^='#/policy']").await;
+    arrives_at(browser, "#/policy?find=group:oncall").await;
     for key in ["/", "ArrowDown", "ArrowDown", "Enter"] {
         browser.key(key).await;
     }

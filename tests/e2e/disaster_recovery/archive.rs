@@ -59,6 +59,21 @@ async fn directory_restores_any_time_and_reports_damage() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn clean_stop_archives_the_last_change() {
+    let machines = Machines::new().await;
+    let mut server = machines.set_up(1, "setup", READY).await;
+    let (directory, key) = (machines.file("backups", None), machines.file("key", Some(KEY)));
+    machines.ok(1, &format!("settings set cluster.backup.directory {directory} cluster.backup.key {KEY}"));
+    next_backup(&machines, 1, &Value::Null).await;
+    eventually("the archive starts", TIMEOUT, || machines.status(1)["archive"].is_object()).await;
+    machines.ok(1, "users create alice");
+    machines.ok(1, "users destroy -i 1 --force");
+    server.signal("TERM");
+    eventually("the server stops", TIMEOUT, || server.exit_status().is_some()).await;
+    assert!(machines.ok(2, &format!("cluster snapshot inspect {directory} --key-file {key}")).contains("trash"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: make check-all"]
 async fn minio_loses_less_than_a_minute_with_all_replicas() {
     let mut machines = Machines::new().await;

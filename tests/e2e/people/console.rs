@@ -119,6 +119,7 @@ async fn password_and_app_work_at_an_ip_address() {
     admin.press("Continue").await;
     admin.press("Set a password").await;
     admin.fill("#field-password", PASSWORD).await;
+    admin.fill("#field-repeated", PASSWORD).await;
     admin.press("Save").await;
     admin.shows("Overview", TIMEOUT).await;
 
@@ -128,6 +129,7 @@ async fn password_and_app_work_at_an_ip_address() {
     let secret = copyable(&bob).await;
     capture(&bob, "set-password").await;
     bob.fill("#field-password", PASSWORD).await;
+    bob.fill("#field-repeated", PASSWORD).await;
     bob.fill("#field-code", &code(&secret, 0)).await;
     bob.press("Save").await;
     bob.press("Done").await;
@@ -164,9 +166,12 @@ async fn forms_edit_the_policy_and_set_up_a_provider() {
     admin.press("Edit group:oncall").await;
     admin.fill("#field-groups", "carol@").await;
     admin.press("Update draft").await;
-    admin.shows(r#"{"group:oncall": ["carol@"]}, // Temporary"#, TIMEOUT).await;
+    admin.press("Review and save").await;
+    admin.press("Save").await;
+    admin.shows("The policy was saved", TIMEOUT).await;
+    assert_eq!(cluster.cli(1, "policy get"), POLICY.replace("[]", r#"["carol@"]"#));
 
-    open(&admin, "settings", "Test login").await;
+    open(&admin, "settings", "Set up single sign-on").await;
     admin.press("Set up single sign-on").await;
     admin.run("document.querySelector('#field-provider').value = 'Keycloak'").await;
     admin.press("Continue").await;

@@ -46,7 +46,7 @@ async fn any_role_approves_own_tags_and_ssh_checks() {
     assert!(bob.call("POST", &approve, json!({})).await.body.contains("not permitted"));
     cluster.cli(1, &format!("access approve {}", bob.request_access(&cluster, "1h").await));
     bob.ok("POST", &approve, json!({})).await;
-    tagged.prints(&["status"], "tagged-devices").await;
+    tagged.prints(&["status", "--json", "--peers=false"], "tag:db").await;
 
     let mut session = Session::open(cluster.address(1), &server_key(&cluster.url(1)).await, &server).await.unwrap();
     let (_, action) = session.get("/machine/ssh/action/2/to/1?local_user=root").await.unwrap();
@@ -103,8 +103,9 @@ async fn approved_user_links_both_logins() {
 
     let log_in = || single_sign_on(&cluster, &provider, "login", "alice");
     refused(log_in().await, 403, "not approved");
-    assert!(cluster.cli(1, "access list").contains("users approve -i 2"));
-    cluster.cli(1, "users approve -i 2");
+    assert!(cluster.cli(1, "access list").contains("users approve 2"));
+    cluster.cli(1, "users approve 2");
+    cluster.refuses(1, "users approve 2", "not waiting");
     let second = Person::signed_in(&cluster, &log_in().await);
     refused(second.call("POST", "/account/methods", json!({"password": PASSWORD})).await, 409, "no built-in account");
     refused(second.call("POST", "/account/link", json!({"name": "ali", "password": "x"})).await, 400, "wrong");

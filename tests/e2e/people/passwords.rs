@@ -57,3 +57,23 @@ async fn guessing_reveals_nothing_and_spares_known_browsers() {
     (2..=3).for_each(|id| cluster.kill(id));
     assert_eq!(sign_in(&cluster, 1, known).await.status, 503);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn passwords_and_invitations_survive_a_restore() {
+    let mut cluster = Cluster::start(1).await;
+    Person::invite(&cluster, "bob").await;
+    let link = cluster.cli(1, "users invite carol");
+    let backup = format!(
+        "{}/backup --key-file {}",
+        cluster.dir().display(),
+        cluster.file("key", &cluster.cli(1, "generate secret"))
+    );
+    cluster.cli(1, &format!("cluster snapshot save {backup}"));
+    cluster.kill(1);
+    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).unwrap();
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    assert_eq!(sign_in(&cluster, 1, json!({"name": "bob", "password": PASSWORD})).await.status, 200);
+    assert_eq!(accept(&cluster, 1, &link, PASSWORD).await.status, 200);
+}

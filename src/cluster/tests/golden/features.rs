@@ -71,7 +71,8 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
         origin: Some(quorumscale_state::Origin::new("admin", "192.0.2.1")),
         command,
     };
-    (1..).zip(commands).map(proposal).collect()
+    let people = super::people::edits(state).into_iter().map(|edit| feature(FeatureEdit::People(edit)));
+    (1..).zip(people.chain(commands)).map(proposal).collect()
 }
 
 fn step(state: &mut State, proposal: Value) -> Step {

@@ -59,6 +59,14 @@ pub struct AccessRequests {
     pub requestable_groups: Vec<String>,
     pub max_seconds: u64,
     pub unapproved_users: Vec<crate::types::User>,
+    pub end_dates: Vec<UserEndDate>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UserEndDate {
+    pub user: String,
+    pub ends_at: String,
 }
 
 #[derive(Deserialize, JsonSchema, Serialize)]
@@ -138,12 +146,15 @@ fn render(options: &Options, mut requests: Vec<(&User, &access::AccessRequest)>)
         created_at: request.created.to_string(),
         ends_at: request.end().map(|end| end.to_string()),
     });
-    let (requestable_groups, longest) = rules(options);
+    let ((mut requestable_groups, longest), policy) =
+        (rules(options), options.policies.in_force(&options.cluster.view()));
+    requestable_groups.retain(|group| policy.defines_group(group));
     AccessRequests {
         requests: requests.collect(),
         requestable_groups,
         max_seconds: longest.as_secs(),
         unapproved_users: Vec::new(),
+        end_dates: Vec::new(),
     }
 }
 
@@ -151,6 +162,11 @@ async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
     let open = access::requests(&view).filter(|(_, request)| request.end().is_some()).collect();
     Json(AccessRequests {
         unapproved_users: unapproved(&view).map(crate::rest::render::user).collect(),
+        end_dates: people::all(&view)
+            .filter_map(|(user, person)| {
+                Some(UserEndDate { user: user.name.clone(), ends_at: person.end?.to_string() })
+            })
+            .collect(),
         ..render(&options, open)
     })
 }

@@ -30,7 +30,8 @@ pub fn operations() -> Vec<Operation> {
         Operation::delete("/account/methods/{method}", "removeSignInMethod", "Removes a sign-in method", remove)
             .description("The method is `password`, `totp` or the ID of a passkey.")
             .errors(&[409]),
-        Operation::delete("/account/sessions/{id}", "endOwnSession", "Ends one of your sessions", end_session),
+        Operation::delete("/account/sessions/{id}", "endOwnSession", "Ends one of your sessions", end_session)
+            .errors(&[409]),
         Operation::post(
             "/account/link",
             "linkAccount",
@@ -169,6 +170,7 @@ async fn end_session(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
+    me.require_recent_sign_in(&options)?;
     if options.cluster.linearizable().await?.console_session(&id).is_none_or(|other| other.kind != me.session.kind) {
         return Err(ApiError::not_found(format!("you have no session with the ID {id:?}")));
     }

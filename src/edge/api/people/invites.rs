@@ -36,7 +36,7 @@ pub(crate) fn operations() -> Vec<Operation> {
 #[serde(default)]
 pub(crate) struct InviteRequest {
     /// The user's name or email address. The user is created if necessary.
-    #[schemars(length(min = 1))]
+    #[schemars(with = "crate::rest::formats::UserName", length(min = 1))]
     pub name: String,
     /// Sets the user's email address.
     pub email: String,
@@ -112,14 +112,12 @@ impl InviteRequest {
     fn check(&self, options: &Options, id: String) -> Result<NewInvite, ApiError> {
         let Self { name, email, role, reset } = self;
         if !email.is_empty() && !quorumscale_accounts::mail::is_address(email) {
-            return Err(ApiError::bad_request(format!(
-                "{email:?} is not an email address: use the form bob@example.com"
-            )));
+            return Err(ApiError::conflict(format!("{email:?} is not an email address: use the form bob@example.com")));
         }
         let role = (!role.is_empty()).then(|| role.parse()).transpose();
         Ok(NewInvite {
             name: if name.is_empty() { format!("invited-{id}") } else { name.clone() },
-            role: role.map_err(|error: RoleError| ApiError::bad_request(error.to_string()))?,
+            role: role.map_err(|error: RoleError| ApiError::conflict(error.to_string()))?,
             secret: seal(options, PURPOSE, random_hex::<32>().as_bytes())?,
             email: email.clone(),
             resets: *reset,

@@ -96,7 +96,7 @@ pub(super) fn hasher(is_known: bool) -> Result<Hasher, ApiError> {
 }
 
 pub(super) fn new_totp(options: &Options, secret: &str, code: &str, seed: &str) -> Result<Totp, ApiError> {
-    let wrong = || ApiError::bad_request("the code is wrong: scan the QR code again, and check the time on your phone");
+    let wrong = || ApiError::bad_request("the code is wrong: enter the next one, and check the time on your phone");
     Ok(Totp {
         last_step: totp::verify(secret.as_bytes(), code, totp_step(options.cluster.now())).ok_or_else(wrong)?,
         secret: seal(options, TOTP, secret.as_bytes())?,

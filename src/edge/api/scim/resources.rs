@@ -121,16 +121,23 @@ impl Resources {
         Ok(Provision::PutUser(revision, Profile { display_name: text(json, "displayName")?, email, is_active }))
     }
 
+    /// Leaves out unknown members. Refusing them would block a group's other changes, including removals.
     fn members(&self, group: &Value) -> Result<BTreeSet<u64>, Error> {
         let known: BTreeSet<_> = self.users().map(|user| user.id).collect();
-        let id = |member| {
-            let id = text(member, "value")?;
-            id.parse()
-                .ok()
-                .filter(|id| known.contains(id))
-                .ok_or_else(|| invalid(format!("member {id:?} is not the ID of a user")))
-        };
-        values(get(group, "members")).iter().map(id).collect()
+        let sent = values(get(group, "members"))
+            .iter()
+            .map(|member| text(member, "value"))
+            .collect::<Result<BTreeSet<_>, _>>()?;
+        if sent.contains("") {
+            return Err(invalid("each member needs a value, which is the ID of a user".into()));
+        }
+        let members: BTreeSet<_> =
+            sent.iter().filter_map(|id| id.parse().ok()).filter(|id| known.contains(id)).collect();
+        if members.len() < sent.len() {
+            let (count, group) = (sent.len() - members.len(), text(group, "displayName")?);
+            tracing::warn!(domain = self.domain, group, count, "left out group members that are not provisioned users");
+        }
+        Ok(members)
     }
 }
 

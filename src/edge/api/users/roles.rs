@@ -8,6 +8,7 @@ use crate::rest::request::{self, ReadState, WriteContext};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_state::people::directory;
 use quorumscale_state::{Command, Refused, Role, RoleError, User, UserAccess};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -30,7 +31,8 @@ async fn list(ReadState(view): ReadState) -> Json<types::UserRoles> {
 pub(super) fn render(view: &quorumscale_state::State, user: &User) -> types::UserRole {
     types::UserRole {
         disabled: user.is_disabled(),
-        disabled_by_admin: user.suspended,
+        disabled_by_admin: user.suspended
+            && directory::user(view, user.id).is_none_or(|it| !it.content.was_disabled_here),
         groups: user.access.groups.iter().cloned().collect(),
         id: user.id.to_string(),
         login_deadline: view.login_deadline(user.id).map(|deadline| deadline.to_string()),

@@ -54,6 +54,8 @@ struct UserSummary {
     groups: Vec<String>,
     /// Whether the user has a built-in account.
     has_account: bool,
+    /// Whether the user has an open invitation.
+    is_invited: bool,
     needs_approval: bool,
     /// When the user will be disabled.
     ends_at: Option<String>,
@@ -79,6 +81,7 @@ fn summarize(view: &State, policy: &PolicyView, user: &User) -> UserSummary {
     UserSummary {
         groups: policy.groups_of(user).cloned().collect(),
         has_account: people::accounts::get(view, user.id).is_some(),
+        is_invited: people::invites::valid(view, view.clock()).any(|invite| invite.user == user.id),
         needs_approval: person.needs_approval,
         ends_at: person.end.map(|end| end.to_string()),
         user: render::user(user),

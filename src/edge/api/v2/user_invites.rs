@@ -78,8 +78,10 @@ impl<S: Send + Sync> FromRequest<S> for Invitees {
     async fn from_request(request: Request, _: &S) -> Result<Self, ApiError> {
         let invalid =
             || ApiError::bad_request(format!("expected a list of 1 to {MAX_INVITES} objects with role and email"));
+        // Serde would also read a struct from an array.
+        let objects = serde_json::from_slice::<Vec<serde_json::Map<_, _>>>(&read_up_to(64 << 10, request).await?);
         let all: Vec<_> =
-            serde_json::from_slice(&read_up_to(64 << 10, request).await?).map_err(|error| invalid().because(error))?;
+            objects.and_then(|all| serde_json::from_value(all.into())).map_err(|error| invalid().because(error))?;
         (1..=MAX_INVITES).contains(&all.len()).then_some(Self(all)).ok_or_else(invalid)
     }
 }

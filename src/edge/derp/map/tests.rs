@@ -130,6 +130,7 @@ fn invalid_maps_have_specific_errors() {
         (node("derpport: abc"), r#"derpport "abc": must be a whole number"#),
         (node("stunonly: maybe"), "not a DERP map"),
         ("regions: [".into(), "not a YAML DERP map"),
+        ("// Ours\n{".into(), "not a JSON DERP map"),
         ("plain text".into(), "must be a YAML map"),
     ];
     for (text, expected) in cases {

@@ -57,7 +57,7 @@ pub struct Profile {
 pub struct Provisioned {
     pub profile: Profile,
     /// The client can only enable a user whom it disabled.
-    was_disabled_here: bool,
+    pub was_disabled_here: bool,
 }
 
 pub type DirectoryUser = Resource<Provisioned>;
@@ -258,7 +258,9 @@ fn put_user(txn: &mut Transaction, domain: &str, revision: &Revision, profile: &
             user.name = record.name.clone();
         }
         user.email = if is_free(&profile.email) { profile.email.clone() } else { String::new() };
-        user.display_name = profile.display_name.clone();
+        // An admin has to recognize a user with a numbered name.
+        let needs_label = profile.display_name.is_empty() && user.name != record.name;
+        user.display_name = if needs_label { &record.name } else { &profile.display_name }.clone();
         txn.put::<Users>(id, user.clone());
     }
     let was_disabled_here = old.is_some_and(|(_, old)| old.content.was_disabled_here);

@@ -70,6 +70,8 @@ fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, R
         }
         names.into_iter().for_each(|name| named.entry(name).or_default().push((*key, kind)));
     }
+    let ids =
+        |found: &[(ItemKey, &str)]| found.iter().map(|(key, _)| all[key].content.target()).collect::<BTreeSet<_>>();
     let mut items = Items::new();
     for target in targets.iter().collect::<BTreeSet<_>>() {
         let whole = |deletion| (deletion, 0)..=(deletion, u64::MAX);
@@ -78,6 +80,13 @@ fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, R
             (_, Some(found)) if found.iter().any(|(_, kind)| *kind != found[0].1) => {
                 return Err(Refused::Conflict(format!(
                     "several kinds of items have the name {target:?}: put node:, user: or svc: before it"
+                )));
+            }
+            (_, Some(found)) if per_name == 1 && ids(found).len() > 1 => {
+                let ids: Vec<_> = ids(found).into_iter().take(MAX_LISTED).collect();
+                return Err(Refused::Conflict(format!(
+                    "several items have the name {target:?}: use {}",
+                    ids.join(" or ")
                 )));
             }
             (_, Some(found)) => found

@@ -16,7 +16,7 @@ import { getOptional } from "./optional.js";
 /** @typedef {import("./types").AccessRequests} AccessRequests */
 
 const MANUAL = "guides/groups-and-roles#access-requests";
-const RELOAD_INTERVAL = 2000;
+const RELOAD_INTERVAL = 1000;
 const DURATIONS = Object.entries({
   "15 minutes": 900,
   "1 hour": 3600,
@@ -51,7 +51,7 @@ async function live(app, path, render) {
 /** @param {import("./types").AccessRequest} item */
 function state({ status, endsAt, duration }) {
   if (status === "active") return cell(statusDot("good", "Active"), ["Ends ", relativeTime(endsAt)]);
-  if (status === "pending") return cell(statusDot("warn", "Pending"), `For ${duration}`);
+  if (status === "pending") return cell(statusDot("warn", "Pending"), `Duration: ${duration}`);
   return statusDot("", status === "ended" ? "Ended" : "Rejected");
 }
 

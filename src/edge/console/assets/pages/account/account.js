@@ -52,7 +52,7 @@ export default async function accountPage(app) {
   await follow(app, () => getOptional("/account"), render)();
   const header = pageHeader({
     title: "My account",
-    description: "How you sign in, and where you are signed in.",
+    description: "Your sign-in methods, sessions and temporary access.",
     manual: "guides/accounts#sign-in-methods",
   });
   return h("div", {}, header, container, await ownRequests(app));

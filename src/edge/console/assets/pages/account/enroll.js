@@ -33,6 +33,7 @@ export async function enroll(name, { password, app }, submit) {
   const fields = [
     password === "replace" && { ...PASSWORD, name: "currentPassword", label: "Current password" },
     password && NEW_PASSWORD,
+    password && { ...NEW_PASSWORD, name: "repeated", label: "Repeat the password", hint: "" },
     app && CODE,
   ];
   const description = app && [
@@ -41,13 +42,20 @@ export async function enroll(name, { password, app }, submit) {
     copyable(setup.secret),
   ];
   /** @param {import("./types").Values} values */
-  const send = async (values) => (await submit(app ? { ...values, totpSecret: setup.secret } : values)).recoveryCodes;
+  const send = async ({ repeated, ...values }) => {
+    if (repeated !== values.password) throw new Error("The two passwords differ.");
+    return (await submit(app ? { ...values, totpSecret: setup.secret } : values)).recoveryCodes;
+  };
   const codes = await form(password ? "Set a password" : "Set up an authenticator app", fields, "Save", send, {
     description,
   });
   if (!Array.isArray(codes)) return false;
   if (codes.length)
-    await reveal("Save your recovery codes", codes.join("\n"), help("Each one replaces a code from the app once."));
+    await reveal(
+      "Save this list of recovery codes",
+      codes.join("\n"),
+      help("Each one replaces a code from the app once."),
+    );
   return true;
 }
 

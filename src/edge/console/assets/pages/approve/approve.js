@@ -57,7 +57,7 @@ export default async function approve(app) {
   await refresh();
   const description = app.isMember
     ? "Your machines that need an admin's approval."
-    : "Logins, devices, routes, service hosts and SSH sessions that need a decision.";
+    : "People, logins, machines, routes, service hosts and SSH sessions that need a decision.";
   const header = pageHeader({ title: "Approve", description, manual: "guides/approvals" });
   return h(
     "div",

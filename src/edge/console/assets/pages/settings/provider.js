@@ -35,20 +35,26 @@ const UNSET = Object.fromEntries(
   Object.values(PRESETS).flatMap(({ settings = {} }) => Object.keys(settings).map((key) => [key, null])),
 );
 
-/** @param {string} server */
-export function providerActions(server) {
+/**
+ * @param {string} server
+ * @param {boolean} isConfigured
+ */
+export function providerActions(server, isConfigured) {
   const base = server.replace(/\/$/, "");
-  const test = linkButton("Test login", `${base}/console/login/test`, { target: "_blank" });
+  const test = linkButton("Test login", `${base}/console/login/test`, { target: "_blank", hidden: !isConfigured });
   return h(
     "div",
     { class: "actions" },
-    writeButton("Set up single sign-on", () => setUp(base), { class: "main" }),
+    writeButton("Set up single sign-on", () => setUp(base, test), { class: "main" }),
     test,
   );
 }
 
-/** @param {string} server */
-async function setUp(server) {
+/**
+ * @param {string} server
+ * @param {HTMLElement} test
+ */
+async function setUp(server, test) {
   const name = await form(
     "Set up single sign-on",
     [{ name: "provider", label: "Provider", options: Object.keys(PRESETS) }],
@@ -77,6 +83,7 @@ async function setUp(server) {
       "oidc.pkce.enabled": true,
       "oidc.scope": ["openid", "profile", "email", ...preset.scopes],
     });
+    test.removeAttribute("hidden");
     notify("Single sign-on is set up. Use Test login to check its claims.");
   };
   const description = [

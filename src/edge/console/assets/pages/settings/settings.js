@@ -159,5 +159,10 @@ async function importFile(render) {
  */
 function offerPresets(sections, settings) {
   const server = settings.find(({ key }) => key === "server_url")?.value ?? location.origin;
-  sections.find(({ rows }) => rows.some(({ key }) => key === "oidc.issuer"))?.lead(providerActions(String(server)));
+  const isConfigured = settings.some(
+    ({ key, source }) => /^oidc\.(issuer|providers)$/.test(key) && source !== "default",
+  );
+  sections
+    .find(({ rows }) => rows.some(({ key }) => key === "oidc.issuer"))
+    ?.lead(providerActions(String(server), isConfigured));
 }

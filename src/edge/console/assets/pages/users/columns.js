@@ -59,17 +59,21 @@ function roleAndGroups({ access: { role, groups: stored }, groups = stored }) {
     ROLES.find(({ value }) => value === role)?.label ?? role,
     groups.length > MAX_GROUPS
       ? h("details", {}, h("summary", {}, count(groups.length, "group")), list)
-      : groups.length > 0 && list,
+      : groups.length > 0 && h("div", {}, list),
   );
 }
 
 /** @param {UserSummary} row */
-function status({ access, needsApproval, endsAt }) {
+function status({ access, needsApproval, isInvited, endsAt }) {
   if (needsApproval) return statusDot("warn", "Needs approval");
   if (access.disabled)
     return cell(statusDot("bad", "Disabled"), access.disabledByAdmin ? "By an admin" : "By the identity provider");
   const refreshed = access.refreshedAt && h("div", {}, "Refreshed ", relativeTime(access.refreshedAt));
-  if (!access.loginDeadline) return cell(statusDot("good", "Active"), endsAt ? ["Until ", date(endsAt)] : refreshed);
+  if (!access.loginDeadline)
+    return cell(
+      isInvited ? statusDot("", "Invited") : statusDot("good", "Active"),
+      endsAt ? ["Until ", date(endsAt)] : refreshed,
+    );
   return cell(statusDot("warn", "Must log in again"), ["Deadline ", relativeTime(access.loginDeadline), refreshed]);
 }
 

@@ -45,7 +45,15 @@ function showLink({ user, email, url, expiresAt, emailError }, wasEmailed = fals
 const showNewLink = (invite) => showLink(invite, Boolean(invite.emailedAt) && !invite.emailError);
 
 export async function inviteUser() {
-  const fields = [NAME, EMAIL, { name: "role", label: "Role", options: ROLES }];
+  const fields = [
+    NAME,
+    EMAIL,
+    {
+      name: "role",
+      label: "Role",
+      options: [{ value: "", label: "Member, or their current role" }, ...ROLES.slice(1)],
+    },
+  ];
   const invite = await form("Invite a user", fields, "Create link", (values) => request("POST", "/invites", values));
   if (invite) await showNewLink(/** @type {Invite} */ (invite));
 }

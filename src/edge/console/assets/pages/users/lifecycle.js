@@ -56,7 +56,7 @@ export async function offboardUser(user) {
     },
   ];
   const description = [
-    `The user is disabled, and their sign-in methods are deleted. They own or created ${count(assets.length, "item")}.`,
+    `This disables ${user.name} and deletes their sign-in methods. Revoked machines go to the trash. They own or created ${count(assets.length, "item")}.`,
     lockKeys.length > 0 &&
       callout("warn", "First run this on a signing machine", copyable(`tailscale lock remove ${lockKeys.join(" ")}`)),
   ];

@@ -6,6 +6,7 @@ export interface UserSummary {
   nodes: number;
   groups?: string[];
   hasAccount?: boolean;
+  isInvited?: boolean;
   needsApproval?: boolean;
   endsAt?: string;
 }
