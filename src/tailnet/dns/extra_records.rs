@@ -285,7 +285,7 @@ mod tests {
     fn rejects_invalid_records_with_reason() {
         for (text, reason) in [
             ("{", "invalid JSON"),
-            ("- name: a\n\tvalue: b", "line 2"),
+            ("- name: a\n\tvalue: b", "found a tab"),
             ("extra_records: []", "expected a list"),
             ("{}", "expected a list"),
             (r#"[{"name": "a"}]"#, "record 1 must be an object"),

@@ -171,7 +171,7 @@ async fn forms_edit_the_policy_and_set_up_a_provider() {
     admin.shows("The policy was saved", TIMEOUT).await;
     assert_eq!(cluster.cli(1, "policy get"), POLICY.replace("[]", r#"["carol@"]"#));
 
-    open(&admin, "settings", "Set up single sign-on").await;
+    open(&admin, "settings/oidc.issuer", "Set up single sign-on").await;
     admin.press("Set up single sign-on").await;
     admin.run("document.querySelector('#field-provider').value = 'Keycloak'").await;
     admin.press("Continue").await;

@@ -51,6 +51,10 @@ pub(super) fn browser_token(options: &Options, account: &Account) -> String {
 impl Credentials {
     pub async fn verify(&self, options: &Options, ip: IpAddr) -> Result<Verdict, ApiError> {
         let view = options.cluster.linearizable().await?;
+        // Strangers cause no writes or hashes in a tailnet that doesn't use accounts.
+        if accounts::all(&view).next().is_none() {
+            return Ok(Verdict::Wrong("no one has an account yet: ask an admin for an invitation"));
+        }
         if self.passkey_id.is_empty() {
             return self.verify_password(options, self.named(&view), ip).await;
         }

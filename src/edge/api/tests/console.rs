@@ -10,13 +10,17 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 24] = [
+const OPEN: [&str; 35] = [
+    "addSignInMethod",
+    "approveOwnLogin",
     "authRegister",
     "countNodes",
     "createPreAuthKey",
     "deleteNode",
+    "endOwnSession",
     "expireNode",
     "expirePreAuthKey",
+    "getAccount",
     "getAuthStatus",
     "getConsoleSession",
     "getNode",
@@ -24,17 +28,24 @@ const OPEN: [&str; 24] = [
     "getNodeConnection",
     "getNodeDetails",
     "getNodeHealth",
+    "getOwnLogin",
     "isLockEnabled",
+    "linkAccount",
     "listInbox",
     "listNodes",
+    "listOwnAccessRequests",
     "listPendingAuth",
     "listPreAuthKeys",
+    "listReachable",
     "listUsers",
+    "removeSignInMethod",
     "renameNode",
+    "requestAccess",
     "resetNodeName",
     "searchNodes",
     "searchPreAuthKeys",
     "signOut",
+    "withdrawAccessRequest",
 ];
 
 /// A browser in which alice is signed in as a member. Node 1 is bob's, node 2 is tagged, and node 3 is hers.
@@ -94,7 +105,11 @@ async fn sign_in_methods_need_no_session() {
     let world = World::new();
     let call = async |path| send(&world.network(), request("GET", path).body(Body::empty()).unwrap()).await;
     let response = call("/console/signin").await;
-    assert_eq!((response.status, response.json()), (StatusCode::OK, json!({"provider": true, "quorum": true})));
+    let expected = json!({
+        "provider": true, "quorum": true, "hasAccounts": false, "passkeyOrigin": "https://hs.example.com",
+        "requiresSecondFactor": false,
+    });
+    assert_eq!((response.status, response.json()), (StatusCode::OK, expected));
     assert_eq!(call("/console/session").await.status, StatusCode::UNAUTHORIZED);
 }
 

@@ -140,7 +140,8 @@ async fn token_is_limited_to_its_scopes() {
             if is_allowed && (path.contains("/keys") || path.contains("serviceName/device")) {
                 continue;
             }
-            let was_refused = response.status == 403 && response.text.contains("missing the required scope");
+            let reason = if needed(operation).is_empty() { "use an API key" } else { "missing the required scope" };
+            let was_refused = response.status == 403 && response.text.contains(reason);
             assert_eq!(
                 was_refused, !is_allowed,
                 "{own}: {} {path}: {} {}",

@@ -62,6 +62,10 @@ async fn outage_session_never_writes_or_exports() {
                 }
                 let path = format!("{root}{}?stale=true", example(path));
                 let response = survivor.call(method.as_str(), &path).await;
+                if path.starts_with("/api/v1/account") {
+                    assert!(response.text.contains("have no account"), "{method} {path}: {}", response.text);
+                    continue;
+                }
                 let is_read = permissions.iter().any(|permission| permission.least_role() == Role::Auditor);
                 let is_refused = response.status == 403 && response.text.contains("read-only outage session");
                 assert_eq!(is_refused, !is_read, "{method} {path}: {}", response.text);
