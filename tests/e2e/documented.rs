@@ -270,6 +270,7 @@ async fn backups() {
     let path = |name: &str| cluster.dir().join(name).display().to_string();
     for (word, value) in [
         ("FILE", path("first.snapshot")),
+        ("DIRECTORY", path("backups")),
         ("/var/lib/quorumscale/backups", path("backups")),
         // Nothing listens there. `tests/e2e/run-minio` uses real storage.
         ("https://minio.example.com:9000", format!("http://{}:9000", cluster.address_of(40))),
@@ -283,6 +284,9 @@ async fn backups() {
     page.run_extra("mkdir new && cp backup.key new").await;
     page.switch_to("new");
     page.next().await;
+    // `disaster_recovery::archive` restores an earlier time.
+    page.skip_mention("sudo quorumscale setup").await;
+    page.run_until("quorumscale cluster snapshot restore").await;
 
     // "Restore with your own configuration"
     for id in 1..=3 {

@@ -58,7 +58,9 @@ async fn only_a_tag_owner_takes_over_the_node_in_a_browser() {
 async fn personal_key_may_advertise_the_tags_that_its_user_owns() {
     let (cluster, server) = tagged_machine().await;
     let (laptop, key) = (Tailscaled::start().await, cluster.cli(1, "preauthkeys create --user 2 --reusable"));
-    let refused = laptop.up(&cluster.url(1), &["--auth-key", &key, "--advertise-tags=tag:dev,tag:prod"]).unwrap_err();
+    // A refused client keeps retrying, and could report that error for a later login.
+    let other = Tailscaled::start().await;
+    let refused = other.up(&cluster.url(1), &["--auth-key", &key, "--advertise-tags=tag:dev,tag:prod"]).unwrap_err();
     assert!(refused.contains("not permitted"), "{refused}");
     laptop.join(&cluster.url(1), "laptop", &key, &["--advertise-tags=tag:dev"]);
     server.join(&cluster.url(1), "server", &key, &["--advertise-tags=tag:dev", "--force-reauth"]);

@@ -78,6 +78,9 @@ async fn arrives_at(browser: &Chromium, fragment: &str) {
 }
 
 async fn search_opens_results(browser: &Chromium) {
+    search(browser, "oncall").await;
+    browser.click("dialog [href^='#/policy?find']").await;
+    arrives_at(browser, "#/policy?find=group:oncall").await;
     for (text, fragment) in [
         ("plotter", "#/machines/1"),
         ("carol", "#/users?id=1"),
@@ -91,9 +94,6 @@ async fn search_opens_results(browser: &Chromium) {
         browser.key("Enter").await;
         arrives_at(browser, fragment).await;
     }
-    search(browser, "oncall").await;
-    browser.click("dialog [href^='#/policy']").await;
-    arrives_at(browser, "#/policy?find=group:oncall").await;
     for key in ["/", "ArrowDown", "ArrowDown", "Enter"] {
         browser.key(key).await;
     }

@@ -116,6 +116,7 @@ async fn token_is_limited_to_its_scopes() {
             "settings" => &["feature_settings"],
             _ if path.contains("/dns/") => &["dns"],
             _ if path.contains("services") => &["services"],
+            _ if path.contains("/user-invites") => &[],
             _ if path.contains("/users") => &["users"],
             _ if path.contains("/webhooks") => &["webhooks"],
             _ if path.contains("/stream") => &["log_streaming"],
