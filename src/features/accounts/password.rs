@@ -12,7 +12,7 @@ const VERSION: u8 = 1;
 
 /// One hash runs at a time, which leaves the other cores to the control plane.
 static WORKER: Semaphore = Semaphore::const_new(1);
-/// Strangers have their own queue, so that they cannot crowd out known users.
+/// Unknown browsers have their own queue, so that they cannot crowd out known users.
 static STRANGERS: Semaphore = Semaphore::const_new(16);
 static KNOWN: Semaphore = Semaphore::const_new(16);
 

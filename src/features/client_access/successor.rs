@@ -1,6 +1,6 @@
 //! Checks which cluster answers at the clients' address, so that an old cluster steps aside for a restored one.
 //!
-//! A restore that is only a rehearsal never answers there, and so leaves the real cluster alone.
+//! A test restore never responds there, so it doesn't affect the live cluster.
 
 use super::probes::endpoint::Endpoint;
 use http::HeaderMap;

@@ -59,7 +59,7 @@ async fn limit(
     Ok(next.run(request).await)
 }
 
-/// What the sign-in page needs to know about built-in accounts.
+/// The account settings that the sign-in page uses.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AccountRules {

@@ -1,4 +1,4 @@
-//! Access that ends by itself: requested group memberships, and users' end dates.
+//! Time-limited access: requested group memberships, and users' end dates.
 
 use super::*;
 use crate::apply::{audit, users};
@@ -52,7 +52,7 @@ pub enum AccessEdit {
 }
 
 impl AccessRequest {
-    /// Returns when the request closes by itself, or `None` if it is closed.
+    /// Returns when the request expires, or `None` if it is closed.
     pub fn end(&self) -> Option<Time> {
         match self.status {
             RequestStatus::Pending => Some(self.created + PENDING_FOR),

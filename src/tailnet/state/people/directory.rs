@@ -56,7 +56,7 @@ pub struct Profile {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provisioned {
     pub profile: Profile,
-    /// The client can only enable a user whom it disabled.
+    /// SCIM can undo only its own deactivations.
     pub was_disabled_here: bool,
 }
 
