@@ -27,6 +27,17 @@ def filter_case(context: schemathesis.HookContext, case: schemathesis.Case) -> b
     return not isinstance(case.query, dict) or len(urlencode(case.query, doseq=True, errors="replace")) < 6000
 
 
+@schemathesis.hook
+def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwargs: dict) -> None:
+    """Replaces empty path parameters with an unknown ID, because the path would otherwise name another operation.
+
+    Links copy them from responses, where an empty ID means "none", as in the inbox item of a pending login.
+    """
+    for name, value in (case.path_parameters or {}).items():
+        if value == "":
+            case.path_parameters[name] = "0"
+
+
 def prefix(address, length):
     return str(ipaddress.ip_network((address, min(length, address.max_prefixlen)), strict=False))
 
