@@ -32,7 +32,9 @@ impl PolicyView {
     /// so that traffic does not bypass the connectors.
     pub fn connector_resolvers(&self, state: &State, viewer: &Node) -> BTreeMap<DnsName, BTreeSet<SocketAddr>> {
         let [mut online, mut offline] = [const { BTreeMap::<DnsName, BTreeSet<SocketAddr>>::new() }; 2];
-        for node in state.app_connectors().filter(|node| self.sees(viewer, node) && self.answers(node, viewer)) {
+        // Clients drop a locked-out peer, so it would hide the connectors that are only offline.
+        let connectors = state.app_connectors().filter(|node| !state.is_locked_out(node.id));
+        for node in connectors.filter(|node| self.sees(viewer, node) && self.answers(node, viewer)) {
             let address = node.addresses().find_map(|ip| Some(SocketAddr::new(ip, node.hostinfo.peer_api_port(ip)?)));
             let Some(address) = address else { continue };
             let found = if state.is_shown_online(node) { &mut online } else { &mut offline };

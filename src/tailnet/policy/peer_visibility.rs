@@ -9,7 +9,7 @@ use super::program::DestinationMatch;
 use super::ranges::{INTERNET, Range};
 use super::view::PolicyView;
 use ipnet::IpNet;
-use quorumscale_state::{Masquerade, Node, NodeId, Owner, State, Tag};
+use quorumscale_state::{Denied, Masquerade, Node, NodeId, Owner, State, Tag};
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
 
@@ -194,12 +194,13 @@ fn is_exit(route: &IpNet) -> bool {
 }
 
 /// Selects the router for a route among those with one of `tags`. Prefers online routers, then the primary router, then
-/// the lowest ID.
+/// the lowest ID. An expired router is the last choice, so that the route's traffic doesn't leave the tailnet.
 fn first_router(state: &State, route: IpNet, tags: &[Tag]) -> Option<NodeId> {
     let has_tag = |node: &Node| matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)));
-    let routers =
-        state.routers(route).filter_map(|id| state.node(id)).filter(|node| has_tag(node) && state.is_authorized(node));
-    let rank =
-        |node: &Arc<Node>| (!state.is_shown_online(node), !state.primary_routes(node.id).contains(&route), node.id);
+    let may_route = |node: &Node| matches!(state.authorize_applied(node), Ok(_) | Err(Denied::Expired));
+    let routers = state.routers(route).filter_map(|id| state.node(id)).filter(|node| has_tag(node) && may_route(node));
+    let rank = |node: &Arc<Node>| {
+        (node.expired, !state.is_shown_online(node), !state.primary_routes(node.id).contains(&route), node.id)
+    };
     routers.min_by_key(|node| rank(node)).map(|node| node.id)
 }

@@ -58,9 +58,10 @@ impl Renderer {
             self.add_visible_peers(&context, sent, &mut message);
         }
         self.add_ingresses(&context, sent, &mut message);
-        // When a router goes offline, another may take over for only some viewers.
+        // When a router goes offline or loses access, another may take over for only some viewers.
         let is_router = |id: &NodeId| state.node(*id).is_some_and(|node| !node.approved_routes.is_empty());
-        if may_differ || changes.nodes.iter().any(|(id, change)| change.online && is_router(id)) {
+        let router_changed = |(id, change): (&NodeId, &NodeChange)| (change.online || change.key) && is_router(id);
+        if may_differ || changes.tailnet_lock || changes.nodes.iter().any(router_changed) {
             self.add_differing_peers(&context, sent, &mut message);
         }
         if may_differ {
@@ -76,7 +77,8 @@ impl Renderer {
         if changes.derp_map || changes.replicas || options_changed {
             self.add_replicas(&context, sent, &mut message);
         }
-        let connectors_may_differ = may_differ && state.app_connectors().next().is_some();
+        let connectors_may_differ = state.app_connectors().next().is_some()
+            && (may_differ || changes.tailnet_lock || changes.nodes.values().any(|change| change.key));
         if changes.dns || with_dns || own_changed || options_changed || connectors_may_differ {
             self.add_dns(&context, with_dns, sent, &mut message);
         }

@@ -7,6 +7,7 @@ mod pings;
 mod policy_options;
 mod posture;
 mod profiles;
+mod routers;
 mod services;
 mod sessions;
 mod shapes;

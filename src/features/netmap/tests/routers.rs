@@ -1,0 +1,72 @@
+//! Tests that the router of a `via` grant is one that the client can use.
+
+use super::views::ClientView;
+use super::*;
+use quorumscale_state::LockEdit;
+use quorumscale_state::tka::testing::Signer;
+use serde_json::json;
+
+const ROUTE: &str = "10.1.0.0/24";
+const LAPTOP: NodeId = NodeId(1);
+const FIRST: NodeId = NodeId(3);
+const SECOND: NodeId = NodeId(4);
+
+/// Returns a tailnet whose primary router lacks the grant's tag, and the streams of all three routers.
+async fn with_via_routers() -> (Tailnet, Vec<Client>) {
+    let tailnet = Tailnet::new(LONG).await;
+    tailnet.node("laptop").await;
+    let policy = json!({
+        "tagOwners": {"tag:east": [], "tag:west": []},
+        "grants": [{"src": ["autogroup:member"], "dst": [ROUTE], "ip": ["*"], "via": ["tag:east"]}],
+    });
+    tailnet.write(Command::SetPolicy { text: policy.to_string(), author: String::new(), expected_version: None }).await;
+    let mut streams = Vec::new();
+    for (name, tag) in [("west", "tag:west"), ("first", "tag:east"), ("second", "tag:east")] {
+        let id = tailnet.node_of(Owner::Tags([tag.parse().unwrap()].into()), name).await;
+        streams.push(tailnet.join(id).await.0);
+        let hostinfo = Hostinfo { routable_ips: vec![ROUTE.parse().unwrap()], ..hostinfo(name) };
+        let update = NodeUpdate { hostinfo: Some(hostinfo), ..tailnet.update(id) };
+        tailnet.write(Command::Report(vec![ClientReport::Update(update)])).await;
+        tailnet.write(Command::SetApprovedRoutes { id, routes: [ROUTE.parse().unwrap()].into() }).await;
+    }
+    (tailnet, streams)
+}
+
+/// Reads messages until `router` is the only peer with the route.
+async fn wait_for_router(client: &mut Client, view: &mut ClientView, router: NodeId) {
+    let has_route = |peer: &Value| peer["AllowedIPs"].as_array().is_some_and(|ips| ips.contains(&ROUTE.into()));
+    while !view.peers.iter().filter(|(_, peer)| has_route(peer)).map(|(id, _)| *id).eq([router.0]) {
+        view.apply(&client.next().await);
+    }
+}
+
+#[tokio::test]
+async fn via_route_leaves_an_expired_router() {
+    let (tailnet, _streams) = with_via_routers().await;
+    let (mut client, mut view) = (tailnet.open(LAPTOP).await, ClientView::default());
+    wait_for_router(&mut client, &mut view, FIRST).await;
+    tailnet.write(Command::SetNodeExpiry { id: FIRST, expiry: Expiry::Now }).await;
+    wait_for_router(&mut client, &mut view, SECOND).await;
+}
+
+#[tokio::test]
+async fn via_route_skips_a_locked_out_router_until_it_is_signed() {
+    let (tailnet, _streams) = with_via_routers().await;
+    let (signer, state) = (Signer::new(1), tailnet.cluster.view());
+    let signature = |id| signer.sign_node(state.node(id).unwrap().node_key, None);
+    let edit = async |edit| tailnet.write(Command::EditLock { edit }).await;
+    let laptop = state.node(LAPTOP).unwrap();
+    let credentials = quorumscale_state::LockCredentials { key: Some(signer.key()), signature: None };
+    edit(LockEdit::Present { node_key: laptop.node_key, machine_key: laptop.machine_key, credentials }).await;
+    edit(LockEdit::AllowInit { node: None, by: "root".into() }).await;
+    edit(LockEdit::BeginInit { node: LAPTOP, genesis: signer.genesis() }).await;
+    let (mut client, mut view) = (tailnet.open(LAPTOP).await, ClientView::default());
+    wait_for_router(&mut client, &mut view, FIRST).await;
+
+    for step in LockEdit::finish_init(LAPTOP, signer.genesis().hash(), &[LAPTOP, NodeId(2), SECOND].map(signature)) {
+        edit(step).await;
+    }
+    wait_for_router(&mut client, &mut view, SECOND).await;
+    edit(LockEdit::Sign { node: LAPTOP, signature: signature(FIRST) }).await;
+    wait_for_router(&mut client, &mut view, FIRST).await;
+}
