@@ -1,21 +1,16 @@
 //! Converts audit log entries to the format of Tailscale's configuration audit log.
-//!
-//! Stored entries consist of text, such as `node 7 (web-1)`, whose wording never changes because it is part of the
-//! state hash. This module derives Tailscale's fields from that text.
 
 mod event_kind;
+mod from_text;
 #[cfg(test)]
 mod tests;
 
 use crate::TAILNET_ID;
 use event_kind::EventKind;
-use quorumscale_state::{Actor, AuditChange, AuditRecord, State, Time};
+use quorumscale_state::{AuditChange, AuditCredential, AuditRecord, State, Time};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-/// How the names of principals that use OAuth tokens start.
-const CLIENTS: [&str; 2] = ["OAuth client ", "federated identity "];
 
 /// An entry of the configuration audit log.
 #[derive(Debug, JsonSchema, Serialize)]
@@ -42,7 +37,7 @@ pub struct LogEvent {
     pub target: LogTarget,
     /// The kind of change, such as `CREATE`, `UPDATE` or `DELETE`.
     pub action: &'static str,
-    /// The previous name of a renamed node or user.
+    /// The previous name, tags or routes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old: Option<LogValue>,
     /// The new name, tags or routes.
@@ -81,7 +76,7 @@ pub struct LogTarget {
 }
 
 /// The value of a target's property.
-#[derive(Debug, JsonSchema, Serialize)]
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
 #[serde(untagged)]
 pub enum LogValue {
     Text(String),
@@ -102,7 +97,7 @@ pub struct LogSource {
 /// The values of a field before and after a change. `null` means that the field was unset.
 #[derive(Debug, JsonSchema, Serialize)]
 pub struct FieldChange {
-    /// `node:ID`, `user:ID`, `client:ID` or `settings`.
+    /// The resource, such as `node:ID`, `user:ID`, `authkey:ID`, `svc:NAME` or `settings`.
     pub target: String,
     pub field: String,
     /// The previous value, of any JSON type.
@@ -130,7 +125,8 @@ impl LogEvent {
     /// Converts a stored entry. The details are omitted if they would make a batch too large for a collector.
     pub fn with_details(view: &State, record: &AuditRecord) -> Self {
         const MAX_SIZE: usize = 256 << 10;
-        let mut event = Self::of(&view.audit_entry(record));
+        let credential = view.audit_credential(record.id);
+        let mut event = Self::of(&view.audit_entry(record), credential, &view.audit_changes(record.id));
         event.quorumscale.changes = FieldChange::list(view, record.id);
         if serde_json::to_vec(&event).is_ok_and(|json| json.len() <= MAX_SIZE) {
             return event;
@@ -141,19 +137,19 @@ impl LogEvent {
                 text.replace_range(text.floor_char_boundary(stored.len()).., "…");
             }
         }
-        Self::of(&entry)
+        Self::of(&entry, credential, &[])
     }
 
-    fn of(record: &AuditRecord) -> Self {
+    fn of(record: &AuditRecord, credential: Option<&AuditCredential>, changes: &[AuditChange]) -> Self {
         let kind = EventKind::of(record);
-        let target = target(record, kind);
-        let (old, new) = values(record, &target);
-        let (origin, actor_type) = origin(record);
+        let target = from_text::target(record, kind);
+        let (old, new) = values(record, changes).unwrap_or_else(|| from_text::values(record, &target));
+        let (origin, actor_type, actor_id) = source(record, credential);
         Self {
             r#type: "CONFIG",
             event_group_id: record.id.to_string(),
             origin,
-            actor: LogActor::new(actor_id(record, actor_type), actor_type, &record.by),
+            actor: LogActor::new(actor_id, actor_type, &record.by),
             target,
             action: kind.action,
             old,
@@ -195,79 +191,26 @@ impl LogActor {
     }
 }
 
-/// Returns the origin and the actor's type.
-fn origin(record: &AuditRecord) -> (&'static str, &'static str) {
-    let AuditRecord { by, from, actor, .. } = record;
-    // `by` can include a name that the caller chose, so the actor takes precedence.
-    let principal = match actor {
-        Some(Actor::Operator(name)) => name,
-        _ => by,
+/// Returns the origin, the actor's type and the actor's ID.
+fn source(record: &AuditRecord, credential: Option<&AuditCredential>) -> (&'static str, &'static str, String) {
+    let (origin, actor_type) = match credential {
+        Some(AuditCredential::Token { client }) => return ("CONFIG_API", "OAUTH_CLIENT", client.clone()),
+        Some(AuditCredential::ApiKey) => ("CONFIG_API", "USER"),
+        Some(AuditCredential::Session) => ("ADMIN_CONSOLE", "USER"),
+        None => from_text::origin(record),
     };
-    let is_client = CLIENTS.iter().any(|start| principal.starts_with(start));
-    if is_client && matches!(actor, Some(Actor::Operator(_))) {
-        ("CONFIG_API", "OAUTH_CLIENT")
-    } else if by.contains("(console session ") || by.contains("(outage session ") {
-        ("ADMIN_CONSOLE", "USER")
-    } else if is_client {
-        ("CONFIG_API", "OAUTH_CLIENT")
-    } else if principal.starts_with("API key ") || from.starts_with("socket") {
-        ("CONFIG_API", "USER")
-    } else if record.action.starts_with("console.") {
-        ("ADMIN_CONSOLE", "USER")
-    } else if principal.starts_with("oidc ") {
-        // Only logins come from an address. The other changes result from token refreshes.
-        ("IDENTITY_PROVIDER", if from.parse::<std::net::IpAddr>().is_ok() { "USER" } else { "AUTOMATED_WORKER" })
-    } else if ["pre-auth key ", "machine ", "node "].iter().any(|start| principal.starts_with(start)) {
-        ("NODE", "NODE")
-    } else {
-        ("CONTROL", "AUTOMATED_WORKER")
-    }
+    (origin, actor_type, from_text::actor_id(record, actor_type))
 }
 
-fn actor_id(record: &AuditRecord, actor_type: &str) -> String {
-    match &record.actor {
-        // The entry names the node's owner, whose bare ID would be read as the ID of a node.
-        Some(Actor::Member(user)) if actor_type == "NODE" => format!("user {user}"),
-        Some(Actor::Member(user)) => user.to_string(),
-        Some(Actor::Operator(name)) => {
-            CLIENTS.iter().chain(&["user "]).find_map(|start| name.strip_prefix(start)).unwrap_or(name).to_owned()
-        }
-        Some(Actor::Tagged(tag)) => tag.clone(),
-        None => record.by.clone(),
-    }
-}
-
-fn target(record: &AuditRecord, kind: EventKind) -> LogTarget {
-    let subject = record.subject.as_str();
-    let (id, name) = match kind.target {
-        "TAILNET" => (TAILNET_ID, subject),
-        "SERVICE" => subject.strip_prefix("service ").map_or(("", subject), |name| (name, name)),
-        _ => split_subject(subject).unwrap_or(("", subject)),
+/// Returns the old and the new value, for the actions that change one field.
+fn values(record: &AuditRecord, changes: &[AuditChange]) -> Option<(Option<LogValue>, Option<LogValue>)> {
+    let field = match record.action.as_str() {
+        "node.rename" | "user.rename" => "name",
+        "node.tags" => "tags",
+        "node.routes" => "approvedRoutes",
+        _ => return None,
     };
-    // An API key, an auth key and an OAuth client have the same type, so their names must distinguish them.
-    let name = if kind.target == "API_KEY" { subject } else { name };
-    LogTarget { id: id.into(), name: name.into(), r#type: kind.target, property: kind.property }
-}
-
-/// Splits a subject of the form `KIND ID` or `KIND ID (NAME)` into the ID and the name.
-fn split_subject(subject: &str) -> Option<(&str, &str)> {
-    const KINDS: [&str; 6] = ["node ", "user ", "pre-auth key ", "API key ", "session ", "webhook "];
-    let rest = KINDS.iter().chain(&CLIENTS).find_map(|kind| subject.strip_prefix(kind))?;
-    Some(match rest.split_once(" (") {
-        Some((id, name)) => (id, name.strip_suffix(')').unwrap_or(name)),
-        None => (rest, subject),
-    })
-}
-
-/// Returns the old and the new value, for the actions whose details consist of them.
-fn values(record: &AuditRecord, target: &LogTarget) -> (Option<LogValue>, Option<LogValue>) {
-    let text = |text: &str| LogValue::Text(text.into());
-    match (record.action.as_str(), record.detail.as_str()) {
-        // A truncated value would be mistaken for the whole.
-        (_, detail) if detail.ends_with('…') => (None, None),
-        ("node.rename" | "user.rename", detail) => (Some(text(&target.name)), detail.strip_prefix("now ").map(text)),
-        ("node.routes", "none") => (None, Some(LogValue::List(Vec::new()))),
-        ("node.routes" | "node.tags", list) => (None, Some(LogValue::List(list.split(", ").map(Into::into).collect()))),
-        _ => (None, None),
-    }
+    let change = changes.iter().find(|change| change.field == field)?;
+    let [old, new] = [&change.before, &change.after].map(|value| LogValue::deserialize(value).ok());
+    Some((old, new))
 }

@@ -1,7 +1,7 @@
 //! The parts of an audit entry that don't fit its record: the fields that changed, and text that was truncated.
 
 use super::index::Indexes;
-use super::{Actor, AuditRecord, NodeId, State, UserId};
+use super::{Actor, ApiKeyId, AuditRecord, AuthKeyId, NodeId, ServiceName, State, UserId};
 use imbl::{OrdMap, OrdSet};
 use quorumscale_util::redact;
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,27 @@ pub enum AuditTarget {
     User(UserId),
     /// An OAuth client or a federated identity.
     Client(String),
+    AuthKey(AuthKeyId),
+    ApiKey(ApiKeyId),
+    Service(ServiceName),
+    Webhook(u64),
+    Policy,
+    /// The DNS records, whose names are the fields.
+    Dns,
+    /// The reserved addresses, whose prefixes are the fields.
+    Addresses,
     Settings,
+}
+
+/// The kind of credential that authenticated a request on the network.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AuditCredential {
+    ApiKey,
+    Session,
+    /// The token of an OAuth client or a federated identity.
+    Token {
+        client: String,
+    },
 }
 
 impl fmt::Display for AuditTarget {
@@ -37,6 +57,13 @@ impl fmt::Display for AuditTarget {
             Self::Node(id) => write!(f, "node:{id}"),
             Self::User(id) => write!(f, "user:{id}"),
             Self::Client(id) => write!(f, "client:{id}"),
+            Self::AuthKey(id) => write!(f, "authkey:{id}"),
+            Self::ApiKey(id) => write!(f, "apikey:{id}"),
+            Self::Service(name) => write!(f, "{name}"),
+            Self::Webhook(id) => write!(f, "webhook:{id}"),
+            Self::Policy => f.write_str("policy"),
+            Self::Dns => f.write_str("dns"),
+            Self::Addresses => f.write_str("addresses"),
             Self::Settings => f.write_str("settings"),
         }
     }
@@ -45,6 +72,8 @@ impl fmt::Display for AuditTarget {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AuditDetail {
     pub actor: Actor,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credential: Option<AuditCredential>,
     /// The whole subject and detail, if the record has only their beginnings.
     pub text: Option<(String, String)>,
     pub changes: Vec<AuditChange>,
@@ -97,6 +126,11 @@ impl State {
                 Cow::Owned(AuditRecord { subject: subject.into(), detail: detail.into(), ..record.clone() })
             }
         }
+    }
+
+    /// Returns the kind of credential behind an entry, if it was written through the network API.
+    pub fn audit_credential(&self, id: u64) -> Option<&AuditCredential> {
+        self.tables.audit_details.get(&id)?.credential.as_ref()
     }
 
     /// Returns the changes of an entry, without secrets.

@@ -1,7 +1,7 @@
 //! The credential behind a write. It is checked again when the write is applied, however long the request took.
 
 use super::access_token::{Grant, Token};
-use super::{ApiKeyId, Role, State, Time};
+use super::{ApiKeyId, AuditCredential, Role, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -26,6 +26,20 @@ impl Credential {
             }
         };
         authority.is_some_and(|authority| authority.role == *role)
+    }
+
+    /// Returns the user if this is a member's session.
+    pub(crate) fn member(&self, state: &State) -> Option<UserId> {
+        let Self::Session(id, Role::Member) = self else { return None };
+        state.session_authority(state.console_session(id)?, state.clock())?.user
+    }
+
+    pub(crate) fn audited(&self) -> AuditCredential {
+        match self {
+            Self::ApiKey(..) => AuditCredential::ApiKey,
+            Self::Session(..) => AuditCredential::Session,
+            Self::Token(token, _) => AuditCredential::Token { client: token.client.clone() },
+        }
     }
 
     pub(crate) fn is_admin(&self) -> bool {

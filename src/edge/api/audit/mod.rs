@@ -72,7 +72,7 @@ struct AuditPage {
 struct AuditEntry {
     #[serde(flatten)]
     record: types::AuditRecord,
-    /// The fields of nodes, users, OAuth clients and settings that changed.
+    /// The fields that changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     changes: Vec<FieldChange>,
 }

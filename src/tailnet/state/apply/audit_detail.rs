@@ -1,15 +1,18 @@
 //! Compares the records before and after a command. The results are stored, so existing fields must keep their form.
 
 use super::super::audit_detail::AuditDetail;
-use super::super::table::{AuditDetails, FederatedIdentities, Nodes, OauthClients, StoredSettings, Table, Users};
+use super::super::table::{
+    ApiKeys, AuditDetails, DnsRecords, FederatedIdentities, Nodes, OauthClients, PolicyTable, PostureAttributeTable,
+    PreAuthKeys, Reservations, Services, StoredSettings, Table, Users, Webhooks,
+};
 use super::super::*;
 use super::transaction::Transaction;
 use serde_json::{Value, json};
 
 /// Stores the details of this command's entry.
 pub(super) fn store(txn: &mut Transaction, command: &Command, actor: Actor, text: Option<(String, String)>) {
-    let detail = AuditDetail { actor, text, changes: changes(txn, command) };
-    if detail.text.is_some() || !detail.changes.is_empty() {
+    let detail = AuditDetail { actor, credential: txn.credential.clone(), text, changes: changes(txn, command) };
+    if detail.credential.is_some() || detail.text.is_some() || !detail.changes.is_empty() {
         txn.put::<AuditDetails>(txn.index(), detail);
     }
     while let Some(oldest) = txn.indexes.audit_details.excess() {
@@ -17,56 +20,68 @@ pub(super) fn store(txn: &mut Transaction, command: &Command, actor: Actor, text
     }
 }
 
+/// Returns the changes to all audited records, whichever command wrote them.
 fn changes(txn: &Transaction, command: &Command) -> Vec<AuditChange> {
-    match command {
-        // These are too large or too frequent, and their text describes them fully.
-        Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. } => Vec::new(),
-        Command::EditSettings { edit } => {
-            let of_key =
-                |key| compare::<StoredSettings>(txn, AuditTarget::Settings, key, |it| json!({key: setting(&it.value)}));
-            let replaced = edit.removed_nameservers.iter().map(|server| AuditChange {
-                target: AuditTarget::Settings,
-                field: "dns.nameservers".into(),
-                before: server.address.as_str().into(),
-                after: Value::Null,
-            });
-            edit.values.keys().flat_map(of_key).chain(replaced).collect()
-        }
-        Command::CreateOauthClient { id, .. }
-        | Command::UpdateOauthClient { id, .. }
-        | Command::DeleteOauthClient { id } => {
-            compare::<OauthClients>(txn, AuditTarget::Client(id.clone()), id, oauth_client)
-        }
-        Command::EditFederatedIdentity { id, .. } => {
-            compare::<FederatedIdentities>(txn, AuditTarget::Client(id.clone()), id, federated_identity)
-        }
-        _ => {
-            let users =
-                txn.touched().users.iter().flat_map(|id| compare::<Users>(txn, AuditTarget::User(*id), id, user));
-            let nodes =
-                txn.touched().nodes.iter().flat_map(|id| compare::<Nodes>(txn, AuditTarget::Node(*id), id, node));
-            users.chain(nodes).collect()
-        }
+    use AuditTarget as Target;
+    // These are too large or too frequent, and their text describes them fully.
+    if matches!(command, Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. }) {
+        return Vec::new();
     }
+    let tables = [
+        compare::<Users>(txn, |id| Target::User(*id), |_, it| user(it)),
+        compare::<Nodes>(txn, |id| Target::Node(*id), |_, it| node(it)),
+        compare::<PostureAttributeTable>(txn, |id| Target::Node(*id), |_, it| attributes(it)),
+        compare::<PreAuthKeys>(txn, |id| Target::AuthKey(*id), |_, it| auth_key(it)),
+        compare::<ApiKeys>(txn, |id| Target::ApiKey(*id), |_, it| api_key(it)),
+        compare::<OauthClients>(txn, |id| Target::Client(id.clone()), |_, it| oauth_client(it)),
+        compare::<FederatedIdentities>(txn, |id| Target::Client(id.clone()), |_, it| federated_identity(it)),
+        compare::<Services>(txn, |name| Target::Service(name.clone()), |_, it| service(it)),
+        compare::<Webhooks>(txn, |id| Target::Webhook(*id), |_, it| webhook(it)),
+        compare::<PolicyTable>(txn, |()| Target::Policy, |(), it| json!({"version": it.version})),
+        compare::<DnsRecords>(txn, |_| Target::Dns, |_, it| json!({it.name.to_string(): it.data})),
+        compare::<Reservations>(txn, |_| Target::Addresses, |prefix, it| json!({prefix.to_string(): it.comment})),
+        compare::<StoredSettings>(txn, |_| Target::Settings, |key, it| json!({key: setting(&it.value)})),
+        removed_nameservers(command),
+    ];
+    tables.into_iter().flatten().collect()
 }
 
-/// Returns the changes to the fields in the object that `fields` creates for a record.
+/// Returns the changes to a table's written records. `fields` returns the audited fields of a record as an object.
 fn compare<T: Table>(
     txn: &Transaction,
-    target: AuditTarget,
-    key: &T::Key,
-    fields: impl Fn(&T::Record) -> Value,
+    target: fn(&T::Key) -> AuditTarget,
+    fields: fn(&T::Key, &T::Record) -> Value,
 ) -> Vec<AuditChange> {
-    let records = [txn.record_before::<T>(key), T::get(&txn.tables, key).cloned()];
-    let [before, after] = records.map(|record| record.map(|record| fields(&record)).unwrap_or_default());
-    let names = after.as_object().or(before.as_object()).into_iter().flat_map(|fields| fields.keys());
+    let of_key = |key: T::Key| {
+        let records = [txn.record_before::<T>(&key), T::get(&txn.tables, &key).cloned()];
+        let [before, after] = records.map(|record| record.map(|record| fields(&key, &record)).unwrap_or_default());
+        differences(&target(&key), &before, &after)
+    };
+    txn.written_keys::<T>().flat_map(of_key).collect()
+}
+
+fn differences(target: &AuditTarget, before: &Value, after: &Value) -> Vec<AuditChange> {
+    let names = [before, after].into_iter().filter_map(Value::as_object).flat_map(|fields| fields.keys());
+    let names: std::collections::BTreeSet<_> = names.filter(|name| before[name] != after[name]).collect();
     let change = |name: &String| AuditChange {
         target: target.clone(),
         field: name.clone(),
         before: before[name].clone(),
         after: after[name].clone(),
     };
-    names.filter(|name| before[name] != after[name]).map(change).collect()
+    names.into_iter().map(change).collect()
+}
+
+/// Returns the name servers of the released DNS commands that a setting replaces.
+fn removed_nameservers(command: &Command) -> Vec<AuditChange> {
+    let Command::EditSettings { edit } = command else { return Vec::new() };
+    let removed = |server: &Nameserver| AuditChange {
+        target: AuditTarget::Settings,
+        field: "dns.nameservers".into(),
+        before: server.address.as_str().into(),
+        after: Value::Null,
+    };
+    edit.removed_nameservers.iter().map(removed).collect()
 }
 
 fn setting(value: &StoredValue) -> Value {
@@ -74,6 +89,17 @@ fn setting(value: &StoredValue) -> Value {
         StoredValue::Text(text) => text.as_str().into(),
         StoredValue::Json(json) => serde_json::from_str(json).unwrap_or_default(),
         StoredValue::Sealed(_) => "(secret)".into(),
+    }
+}
+
+fn time(time: Option<Time>) -> Option<String> {
+    time.map(|time| time.to_string())
+}
+
+fn user_and_tags(owner: &Owner) -> (Option<String>, Option<&std::collections::BTreeSet<Tag>>) {
+    match owner {
+        Owner::User(user) => (Some(user.to_string()), None),
+        Owner::Tags(tags) => (None, Some(tags)),
     }
 }
 
@@ -85,15 +111,29 @@ fn user(user: &User) -> Value {
 }
 
 fn node(node: &Node) -> Value {
-    let (user, tags) = match &node.owner {
-        Owner::User(user) => (Some(user.to_string()), None),
-        Owner::Tags(tags) => (None, Some(tags)),
-    };
+    let (user, tags) = user_and_tags(&node.owner);
     json!({
         "addresses": node.addresses().collect::<Vec<_>>(), "approved": !node.awaits_approval,
-        "approvedRoutes": node.approved_routes, "expiry": node.expiry.map(|time| time.to_string()),
-        "name": node.given_name, "rejectedRoutes": node.rejected_routes, "tags": tags, "user": user,
+        "approvedRoutes": node.approved_routes, "expiry": time(node.expiry), "name": node.given_name,
+        "rejectedRoutes": node.rejected_routes, "tags": tags, "user": user,
     })
+}
+
+fn attributes(attributes: &posture::PostureAttributes) -> Value {
+    attributes.iter().map(|(name, attribute)| (name.to_string(), json!(attribute.value))).collect()
+}
+
+fn auth_key(key: &PreAuthKey) -> Value {
+    let (user, tags) = user_and_tags(&key.owner);
+    json!({
+        "description": key.note.description, "ephemeral": key.ephemeral, "expiry": time(key.expiration),
+        "preapproved": key.preapproved, "reusable": key.reusable, "revoked": time(key.revoked), "tags": tags,
+        "user": user,
+    })
+}
+
+fn api_key(key: &ApiKey) -> Value {
+    json!({"expiry": time(key.expiration), "owner": key.owner, "role": key.role.name()})
 }
 
 fn oauth_client(client: &OauthClient) -> Value {
@@ -105,4 +145,19 @@ fn federated_identity(FederatedIdentity { trust, settings, .. }: &FederatedIdent
         "audience": trust.audience, "claims": trust.claims, "description": settings.description, "issuer": trust.issuer,
         "scopes": settings.scopes, "subject": trust.subject, "tags": settings.tags,
     })
+}
+
+fn service(Service { ipv4, ipv6, spec, .. }: &Service) -> Value {
+    json!({
+        "annotations": spec.annotations, "comment": spec.comment, "displayName": spec.display_name, "ipv4": ipv4,
+        "ipv6": ipv6, "ports": spec.ports, "tags": spec.tags,
+    })
+}
+
+/// Omits the URL's path, which is often a secret.
+fn webhook(webhook: &Webhook) -> Value {
+    match webhook.deleted {
+        true => Value::Null,
+        false => json!({"origin": webhook.url.origin, "subscriptions": webhook.subscriptions}),
+    }
 }

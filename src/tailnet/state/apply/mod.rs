@@ -36,6 +36,7 @@ mod lock_nodes;
 mod log_stream;
 mod login;
 mod login_retry;
+mod member_rules;
 pub(super) mod nodes;
 pub(super) mod oauth;
 pub(super) mod owner;
@@ -94,7 +95,12 @@ impl Edited {
 fn apply_as(state: &mut State, index: u64, proposal: &Proposal, credential: Option<&Credential>) -> Applied {
     let fingerprint = || dedupe::fingerprint(&proposal.command);
     transact(state, index, proposal, |txn| {
-        run_request(txn, proposal, credential, fingerprint, |txn| run_with_effects(txn, proposal))
+        run_request(txn, proposal, credential, fingerprint, |txn| {
+            if let Some(member) = credential.and_then(|credential| credential.member(txn)) {
+                member_rules::check(txn, member, &proposal.command)?;
+            }
+            run_with_effects(txn, proposal)
+        })
     })
 }
 
@@ -110,6 +116,7 @@ fn run_request<C>(
         return Err(Refused::CredentialRevoked);
     }
     txn.caller = Caller::of(proposal.origin.as_ref(), credential);
+    txn.credential = credential.map(Credential::audited);
     match &proposal.idempotency_key {
         None => txn.attempt(run),
         Some(key) => dedupe::apply_with_idempotency_key(txn, key, fingerprint(), |txn| txn.attempt(run)),

@@ -1,7 +1,9 @@
 //! The transaction through which a command reads and writes the state.
 
 use super::super::bookkeeping::{Clock, Counters};
-use super::super::table::{ClockTable, CountersTable, Nodes, RefreshTokens, Sessions, Table, stored_key, stored_value};
+use super::super::table::{
+    ClockTable, CountersTable, Nodes, RefreshTokens, RowKey, Sessions, Table, stored_key, stored_value,
+};
 use super::super::view::session_range;
 use super::super::write_set::WriteSet;
 use super::super::*;
@@ -24,6 +26,8 @@ pub(crate) struct Transaction<'a> {
     touched: WriteSet,
     /// Who proposed the command. Only the rules of format 11 and later may depend on it.
     pub caller: Caller,
+    /// The kind of credential behind the command, for its audit entry.
+    pub credential: Option<AuditCredential>,
     /// See [`FeatureCommand::WithOwnedTags`].
     pub owns_requested_tags: bool,
 }
@@ -78,8 +82,17 @@ impl<'a> Transaction<'a> {
     pub fn begin(state: &'a mut State, index: u64, time: Time, format: u32) -> Self {
         let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock).next(index, time, format);
         let (undo, written, touched) = Default::default();
-        let mut txn =
-            Self { state, undo, index, clock, written, touched, caller: Caller::Other, owns_requested_tags: false };
+        let mut txn = Self {
+            state,
+            undo,
+            index,
+            clock,
+            written,
+            touched,
+            caller: Caller::Other,
+            credential: None,
+            owns_requested_tags: false,
+        };
         txn.advance_clock();
         txn
     }
@@ -201,6 +214,12 @@ impl<'a> Transaction<'a> {
     /// Returns the keys of the records that this command has written so far.
     pub fn touched(&self) -> &WriteSet {
         &self.touched
+    }
+
+    /// Returns the keys of a table's records that this command has written so far.
+    pub fn written_keys<T: Table>(&self) -> impl Iterator<Item = T::Key> {
+        let keys = self.written.range(vec![T::NUMBER]..).map_while(|(key, _)| key.strip_prefix(&[T::NUMBER]));
+        keys.filter_map(RowKey::read)
     }
 
     /// Returns the nodes whose records or sessions this command wrote.
