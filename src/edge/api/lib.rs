@@ -7,6 +7,7 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `auth` | authentication, the permission table, and rate limits for invalid credentials |
+//! | `routing` | the routers, which serve only declared routes |
 //! | `rest` | operation declarations, request extractors and validation, and error responses |
 //! | `openapi` | the OpenAPI document, generated from the operations |
 //! | [`types`] | the JSON objects that the server and the CLI share |
@@ -26,9 +27,9 @@
 //! | `console` | console sessions and sign-in |
 //! | `v2` | Tailscale's API |
 //!
-//! Each topic lists its endpoints in an `operations` function. The router, the permission checks and the OpenAPI
-//! document are built from those lists. Only the event stream and the sign-in, token and SCIM endpoints are
-//! routed separately.
+//! Each topic lists its endpoints in an `operations` function. The router, the permission checks, the limits and
+//! the OpenAPI document are built from those lists. `routing` declares the event stream and the sign-in, token and SCIM
+//! endpoints.
 //!
 //! - **Reads** are linearizable. With `?stale=true` or the header `X-Quorumscale-Stale: true`, they return this
 //!   replica's local state, which also works without a quorum.
@@ -57,6 +58,7 @@ mod openapi;
 pub mod people;
 mod policy;
 mod rest;
+mod routing;
 pub mod scim;
 mod services;
 pub mod stranded;
@@ -71,8 +73,6 @@ mod tests;
 
 use auth::Permission;
 pub use auth::{OutageSessions, limited};
-use axum::Router;
-use axum::http::{Method, StatusCode, Uri};
 pub use keys::{apikeys, preauthkeys};
 pub use nodes::machines::types::MachinePage;
 use openapi::Version;
@@ -80,10 +80,10 @@ use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
 use rest::operation::{Operation, group};
-use rest::problem::{self, ApiError};
 pub use rest::request::SocketUser;
+pub use routing::{authenticated, router};
 use std::sync::{Arc, OnceLock};
-use tailnet::{dns, events};
+use tailnet::dns;
 pub use tailnet::{import, settings};
 
 /// The base path of the Headscale-compatible and cluster operations. Tailscale's are in [`v2`].
@@ -120,34 +120,6 @@ pub enum PolicyMode {
     Database,
     /// The policy is read from a file, and the API refuses to change it.
     File,
-}
-
-/// Returns the API for the Unix socket, which requires no authentication.
-pub fn router(options: Options) -> Router {
-    let socket_auth = axum::middleware::from_fn_with_state(options.cluster.id(), auth::trust_socket);
-    let version =
-        |version: &Version| Router::new().nest(version.root, routes(version, &options).layer(socket_auth.clone()));
-    VERSIONS.into_iter().map(version).fold(openapi::router(), Router::merge)
-}
-
-/// Returns the network-facing API, which requires an API key, an OAuth token or a console session.
-pub fn authenticated(options: Options) -> Router {
-    let authenticator = auth::Authenticator::new(options.cluster.clone());
-    let guard =
-        axum::middleware::from_fn_with_state(auth::Authorizer::new(authenticator.clone(), &options), auth::authorize);
-    let version = |version: &Version| {
-        let guarded = routes(version, &options).layer(guard.clone());
-        Router::new().nest(version.root, guarded.layer(axum::middleware::from_fn(problem::adapt_for_client)))
-    };
-    VERSIONS
-        .into_iter()
-        .map(version)
-        .fold(openapi::router(), Router::merge)
-        .merge(v2::oauth::router(authenticator.clone()))
-        .merge(v2::token_exchange::router(authenticator.clone(), &options))
-        .merge(people::sign_in::router(options.clone()))
-        .merge(scim::endpoint::router(options.clone()))
-        .merge(console::router(options.clone(), authenticator))
 }
 
 static VERSION: Version = Version {
@@ -210,23 +182,4 @@ fn operations() -> Vec<Operation> {
         group(settings::operations(), ReadSettings, Administer),
     ];
     groups.into_iter().flatten().collect()
-}
-
-fn routes(version: &Version, options: &Options) -> Router {
-    let (root, options) = (version.root, Arc::new(options.clone()));
-    let operations = (version.operations)().into_iter();
-    let mut router = operations.fold(Router::new(), |router, operation| router.route(operation.path, operation.route));
-    if root == v2::ROOT {
-        router = router.route_layer(axum::middleware::from_fn_with_state(options.clone(), v2::guard::check));
-    }
-    router
-        .route(events::PATH, axum::routing::get(events::watch).layer(axum::Extension(events::Streams::default())))
-        .fallback(async move |method: Method, uri: Uri| match root {
-            v2::ROOT => v2::guard::not_implemented(&method, &uri),
-            _ => ApiError::not_found(format!("no such operation: {method} {root}{}", uri.path())),
-        })
-        .method_not_allowed_fallback(async move |method: Method, uri: Uri| {
-            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, format!("{root}{} does not support {method}", uri.path()))
-        })
-        .with_state(options)
 }

@@ -1,4 +1,4 @@
-//! Per-address resource limits and fair scheduling for unauthenticated clients.
+//! Resource limits and fair scheduling for clients.
 //!
 //! A client is unauthenticated until it proves that it is a node. Each kind of resource is counted separately for the
 //! client's address ([`SourceNetwork`]):
@@ -10,8 +10,8 @@
 //! | invalid keys | [`FailureLimiter`] | further keys are refused with "try later" and not looked up |
 //! | leader lookups of unknown keys and nodes | [`FailureLimiter`] | same as for invalid keys |
 //!
-//! These limits don't apply to authenticated nodes. A reserve of file descriptors is protected from all clients
-//! ([`accept_client`]).
+//! These limits don't apply to authenticated nodes and admins, whose requests go through a [`RequestLimiter`]. A reserve
+//! of file descriptors is protected from all clients ([`accept_client`]).
 
 #![forbid(unsafe_code)]
 
@@ -19,12 +19,14 @@ mod connection_limiter;
 mod failure_limiter;
 mod fair_queue;
 mod open_files;
+mod request_limiter;
 mod source;
 
 pub use connection_limiter::{ConnectionLimiter, ConnectionPermit};
 pub use failure_limiter::FailureLimiter;
 pub use fair_queue::{FairQueue, QueueSlot};
 pub use open_files::accept_client;
+pub use request_limiter::{OverLimit, RequestLimiter, RequestLimits, RequestPermit};
 pub use source::SourceNetwork;
 
 use std::time::Duration;

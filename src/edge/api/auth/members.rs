@@ -1,7 +1,7 @@
 //! Restricts members to their own nodes and auth keys, and limits what they can do with them.
 //!
-//! [`MemberGuard`] checks the owner of a node in the request's path. Any other handler that members may call has to check
-//! [`Principal::member`](super::Principal::member) itself.
+//! [`MemberGuard`] checks the owner of a node in the request's path. Handlers filter their responses by
+//! [`Principal::member`](super::Principal::member), and the state machine checks every write again.
 
 use super::Permission;
 use crate::rest::problem::ApiError;

@@ -11,6 +11,7 @@
 //! | `outage` | read-only sessions created through the Unix socket while there is no quorum |
 //! | `lease` | stops a running request when its credential is revoked |
 //! | `limiter` | rate-limits invalid credentials |
+//! | `request_limits` | limits the rate and concurrency of each principal's requests |
 //! | `key_usage` | records when API keys were last used |
 
 mod authenticator;
@@ -24,6 +25,7 @@ pub mod members;
 pub mod outage;
 mod permission;
 mod principal;
+pub mod request_limits;
 pub mod token;
 
 pub use authenticator::{Authenticator, REVOKED_EVERYWHERE, now};
@@ -37,11 +39,12 @@ pub use principal::Principal;
 
 use crate::rest::problem::ApiError;
 use crate::rest::request::{AllowStale, RequestAuthor, SocketUser, peer_address};
+use crate::routing::permissions;
 use crate::tailnet::events;
 use crate::{Options, ROOT, v2};
 use axum::body::HttpBody;
 use axum::extract::{MatchedPath, Request, State};
-use axum::http::{Extensions, Method, StatusCode};
+use axum::http::{Extensions, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
 use lease::{EndMode, Lease, Proof};
@@ -49,8 +52,8 @@ use members::MemberGuard;
 use principal::Operator;
 use quorumscale_cluster::journal::Journal;
 use quorumscale_state::{Actor, Issuer, Origin, ReplicaId, Role};
-use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
+use request_limits::PrincipalLimiter;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The response header with the age, in seconds, of the data that an outage session reads without a quorum.
@@ -60,6 +63,7 @@ const STALE_AGE_HEADER: &str = "x-quorumscale-stale-age";
 pub struct Authorizer {
     authenticator: Authenticator,
     members: MemberGuard,
+    limiter: PrincipalLimiter,
     outage_sessions: OutageSessions,
     journal: Journal,
 }
@@ -69,6 +73,7 @@ impl Authorizer {
         Arc::new(Self {
             authenticator,
             members: MemberGuard::new(options.cluster.clone()),
+            limiter: PrincipalLimiter::new(),
             outage_sessions: options.outage_sessions.clone(),
             journal: options.journal.clone(),
         })
@@ -82,8 +87,8 @@ impl Authorizer {
     }
 }
 
-/// Middleware for API requests that arrive over the network. Authenticates each request, checks its permissions, and
-/// aborts it if its credential is revoked before it completes.
+/// Middleware for API requests that arrive over the network. Authenticates each request, applies its limits, checks its
+/// permissions, and aborts it if its credential is revoked before it completes.
 pub async fn authorize(
     State(authorizer): State<Arc<Authorizer>>,
     request: Request,
@@ -96,6 +101,13 @@ pub async fn authorize(
     // Without a matching path, the router responds with 404.
     let path = parts.extensions.get::<MatchedPath>().cloned();
     let needed = path.as_ref().map(|path| permissions(&parts.method, path.as_str())).unwrap_or_default();
+    let _permits =
+        authorizer.limiter.admit(&actor, &parts.method, path.as_ref().map_or("", MatchedPath::as_str)).await?;
+    let lease = Lease::new(authorizer.authenticator.cluster().clone(), credential);
+    // The request may have waited for its turn.
+    if !lease.is_valid() {
+        return Err(revoked());
+    }
     if let Some(path) = &path {
         check_version(&principal, path.as_str())?;
         principal.require(needed).map_err(|error| if is_outage_session { read_only(needed) } else { error })?;
@@ -110,14 +122,13 @@ pub async fn authorize(
         parts.extensions.insert(AllowStale(true));
     }
 
-    let lease = Lease::new(authorizer.authenticator.cluster().clone(), credential);
     let mut response = lease.run(next.run(Request::from_parts(parts, lease.guard(body, EndMode::Abort)))).await;
     if let Some(age) = stale_age {
         response.headers_mut().insert(STALE_AGE_HEADER, age.as_secs().into());
     }
     // A request that revokes its own credential still gets its response.
     if !response.status().is_success() && !lease.is_valid() {
-        return Err(ApiError::new(StatusCode::UNAUTHORIZED, "your access was revoked during this request"));
+        return Err(revoked());
     }
     Ok(match path {
         Some(path) if path.as_str().strip_prefix(ROOT) == Some(events::PATH) => {
@@ -129,6 +140,10 @@ pub async fn authorize(
         }
         _ => response,
     })
+}
+
+fn revoked() -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, "your access was revoked during this request")
 }
 
 fn read_only(needed: &[Permission]) -> ApiError {
@@ -159,8 +174,8 @@ fn identify(extensions: &mut Extensions, principal: Principal, origin: Origin) {
     extensions.insert(origin);
 }
 
-/// Rejects tokens on `/api/v1` and members on `/api/v2`. Only the `/api/v1` handlers restrict members to their own
-/// resources, and only the `/api/v2` handlers check a token's tags.
+/// Rejects tokens on `/api/v1`, whose responses are not divided by scope, and members on `/api/v2`, whose responses are
+/// not filtered by owner.
 fn check_version(principal: &Principal, path: &str) -> Result<(), ApiError> {
     match (principal, path.starts_with(v2::ROOT)) {
         (Principal::OauthClient(_), false) => {
@@ -169,20 +184,4 @@ fn check_version(principal: &Principal, path: &str) -> Result<(), ApiError> {
         (Principal::Member(_), true) => Err(ApiError::forbidden("members cannot use /api/v2: ask an admin")),
         _ => Ok(()),
     }
-}
-
-/// Returns the permissions that allow a request. The caller needs any one of them. Routes that are not declared as
-/// operations are restricted to admins.
-pub(super) fn permissions(method: &Method, path: &str) -> &'static [Permission] {
-    static TABLE: LazyLock<HashMap<(String, Method), Vec<Permission>>> = LazyLock::new(|| {
-        let mut table =
-            HashMap::from([((format!("{ROOT}{}", events::PATH), Method::GET), vec![Permission::ReadNodes])]);
-        for version in crate::VERSIONS {
-            let (root, operations) = (version.root, (version.operations)());
-            table.extend(operations.into_iter().map(|op| ((format!("{root}{}", op.path), op.method), op.permissions)));
-        }
-        table
-    });
-    let method = if method == Method::HEAD { Method::GET } else { method.clone() };
-    TABLE.get(&(path.to_owned(), method)).map_or(&[Permission::Administer], Vec::as_slice)
 }

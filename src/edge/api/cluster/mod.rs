@@ -55,7 +55,8 @@ pub fn operations() -> Vec<Operation> {
             network::show,
         )
         .description("Each value includes its source."),
-        Operation::get("/cluster/verify", "verifyCluster", "Verifies that all replicas have the same data", verify),
+        Operation::get("/cluster/verify", "verifyCluster", "Verifies that all replicas have the same data", verify)
+            .expensive(),
         Operation::post("/cluster/member", "addMember", "Adds a replica as a learner", add)
             .description("The request completes when the replica has caught up."),
         Operation::post("/cluster/member/{id}/promote", "promoteMember", "Promotes a learner to a voter", promote),

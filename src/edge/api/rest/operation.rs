@@ -1,8 +1,8 @@
-//! Declares an operation's route, permissions, handler and documentation in one place. The request and response types
+//! Declares an operation's route, permissions, limits, handler and documentation in one place. The request and response types
 //! are derived from the handler's signature.
 
 use crate::Options;
-use crate::auth::Permission;
+use crate::auth::{Permission, request_limits};
 use crate::openapi::{Describe, Draft};
 use axum::extract::{FromRequest, FromRequestParts, Request, State};
 use axum::http::Method;
@@ -10,6 +10,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use futures::future::BoxFuture;
+use quorumscale_limits::RequestLimits;
 use std::sync::Arc;
 
 /// An HTTP method and path, with its handler.
@@ -26,6 +27,8 @@ pub struct Operation {
     /// The permissions that allow this operation. A caller needs any one of them. Empty until set on the operation or
     /// its group.
     pub permissions: Vec<Permission>,
+    /// The limits for each principal, in addition to those that all operations share.
+    pub limits: Option<RequestLimits>,
     /// Error statuses that cannot be derived from the handler's signature.
     pub errors: &'static [u16],
     pub describe: fn(&mut Draft),
@@ -55,6 +58,7 @@ macro_rules! methods {
                     summary,
                     description: "",
                     permissions: Vec::new(),
+                    limits: None,
                     errors: &[],
                     describe: H::describe,
                     route: route(
@@ -85,6 +89,11 @@ impl Operation {
     /// Adds an alternative permission. The handler checks which one applies to the request.
     pub fn or(self, permission: Permission) -> Self {
         self.needs(permission)
+    }
+
+    /// Applies stricter limits, for an operation that reads the whole state or keeps other replicas or nodes busy.
+    pub fn expensive(self) -> Self {
+        Self { limits: Some(request_limits::EXPENSIVE), ..self }
     }
 
     /// Documents additional error statuses.

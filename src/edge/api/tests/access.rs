@@ -1,7 +1,8 @@
 //! Authentication and role checks on the network API.
 
 use super::*;
-use crate::auth::{Permission, permissions};
+use crate::auth::Permission;
+use crate::routing::permissions;
 use crate::{Operation, operations};
 use axum::http::Method;
 use quorumscale_state::Role;

@@ -31,6 +31,7 @@ mod revocation;
 mod services;
 mod setting_rules;
 mod settings;
+mod shared_rules;
 mod tailnet_keys;
 mod token_limits;
 mod users;

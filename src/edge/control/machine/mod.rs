@@ -96,11 +96,9 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         .merge(certificates(cluster, options.policies.clone(), Live::new(move || hub.certificates()), options.limits))
         .merge(id_token::router(cluster, issuer, options.limits))
         .merge(audit_log::router(cluster))
-        .merge(stateless_routes());
-    request_limiter::limit(routes, cluster)
-        // Removing a lock key makes one machine sign every affected node again.
         .merge(tka::router(cluster, options.limits))
-        .layer(map_response(error_text::bound))
+        .merge(stateless_routes());
+    request_limiter::limit(routes, cluster).layer(map_response(error_text::bound))
 }
 
 fn registrations(registrar: Registrar) -> Router {

@@ -1,0 +1,118 @@
+//! Builds the routers from the declared operations. A route that is not declared is not served.
+
+use crate::auth::{self, Authenticator, Permission, request_limits};
+use crate::openapi::{self, Version};
+use crate::rest::operation::Operation;
+use crate::rest::problem::{self, ApiError};
+use crate::tailnet::events;
+use crate::{Options, ROOT, VERSIONS, console, people, scim, v2};
+use axum::Router;
+use axum::extract::{MatchedPath, Request, State};
+use axum::http::{Method, StatusCode, Uri};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::response::Response;
+use quorumscale_limits::{RequestLimiter, SourceNetwork};
+use quorumscale_web::ClientIp;
+use std::collections::HashMap;
+use std::sync::{Arc, LazyLock};
+
+/// The endpoints that issue a credential or check one of their own, so they have no [`Permission`]. A path that ends
+/// with a slash covers the routes below it.
+const SELF_AUTHENTICATING: [&str; 5] =
+    [v2::oauth::PATH, v2::token_exchange::PATH, console::SIGN_IN_PATH, people::sign_in::ROOT, "/scim/v2/"];
+
+/// Returns the API for the Unix socket, which requires no authentication.
+pub fn router(options: Options) -> Router {
+    let socket_auth = from_fn_with_state(options.cluster.id(), auth::trust_socket);
+    let version =
+        |version: &Version| Router::new().nest(version.root, routes(version, &options).layer(socket_auth.clone()));
+    VERSIONS.into_iter().map(version).fold(openapi::router(), Router::merge)
+}
+
+/// Returns the network-facing API, which requires an API key, an OAuth token or a console session.
+pub fn authenticated(options: Options) -> Router {
+    let authenticator = Authenticator::new(options.cluster.clone());
+    let guard = from_fn_with_state(auth::Authorizer::new(authenticator.clone(), &options), auth::authorize);
+    let version = |version: &Version| {
+        let guarded = routes(version, &options).layer(guard.clone());
+        Router::new().nest(version.root, guarded.layer(from_fn(problem::adapt_for_client)))
+    };
+    let versions = VERSIONS.into_iter().map(version).fold(openapi::router(), Router::merge);
+    versions.merge(self_authenticating(&options, authenticator))
+}
+
+/// Returns every operation with its full path.
+pub(crate) fn declared() -> impl Iterator<Item = (String, Operation)> {
+    let of_version = |version: &'static Version| {
+        (version.operations)().into_iter().map(|operation| (format!("{}{}", version.root, operation.path), operation))
+    };
+    VERSIONS.into_iter().flat_map(of_version)
+}
+
+/// Returns the method of the operation that serves a request.
+pub(crate) fn declared_method(method: &Method) -> Method {
+    if method == Method::HEAD { Method::GET } else { method.clone() }
+}
+
+/// Returns the permissions that allow a request. The caller needs any one of them. Only admins learn that a path does
+/// not support a method.
+pub(crate) fn permissions(method: &Method, path: &str) -> &'static [Permission] {
+    static TABLE: LazyLock<HashMap<(String, Method), Vec<Permission>>> = LazyLock::new(|| {
+        let events = ((format!("{ROOT}{}", events::PATH), Method::GET), vec![Permission::ReadNodes]);
+        declared().map(|(path, operation)| ((path, operation.method), operation.permissions)).chain([events]).collect()
+    });
+    TABLE.get(&(path.to_owned(), declared_method(method))).map_or(&[Permission::Administer], Vec::as_slice)
+}
+
+fn routes(version: &Version, options: &Options) -> Router {
+    let (root, options) = (version.root, Arc::new(options.clone()));
+    let add = |router: Router<_>, operation: Operation| {
+        assert!(!operation.permissions.is_empty(), "the operation {} should declare a permission", operation.id);
+        router.route(operation.path, operation.route)
+    };
+    let mut router = (version.operations)().into_iter().fold(Router::new(), add);
+    if root == v2::ROOT {
+        router = router.route_layer(from_fn_with_state(options.clone(), v2::guard::check));
+    }
+    router
+        .route(events::PATH, axum::routing::get(events::watch).layer(axum::Extension(events::Streams::default())))
+        .fallback(async move |method: Method, uri: Uri| match root {
+            v2::ROOT => v2::guard::not_implemented(&method, &uri),
+            _ => ApiError::not_found(format!("no such operation: {method} {root}{}", uri.path())),
+        })
+        .method_not_allowed_fallback(async move |method: Method, uri: Uri| {
+            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, format!("{root}{} does not support {method}", uri.path()))
+        })
+        .with_state(options)
+}
+
+fn self_authenticating(options: &Options, authenticator: Authenticator) -> Router {
+    let routes = v2::oauth::router(authenticator.clone())
+        .merge(v2::token_exchange::router(authenticator.clone(), options))
+        .merge(people::sign_in::router(options.clone()))
+        .merge(scim::endpoint::router(options.clone()))
+        .merge(console::router(options.clone(), authenticator));
+    limit_by_address(routes)
+}
+
+/// Gives each address an operator's limits, because a whole CI fleet or identity provider can share an address.
+pub(crate) fn limit_by_address(routes: Router) -> Router {
+    routes.route_layer(from_fn_with_state(Arc::new(RequestLimiter::new(request_limits::OPERATOR)), admit_address))
+}
+
+async fn admit_address(
+    State(limiter): State<Arc<RequestLimiter>>,
+    path: MatchedPath,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    let path = path.as_str();
+    let covers = |declared: &&str| path == *declared || declared.ends_with('/') && path.starts_with(declared);
+    let Some(endpoint) = SELF_AUTHENTICATING.into_iter().find(covers) else {
+        return Err(ApiError::not_found(format!("no such operation: {} {path}", request.method())));
+    };
+    let source = request.extensions().get::<ClientIp>().map(|client| SourceNetwork::of(client.0));
+    let permit = limiter.admit((endpoint, source)).await;
+    let _permit = permit.map_err(|limit| request_limits::refusal("this address has", limit))?;
+    Ok(next.run(request).await)
+}
