@@ -56,7 +56,7 @@ fn is_assigned(state: &State, address: IpAddr) -> bool {
     to_node || state.indexes.services.by_address.contains_key(&address)
 }
 
-fn to_bits(address: IpAddr) -> u128 {
+pub(super) fn to_bits(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => address.to_bits().into(),
         IpAddr::V6(address) => address.to_bits(),

@@ -1,11 +1,13 @@
 //! Prepares a state that was restored from a backup, and tracks the clients that the backup doesn't include.
 
+use crate::addresses::to_bits;
 use crate::apply::{Edited, Transaction, audit};
 use crate::table::{Nodes, RestorationTable, StrandedClients};
 use crate::*;
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use quorumscale_tailcfg::MachineKey;
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
@@ -55,16 +57,32 @@ impl Restoration {
         (GAP.0 + self.time.since(self.data_time).as_secs()).min(GAP.1)
     }
 
-    /// Moves a position in a range of `size` addresses past the gap, but by at most half of the range. Allocation
-    /// wraps around, so the skipped addresses are used last.
-    fn skip(&self, first: u128, size: u128, last: Option<u128>) -> u128 {
-        let position = last.and_then(|last| last.checked_sub(first)).filter(|position| *position < size);
-        first + (position.unwrap_or(0) + u128::from(self.gap()).min(size / 2)) % size
+    /// Returns the address after which allocation continues in `range`. `last` is where it stood in the backup.
+    ///
+    /// Allocation fills each run of free addresses from its start, so lost nodes can only have had the first addresses
+    /// of a run. The result is therefore inside a run: past the gap if one is long enough, and otherwise in the middle
+    /// of the longest. Allocation wraps around, so the skipped addresses are used last.
+    fn skip(&self, state: &State, range: IpNet, last: Option<IpAddr>) -> u128 {
+        let nodes = state.nodes().filter(|node| node.created <= self.data_time).flat_map(|node| node.addresses());
+        let addresses = nodes.chain(state.services().flat_map(|service| service.addresses()));
+        let reserved = state.reservations().map(|(prefix, _)| prefix).filter(|prefix| *prefix != range);
+        let taken = addresses.chain(last).chain([range.broadcast()]).map(IpNet::from).chain(reserved);
+        let mut taken: Vec<_> = taken.filter(|prefix| range.contains(prefix)).collect();
+        taken.sort_unstable();
+        let mut previous = to_bits(range.network());
+        let runs = taken.iter().map(|prefix| {
+            let before = previous;
+            previous = before.max(to_bits(prefix.broadcast()));
+            (before, (to_bits(prefix.network()).saturating_sub(before) / 2).min(self.gap().into()))
+        });
+        // Of the runs that are long enough, the first one after `last` keeps addresses in ascending order.
+        let best = runs.max_by_key(|&(before, skipped)| (skipped, Some(before) >= last.map(to_bits), Reverse(before)));
+        best.map_or(previous, |(before, skipped)| before + skipped)
     }
 
-    fn skip_v4(&self, range: Ipv4Net, last: Option<Ipv4Addr>) -> Ipv4Addr {
-        let bits = |address: Ipv4Addr| u128::from(address.to_bits());
-        Ipv4Addr::from_bits(self.skip(bits(range.network()), bits(range.hostmask()) + 1, last.map(bits)) as u32)
+    fn skip_v4(&self, state: &State, range: Ipv4Net, last: Option<Ipv4Addr>) -> Ipv4Addr {
+        // The cast is lossless because the range holds 32-bit values.
+        Ipv4Addr::from_bits(self.skip(state, range.into(), last.map(IpAddr::V4)) as u32)
     }
 }
 
@@ -89,15 +107,14 @@ impl RestorationEdit {
 fn begin(txn: &mut Transaction, replica: ReplicaId, source: &str) -> Result<Edited, Refused> {
     let settings = txn.settings().cloned().ok_or(Refused::NotBootstrapped)?;
     let restoration = Restoration { time: txn.now(), data_time: txn.before().clock(), replica, has_served: false };
+    let (v4, v6) = txn.tables.counters.get(&()).map(|last| (last.last_v4, last.last_v6)).unwrap_or_default();
+    let v4 = settings.prefix_v4.map(|range| restoration.skip_v4(txn, range, v4));
+    let v6 = settings.prefix_v6.map(|range| Ipv6Addr::from(restoration.skip(txn, range.into(), v6.map(IpAddr::V6))));
     txn.update_counters(|last| {
         for id in [&mut last.users, &mut last.nodes, &mut last.pre_auth_keys, &mut last.api_keys, &mut last.webhooks] {
             *id += restoration.gap();
         }
-        last.last_v4 = settings.prefix_v4.map(|range| restoration.skip_v4(range, last.last_v4));
-        last.last_v6 = settings.prefix_v6.map(|range| {
-            let size = range.hostmask().to_bits().saturating_add(1);
-            restoration.skip(range.network().to_bits(), size, last.last_v6.map(Ipv6Addr::to_bits)).into()
-        });
+        (last.last_v4, last.last_v6) = (v4, v6);
     });
     txn.put::<RestorationTable>((), restoration);
     txn.tables.stranded_clients.clone().keys().for_each(|key| txn.delete::<StrandedClients>(key));
@@ -141,9 +158,16 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: &Command) {
     }
 }
 
+/// Adjusts the stored times after cluster time was moved back.
+pub(crate) fn rewind(txn: &mut Transaction) {
+    let Some(old) = latest(txn) else { return };
+    let now = txn.now();
+    txn.put::<RestorationTable>((), Restoration { time: old.time.min(now), data_time: old.data_time.min(now), ..old });
+}
+
 /// Returns the address after which an `ipPool` is searched. Pools otherwise fill up from the start.
 pub(crate) fn pool_start(state: &State, pool: Ipv4Net) -> Option<Ipv4Addr> {
-    Some(latest(state)?.skip_v4(pool, None))
+    Some(latest(state)?.skip_v4(state, pool, None))
 }
 
 pub fn latest(state: &State) -> Option<Restoration> {

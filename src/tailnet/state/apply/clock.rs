@@ -43,7 +43,7 @@ pub(super) fn correct(txn: &mut Transaction, to: Time, observer: ReplicaId) -> O
     txn.rewind_clock(to);
     let restored_nodes = rewind_nodes(txn, &rewind);
     rewind_credentials(txn, &rewind);
-    trash::rewind(txn);
+    restoration::rewind(txn);
     people::rewind(txn, &|issued, expiry| rewind.expiry(issued, expiry));
     rewind_timers(txn, &rewind);
     rewind_histories(txn, &rewind);
@@ -101,18 +101,23 @@ macro_rules! edit_all {
 /// Returns the number of nodes that are no longer expired.
 fn rewind_nodes(txn: &mut Transaction, rewind: &Rewind) -> u64 {
     let lifetime = txn.settings().map_or(Duration::ZERO, |settings| settings.node_expiry);
-    let mut restored = 0;
-    edit_all!(txn, Nodes, nodes, |node| {
+    let correct = |node: &mut Node| {
         if let Some(expiry) = node.expiry {
             let issued = if node.expiry_set_by_admin { Time::default() } else { expiry - lifetime };
             let expiry = rewind.expiry(issued, expiry);
-            restored += u64::from(node.expired && expiry > rewind.to);
             (node.expiry, node.expired) = (Some(expiry), node.expired && expiry <= rewind.to);
         }
         if !rewind.jumps.is_empty() {
             (node.created, node.last_seen) = (rewind.past(node.created), node.last_seen.map(|time| rewind.past(time)));
         }
+    };
+    let mut restored = 0;
+    edit_all!(txn, Nodes, nodes, |node| {
+        let was_expired = node.expired;
+        correct(&mut node);
+        restored += u64::from(was_expired && !node.expired);
     });
+    trash::rewind(txn, &correct);
     restored
 }
 

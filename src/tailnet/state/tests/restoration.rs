@@ -1,5 +1,6 @@
 use super::*;
 use crate::restoration::RestorationEdit;
+use std::net::IpAddr;
 
 /// Returns the first node to join a cluster that was restored after `delay` seconds, or that was not restored.
 fn next_node(prefix: &str, v4_pools: Vec<ipnet::Ipv4Net>, delay: Option<u64>) -> Node {
@@ -26,5 +27,35 @@ fn restore_skips_ids_and_addresses() {
     ] {
         let [lost, new] = delays.map(|delay| next_node(prefix, pools.clone(), delay));
         assert!(new.id > lost.id && new.ipv4 > lost.ipv4 && new.ipv6 > lost.ipv6, "{prefix} {delays:?}");
+    }
+}
+
+/// Fills a range with 40 nodes and deletes some. Returns the addresses of the next six, with or without a restore.
+fn next_addresses(prefix: &str, v4_pools: &[ipnet::Ipv4Net], deleted: &[u64], is_restored: bool) -> BTreeSet<IpAddr> {
+    let mut world = World::with(Settings { prefix_v4: prefix.parse().ok(), ..settings() });
+    world.key("key", Owner::User(UserId(1)), true, false);
+    let join = |world: &mut World, n| {
+        let id = world.register("key", Registration { v4_pools: v4_pools.into(), ..registration(n) });
+        world.get(id).addresses().collect::<Vec<_>>()
+    };
+    (1..=40).for_each(|n| _ = join(&mut world, n));
+    deleted.iter().for_each(|&id| _ = world.ok(Command::DeleteNode { id: NodeId(id) }));
+    world.edit(FeatureEdit::Trash(crate::trash::TrashEdit::Empty)).unwrap();
+    world.wait(1);
+    if is_restored {
+        let begin = RestorationEdit::Begin { replica: ReplicaId(1), source: "a".into() };
+        world.edit(FeatureEdit::Restoration(begin)).unwrap();
+    }
+    (41..=46).flat_map(|n| join(&mut world, n)).collect()
+}
+
+#[test]
+fn restore_skips_free_addresses_in_a_range_that_is_mostly_used() {
+    let pool = ["100.81.0.0/26".parse().unwrap()];
+    for (prefix, pools) in [("100.64.0.0/26", &[][..]), ("100.64.0.0/10", &pool)] {
+        for deleted in [&[][..], &[2, 33, 34]] {
+            let [lost, new] = [false, true].map(|is_restored| next_addresses(prefix, pools, deleted, is_restored));
+            assert!(lost.is_disjoint(&new), "{prefix} {deleted:?}: {lost:?} {new:?}");
+        }
     }
 }

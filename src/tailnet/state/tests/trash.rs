@@ -1,4 +1,6 @@
 use super::*;
+use crate::people::PeopleEdit;
+use crate::people::access::AccessEdit;
 use crate::trash::{self, TrashEdit, TrashLimits};
 
 fn restore(world: &mut World, target: &str) -> Outcome {
@@ -93,4 +95,59 @@ fn full_trash_evicts_the_busiest_caller() {
     assert!(left.len() < 10 && left[0] == "user:2" && left.contains(&"node:20".into()), "{left:?}");
     limit(&mut world, 0, 4000);
     assert!(targets(&world).is_empty());
+}
+
+#[test]
+fn restored_user_keeps_their_end_date() {
+    for (seconds_in_trash, has_ended) in [(50, false), (100, true)] {
+        let (mut world, user) = (World::new(), UserId(1));
+        let end = Some(world.now + Duration::from_secs(100));
+        world.edit(FeatureEdit::People(PeopleEdit::Access(AccessEdit::SetEndDate { user, end }))).unwrap();
+        world.ok(Command::DeleteUser { id: user });
+        world.wait(seconds_in_trash);
+        restore(&mut world, "alice").unwrap();
+        assert_eq!(world.state.user(user).unwrap().is_disabled(), has_ended);
+        world.wait(50);
+        world.tick();
+        assert!(world.state.user(user).unwrap().is_disabled());
+    }
+}
+
+#[test]
+fn merged_user_skips_the_trash() {
+    let mut world = World::new();
+    let id = world.node(1);
+    world.ok(Command::DeleteNode { id });
+    world.edit(FeatureEdit::People(PeopleEdit::Merge { from: UserId(1), into: UserId(2) })).unwrap();
+    assert_eq!(targets(&world), ["node:1"]);
+    assert!(restore(&mut world, "node:1").unwrap_err().to_string().contains("was purged or merged: log in again"));
+}
+
+#[test]
+fn restored_exit_node_reads_back_its_routes_as_sent() {
+    let mut world = World::new();
+    let id = world.node(1);
+    world.ok(Command::SetApprovedRoutes { id, routes: ["0.0.0.0/0".parse().unwrap()].into() });
+    world.ok(Command::DeleteNode { id });
+    restore(&mut world, "node:1").unwrap();
+    assert_eq!(world.state.implied_route(id), "::/0".parse().ok());
+}
+
+#[test]
+fn clock_correction_applies_to_deleted_nodes() {
+    const YEAR: u64 = 365 * 86_400;
+    let node_expiry = Duration::from_secs(86_400);
+    let mut world = World::with(Settings { node_expiry, ..settings() });
+    let (innocent, revoked) = (world.node(1), world.node(2));
+    world.wait(YEAR);
+    world.tick();
+    world.ok(Command::SetNodeExpiry { id: revoked, expiry: Expiry::Now });
+    world.key("new", Owner::User(UserId(1)), true, false);
+    let nodes @ [.., newcomer] = [innocent, revoked, world.register("new", registration(3))];
+    nodes.iter().for_each(|&id| _ = world.ok(Command::DeleteNode { id }));
+    world.now = world.now - Duration::from_secs(YEAR);
+    world.feature(FeatureCommand::CorrectClock { observer: ReplicaId(1) });
+    nodes.iter().for_each(|id| _ = restore(&mut world, &format!("node:{id}")).unwrap());
+    assert_eq!(nodes.map(|id| world.get(id).is_expired(world.now)), [false, true, false]);
+    assert_eq!(world.get(newcomer).expiry, Some(world.now + node_expiry));
 }

@@ -132,7 +132,7 @@ fn restore_item(txn: &mut Transaction, content: &Deleted) -> Result<(), Refused>
         }
     }
     match content {
-        Deleted::User(user) => restore_user(txn, user),
+        Deleted::User(deleted) => restore_user(txn, deleted),
         Deleted::Node(deleted) => restore_node(txn, deleted),
         Deleted::Service(service, approvals) => {
             if txn.service_count() >= MAX_SERVICES {
@@ -146,7 +146,7 @@ fn restore_item(txn: &mut Transaction, content: &Deleted) -> Result<(), Refused>
     }
 }
 
-fn restore_user(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
+fn restore_user(txn: &mut Transaction, DeletedUser { user, person }: &DeletedUser) -> Result<(), Refused> {
     let is_local = user.provider_id.is_empty();
     let collides = |other: &&Arc<User>| {
         other.name == user.name && other.provider_id.is_empty() == is_local
@@ -163,12 +163,17 @@ fn restore_user(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
     for key in txn.api_keys().filter(|key| key.user == Some(user.id)).map(|key| key.id).collect::<Vec<_>>() {
         keys::expire_api_key(txn, key)?;
     }
-    txn.put::<Users>(user.id, user.clone());
+    // The next tick would disable the user too, but their nodes would have access until then.
+    let has_ended = person.as_ref().and_then(|person| person.end).is_some_and(|end| end <= txn.now());
+    txn.put::<Users>(user.id, User { suspended: user.suspended || has_ended, ..user.clone() });
+    if let Some(person) = person {
+        txn.put::<People>(user.id, person.clone());
+    }
     Ok(())
 }
 
 fn restore_node(txn: &mut Transaction, deleted: &DeletedNode) -> Result<(), Refused> {
-    let DeletedNode { node, attributes, lock_key, signature, approvals } = deleted;
+    let DeletedNode { node, attributes, lock_key, signature, approvals, implied_route } = deleted;
     check_node(txn, node)?;
     let (id, now) = (node.id, txn.now());
     let auth_key = node.auth_key.filter(|key| txn.pre_auth_key(*key).is_some());
@@ -177,6 +182,9 @@ fn restore_node(txn: &mut Transaction, deleted: &DeletedNode) -> Result<(), Refu
     attributes.retain(|_, attribute| attribute.expiry.is_none_or(|expiry| expiry > now));
     if !attributes.is_empty() {
         txn.put::<PostureAttributeTable>(id, attributes);
+    }
+    if let Some(route) = implied_route {
+        txn.put::<ImpliedRoutes>(id, *route);
     }
     if let Some(key) = lock_key {
         txn.put::<LockKeys>(id, *key);
@@ -203,7 +211,11 @@ fn check_node(txn: &Transaction, node: &Node) -> Result<(), Refused> {
     } else if let Owner::User(user) = node.owner
         && txn.user(user).is_none()
     {
-        format!("its user was deleted: restore user:{user} first")
+        let is_owner = |content: &Deleted| matches!(content, Deleted::User(deleted) if deleted.user.id == user);
+        match items(txn).any(|(_, item)| is_owner(&item.content)) {
+            true => format!("its user was deleted: restore user:{user} first"),
+            false => format!("its user (ID {user}) was purged or merged: log in again on that machine"),
+        }
     } else {
         return dns::check_name(txn, &node.given_name, None);
     };

@@ -35,9 +35,18 @@ pub struct TrashItem {
 /// A resource, and the records that were deleted with it. Credentials are not kept.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Deleted {
-    User(User),
+    User(Box<DeletedUser>),
     Node(Box<DeletedNode>),
     Service(Service, Vec<(NodeId, HostApproval)>),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeletedUser {
+    #[serde(flatten)]
+    user: User,
+    /// Includes the end date, but no access requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    person: Option<people::Person>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -47,6 +56,8 @@ pub struct DeletedNode {
     lock_key: Option<tka::LockKey>,
     signature: Option<tka::NodeKeySignature>,
     approvals: Vec<(ServiceName, HostApproval)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    implied_route: Option<ipnet::IpNet>,
 }
 
 /// The `trash` settings, as the leader last reported them.
@@ -73,7 +84,7 @@ impl Deleted {
 
     pub fn name(&self) -> &str {
         match self {
-            Self::User(user) => &user.name,
+            Self::User(deleted) => &deleted.user.name,
             Self::Node(deleted) => &deleted.node.given_name,
             Self::Service(service, _) => service.name.as_str(),
         }
@@ -82,7 +93,7 @@ impl Deleted {
     /// Returns the most specific way to select the resource in a [`TrashEdit`].
     pub fn target(&self) -> String {
         match self {
-            Self::User(user) => format!("user:{}", user.id),
+            Self::User(deleted) => format!("user:{}", deleted.user.id),
             Self::Node(deleted) => format!("node:{}", deleted.node.id),
             Self::Service(service, _) => service.name.to_string(),
         }

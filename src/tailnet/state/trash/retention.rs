@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::apply::{Transaction, audit, service_hosts};
-use crate::table::{Nodes, TrashItems, Users, stored_value};
+use crate::people::Person;
+use crate::table::{Nodes, People, TrashItems, Users, stored_value};
 use std::collections::VecDeque;
 
 /// Nodes that one caller deletes with shorter pauses form one deletion. The API has no bulk request, so this is what
@@ -39,8 +40,12 @@ fn open_bulk(txn: &Transaction, by: &str) -> Option<ItemKey> {
 }
 
 fn deleted_by(txn: &Transaction, command: &Command) -> Vec<Deleted> {
+    // A merged user lives on under the other ID.
+    if matches!(command, Command::Note(note) if note.action == "user.merge") {
+        return Vec::new();
+    }
     let users = txn.touched().users.iter().filter(|id| txn.user(**id).is_none());
-    let users = users.filter_map(|id| txn.record_before::<Users>(id)).map(|user| Deleted::User(User::clone(&user)));
+    let users = users.filter_map(|id| txn.record_before::<Users>(id)).map(|user| copy_user(txn, &user));
     let nodes = txn.touched().nodes.iter().filter(|id| txn.node(**id).is_none());
     let nodes = nodes.filter_map(|id| txn.record_before::<Nodes>(id)).filter(|node| !node.ephemeral && !node.ingress);
     let service = match command {
@@ -55,6 +60,13 @@ fn deleted_by(txn: &Transaction, command: &Command) -> Vec<Deleted> {
     users.chain(nodes.map(|node| copy_node(txn.before(), &node))).chain(service).collect()
 }
 
+fn copy_user(txn: &Transaction, user: &User) -> Deleted {
+    let person = txn.record_before::<People>(&user.id);
+    let person = person.map(|person| Person { requests: Vec::new(), ..Person::clone(&person) });
+    let person = person.filter(|person| *person != Person::default());
+    Deleted::User(Box::new(DeletedUser { user: user.clone(), person }))
+}
+
 fn copy_node(before: &State, node: &Node) -> Deleted {
     let approval = |name: &ServiceName| Some((name.clone(), before.host_approval(name, node.id)?));
     Deleted::Node(Box::new(DeletedNode {
@@ -63,6 +75,7 @@ fn copy_node(before: &State, node: &Node) -> Deleted {
         lock_key: before.lock_key(node.id),
         signature: before.node_signature(node.id).cloned(),
         approvals: before.services_deciding_on(node.id).filter_map(approval).collect(),
+        implied_route: before.implied_route(node.id),
     }))
 }
 
@@ -106,10 +119,14 @@ pub(crate) fn expire(txn: &mut Transaction) {
     }
 }
 
-/// Corrects the items that were deleted while cluster time was ahead.
-pub(crate) fn rewind(txn: &mut Transaction) {
+/// Adjusts the items after cluster time was moved back. `rewind_node` is the correction that existing nodes get.
+pub(crate) fn rewind(txn: &mut Transaction, rewind_node: &dyn Fn(&mut Node)) {
     let now = txn.now();
-    for (key, item) in txn.tables.trash.clone().iter().filter(|(_, item)| item.deleted > now) {
-        txn.put::<TrashItems>(*key, TrashItem { deleted: now, ..TrashItem::clone(item) });
+    for (key, item) in txn.tables.trash.clone().iter() {
+        let mut item = TrashItem { deleted: item.deleted.min(now), ..TrashItem::clone(item) };
+        if let Deleted::Node(deleted) = &mut item.content {
+            rewind_node(&mut deleted.node);
+        }
+        txn.put::<TrashItems>(*key, item);
     }
 }
