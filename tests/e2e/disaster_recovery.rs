@@ -303,7 +303,7 @@ async fn minio_errors_name_the_fix() {
     let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ");
     minio.put(&format!("quorumscale-00000000-{now}.snapshot"), b"not a backup").await;
     for (source, error) in
-        [(url.clone(), "To use the previous backup"), (format!("{url}/empty"), "there is no backup at")]
+        [(url.clone(), "To use the data from before it"), (format!("{url}/empty"), "there is no backup at")]
     {
         let printed = machines.fails(2, &format!("setup --restore {source} {flags} --address {}", machines.address(2)));
         assert!(printed.contains(error) && is_untouched(&machines, 2), "{printed}");

@@ -41,6 +41,22 @@ impl Minio {
         minio
     }
 
+    /// Creates another bucket, in which Object Lock protects every new object for a day.
+    pub async fn create_locked_bucket(&self, name: &str) {
+        const LOCK: (&str, &str) = ("x-amz-bucket-object-lock-enabled", "true");
+        const RULE: &str = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>\
+            <DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+        let endpoint = self.endpoint().parse().expect("a URL");
+        let bucket = Bucket::new(endpoint, UrlStyle::Path, name.to_owned(), "us-east-1").expect("a bucket");
+        let mut create = bucket.create_bucket(&self.credentials);
+        create.headers_mut().insert(LOCK.0, LOCK.1);
+        let reply = request("PUT", create.sign(VALIDITY).as_str(), &[LOCK, ("content-length", "0")], b"").await;
+        assert!(reply.as_ref().is_ok_and(|reply| reply.status == 200), "{reply:?}");
+        let mut configure = bucket.create_bucket(&self.credentials);
+        configure.query_mut().insert("object-lock", "");
+        self.send("PUT", configure.sign(VALIDITY).as_str(), RULE.as_bytes()).await;
+    }
+
     pub fn endpoint(&self) -> String {
         format!("http://{}:9000", self.address)
     }

@@ -4,13 +4,13 @@
 //! `segment-CHAIN-NUMBER-INDEX-TIME`, after its last step. Times are in milliseconds since the Unix epoch.
 
 use super::segment::{self, Step};
-use super::storage::{Storage, is_outage};
+use super::storage::{Storage, is_missing, is_outage};
 use crate::backup::file::{self, Decoded};
 use crate::backup::keeper::on_disk;
 use crate::backup::{Backup, BackupError, BackupSchedule, EncryptionKey, archive};
 use futures::StreamExt;
 use quorumscale_state::{StateHash, Time};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 const PARALLEL_DOWNLOADS: usize = 8;
@@ -24,11 +24,12 @@ pub struct Position {
     pub time: Time,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Chains are ordered by their start.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Chain {
+    pub start: Position,
     pub cluster: String,
     pub replica: u64,
-    pub start: Position,
 }
 
 /// The records of a chain up to some point.
@@ -44,6 +45,8 @@ pub enum ReplayError {
     /// The base is unusable, or the storage is unavailable.
     #[error(transparent)]
     Backup(#[from] BackupError),
+    #[error("the full copy {} is missing", .0.display())]
+    NoBase(PathBuf),
     #[error("segment {number} of {} is {problem}", .base.display())]
     Segment { base: PathBuf, number: u64, problem: &'static str, intact_until: Time },
 }
@@ -57,13 +60,21 @@ fn numbered(text: &str) -> Option<(u64, Position)> {
 impl Chain {
     /// Returns the chains of all clusters, the newest of each cluster first.
     pub async fn list(storage: &Storage) -> Result<Vec<Self>, BackupError> {
-        let parse = |name: &String| {
-            let (cluster, rest) = name.strip_prefix("base-")?.split_once('-')?;
-            numbered(rest).map(|(replica, start)| Self { cluster: cluster.into(), replica, start })
-        };
+        let parse = |name: &String| Self::parse(name.strip_prefix("base-")?);
         let mut chains: Vec<_> = storage.list("base-").await?.iter().filter_map(parse).collect();
         chains.sort_by_key(|chain| std::cmp::Reverse(chain.start));
         Ok(chains)
+    }
+
+    /// Returns the chains that have segments, whether or not their bases still exist.
+    pub async fn list_by_segments(storage: &Storage) -> Result<BTreeSet<Self>, BackupError> {
+        let parse = |name: &String| Self::parse(name.strip_prefix("segment-")?.rsplitn(4, '-').nth(3)?);
+        Ok(storage.list("segment-").await?.iter().filter_map(parse).collect())
+    }
+
+    fn parse(id: &str) -> Option<Self> {
+        let (cluster, rest) = id.split_once('-')?;
+        numbered(rest).map(|(replica, start)| Self { cluster: cluster.into(), replica, start })
     }
 
     fn id(&self) -> String {
@@ -98,7 +109,11 @@ impl Chain {
         mut progress: impl FnMut(u64),
     ) -> Result<Replay, ReplayError> {
         let (base, segments) = (storage.location().join(self.base_name()), self.segments(storage).await?);
-        let (content, own_key, start) = (storage.read(&self.base_name()).await?, key.clone(), self.start);
+        let content = match storage.read(&self.base_name()).await {
+            Err(error) if is_missing(&error) => return Err(ReplayError::NoBase(base)),
+            content => content?,
+        };
+        let (own_key, start) = (key.clone(), self.start);
         let mut replay = on_disk(&base, move |path| Replay::start(&content, path, &own_key, start)).await?;
         let download = |number| {
             let name = segments.get(&number).map(|end| self.segment_name(number, *end));

@@ -1,6 +1,6 @@
 //! Finds the backup or the chain that comes closest to a point in time.
 
-use super::chain::{Chain, Position, ReplayError};
+use super::chain::{Chain, Position, Replay, ReplayError};
 use super::storage::Storage;
 use crate::backup::{Backup, BackupError, EncryptionKey, names};
 use quorumscale_state::Time;
@@ -22,8 +22,8 @@ pub enum RecoveryError {
     TooEarly { until: Time, oldest: Time },
     #[error("{problem}\nTo use the data from before it, run this again with --until {intact_until}")]
     Broken { problem: String, intact_until: Time },
-    #[error("{error}\nTo use the previous backup, run this again with --until {before}")]
-    Damaged { error: Box<BackupError>, before: Time },
+    #[error("{0}\nThere is no older data here: specify a backup file, or another copy of the backups")]
+    OldestLost(String),
     #[error(transparent)]
     Backup(#[from] BackupError),
 }
@@ -34,6 +34,13 @@ struct Scheduled {
     name: String,
 }
 
+/// A chain, and how far its stored segments reach.
+struct Candidate {
+    chain: Chain,
+    segments: u64,
+    end: Position,
+}
+
 /// Returns the latest state in `storage` that has no changes after `until`. Calls `report` with lines of progress.
 pub async fn recover(
     storage: &Storage,
@@ -41,7 +48,7 @@ pub async fn recover(
     until: Option<Time>,
     report: &mut dyn FnMut(&str),
 ) -> Result<Backup, RecoveryError> {
-    let (mut backups, mut chains) = (scheduled(storage).await?, Chain::list(&storage.changes()).await?);
+    let (mut backups, mut chains) = (scheduled(storage).await?, chains(&storage.changes(), report).await?);
     let of_chains = chains.iter().map(|chain| (chain.start.time, chain.cluster.clone()));
     let starts: BTreeSet<_> =
         backups.iter().map(|backup| (backup.time, backup.cluster.clone())).chain(of_chains).collect();
@@ -58,10 +65,9 @@ pub async fn recover(
     backups.retain(|backup| backup.cluster == *cluster && backup.time <= limit);
     // Chains are ordered by log index, so a wrong clock doesn't affect which one is the latest.
     chains.retain(|chain| chain.cluster == *cluster && until.is_none_or(|until| chain.start.time <= until));
-    let longest = longest(&storage.changes(), chains).await?;
-    for Scheduled { name, time, .. } in
-        backups.iter().filter(|it| longest.as_ref().is_none_or(|(.., end)| it.time > end.time))
-    {
+    let candidates = candidates(&storage.changes(), chains).await?;
+    let end = candidates.first().map(|best| best.end.time);
+    for Scheduled { name, time, .. } in backups.iter().filter(|backup| Some(backup.time) > end) {
         let path = storage.location().join(name).display().to_string();
         report(&format!("Reading {path} ..."));
         let backup = Backup::read_from(&mut storage.read(name).await?.as_slice(), &path, key);
@@ -71,29 +77,74 @@ pub async fn recover(
             return Ok(backup);
         }
     }
-    let (chain, count, _) = longest.ok_or_else(too_early)?;
-    report(&format!("Reading the archive in {}, starting at {} ...", storage.location().display(), chain.start.time));
-    let progress = |number: u64| {
-        if number.is_multiple_of(PROGRESS_SEGMENTS) {
-            report(&format!("Applied {number} of {count} segments ..."));
+    let (best, others) = candidates.split_first().ok_or_else(too_early)?;
+    let mut error = match best.replay(storage, key, until, report).await {
+        Ok(replay) => return Ok(replay.into_backup(storage.location())?),
+        Err(ReplayError::Backup(error)) => unusable(error, best.chain.start.time, oldest),
+        Err(error @ ReplayError::NoBase(_)) => lost(&error, best.chain.start.time, oldest),
+        Err(error @ ReplayError::Segment { intact_until, .. }) => {
+            RecoveryError::Broken { problem: error.to_string(), intact_until }
         }
     };
-    match chain.replay(&storage.changes(), key, count, until, progress).await {
-        Ok(replay) => Ok(replay.into_backup(storage.location())?),
-        Err(ReplayError::Backup(error)) => Err(unusable(error, chain.start.time, oldest)),
-        Err(error @ ReplayError::Segment { intact_until, .. }) => {
-            Err(RecoveryError::Broken { problem: error.to_string(), intact_until })
+    // In a shared directory, another replica's chain may have the same changes, or at least more of them.
+    for other in others {
+        let Ok(replay) = other.replay(storage, key, until, report).await else { continue };
+        if other.end.index >= best.end.index || until.is_some_and(|until| other.end.time >= until) {
+            let (broken, intact) = (best.chain.replica, other.chain.replica);
+            report(&format!("The archive of replica {broken} is unusable, but that of replica {intact} is complete."));
+            return Ok(replay.into_backup(storage.location())?);
         }
+        if let RecoveryError::Broken { intact_until, .. } = &mut error {
+            *intact_until = other.end.time.max(*intact_until);
+        }
+    }
+    Err(error)
+}
+
+impl Candidate {
+    async fn replay(
+        &self,
+        storage: &Storage,
+        key: &EncryptionKey,
+        until: Option<Time>,
+        report: &mut dyn FnMut(&str),
+    ) -> Result<Replay, ReplayError> {
+        let Self { chain, segments, .. } = self;
+        let location = storage.location();
+        report(&format!("Reading the archive in {}, starting at {} ...", location.display(), chain.start.time));
+        let progress = |number: u64| {
+            if number.is_multiple_of(PROGRESS_SEGMENTS) {
+                report(&format!("Applied {number} of {segments} segments ..."));
+            }
+        };
+        chain.replay(&storage.changes(), key, *segments, until, progress).await
     }
 }
 
 fn unusable(error: BackupError, time: Time, oldest: Time) -> RecoveryError {
     match error {
-        BackupError::Damaged { .. } | BackupError::NotOne(_) if time > oldest => {
-            RecoveryError::Damaged { error: Box::new(error), before: Time(time.0 - 1) }
-        }
+        BackupError::Damaged { .. } | BackupError::NotOne(_) => lost(&error, time, oldest),
         error => error.into(),
     }
+}
+
+/// Returns the error for a backup or a base from `time` that is damaged or missing.
+fn lost(problem: &dyn ToString, time: Time, oldest: Time) -> RecoveryError {
+    match time > oldest {
+        true => RecoveryError::Broken { problem: problem.to_string(), intact_until: Time(time.0 - 1) },
+        false => RecoveryError::OldestLost(problem.to_string()),
+    }
+}
+
+/// Returns all chains, newest first. One that has lost its base is included, so that the loss is reported.
+async fn chains(storage: &Storage, report: &mut dyn FnMut(&str)) -> Result<Vec<Chain>, BackupError> {
+    let mut chains = BTreeSet::from_iter(Chain::list(storage).await?);
+    // A listing that exceeds its limit must not prevent a restore.
+    match Chain::list_by_segments(storage).await {
+        Ok(found) => chains.extend(found),
+        Err(error) => report(&format!("Warning: cannot check whether a full copy is missing: {error}")),
+    }
+    Ok(chains.into_iter().rev().collect())
 }
 
 /// Returns the scheduled backups, newest first.
@@ -107,12 +158,13 @@ async fn scheduled(storage: &Storage) -> Result<Vec<Scheduled>, BackupError> {
     Ok(backups)
 }
 
-/// Compares each replica's newest chain. Returns the one that reaches furthest, its number of segments and its end.
-async fn longest(storage: &Storage, chains: Vec<Chain>) -> Result<Option<(Chain, u64, Position)>, BackupError> {
+/// Returns each replica's newest chain, starting with the one that reaches furthest.
+async fn candidates(storage: &Storage, chains: Vec<Chain>) -> Result<Vec<Candidate>, BackupError> {
     let (mut replicas, mut found) = (BTreeSet::new(), Vec::new());
     for chain in chains.into_iter().filter(|chain| replicas.insert(chain.replica)) {
-        let (count, end) = chain.segments(storage).await?.pop_last().unwrap_or((0, chain.start));
-        found.push((chain, count, end));
+        let (segments, end) = chain.segments(storage).await?.pop_last().unwrap_or((0, chain.start));
+        found.push(Candidate { chain, segments, end });
     }
-    Ok(found.into_iter().max_by_key(|(.., end)| *end))
+    found.sort_by_key(|candidate| std::cmp::Reverse(candidate.end));
+    Ok(found)
 }

@@ -100,7 +100,7 @@ impl Storage {
     }
 }
 
-fn is_missing(error: &BackupError) -> bool {
+pub(super) fn is_missing(error: &BackupError) -> bool {
     match error {
         BackupError::S3(error) => error.is_missing_object(),
         BackupError::Io { source, .. } => source.kind() == io::ErrorKind::NotFound,

@@ -74,6 +74,42 @@ async fn clean_stop_archives_the_last_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn missing_files_are_reported_unless_another_replica_has_their_changes() {
+    let machines = Machines::new().await;
+    let server = machines.set_up(1, "setup", READY).await;
+    let (directory, key) = (machines.file("backups", None), machines.file("key", Some(KEY)));
+    machines.ok(1, &format!("settings set cluster.backup.directory {directory} cluster.backup.key {KEY}"));
+    next_backup(&machines, 1, &Value::Null).await;
+    passes_now(&machines, "recoverable_time").await;
+    for change in ["users create alice", "users destroy -i 1 --force"] {
+        machines.ok(1, change);
+        passes_now(&machines, "recoverable_time").await;
+    }
+    drop(server);
+    let path = |name: &str| format!("{directory}/changes/{name}");
+    let entries = std::fs::read_dir(path("")).unwrap();
+    let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    names.sort();
+    let inspect = format!("cluster snapshot inspect {directory} --key-file {key}");
+
+    // These are the base and the first segment.
+    for name in &names[..2] {
+        std::fs::rename(path(name), path("hidden")).unwrap();
+        let error = machines.fails(2, &inspect);
+        assert!(error.contains(&names[0]) && error.contains("missing"), "{error}");
+        std::fs::rename(path("hidden"), path(name)).unwrap();
+    }
+
+    let of_replica_2 = |name: &str| path(&name.replacen("-1-", "-2-", 1));
+    names.iter().for_each(|name| _ = std::fs::copy(path(name), of_replica_2(name)).unwrap());
+    for lost in [path(&names[1]), of_replica_2(&names[1])] {
+        std::fs::rename(&lost, path("hidden")).unwrap();
+        assert!(machines.ok(2, &inspect).contains("trash"));
+        std::fs::rename(path("hidden"), &lost).unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: make check-all"]
 async fn minio_loses_less_than_a_minute_with_all_replicas() {
     let mut machines = Machines::new().await;
@@ -115,4 +151,21 @@ async fn minio_loses_less_than_a_minute_with_all_replicas() {
     println!("lost the last {lost:?} of writes");
     assert!(lost < Duration::from_secs(60) && !machines.ok(1, "nodes list").contains("stolen"));
     reconnects(&machines, 1, &client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make check-all"]
+async fn minio_bucket_may_use_object_lock() {
+    let mut machines = Machines::new().await;
+    let minio = Minio::start(machines.address(40)).await;
+    minio.create_locked_bucket("locked").await;
+    let _server = machines.set_up(1, "setup", READY).await;
+    machines.ok(1, &format!("settings set {}", s3_settings(&minio.endpoint(), "s3://locked")));
+    next_backup(&machines, 1, &Value::Null).await;
+    machines.ok(1, "users create alice");
+    passes_now(&machines, "recoverable_time").await;
+
+    machines.environment = credentials();
+    let flags = format!("--s3-endpoint {} --key-file {}", minio.endpoint(), machines.file("key", Some(KEY)));
+    assert!(machines.ok(2, &format!("cluster snapshot inspect s3://locked {flags}")).contains("users"));
 }
