@@ -257,3 +257,33 @@ async fn rejected_events_do_not_block_later_ones() {
     eventually("later events were tried", TIMEOUT, || broken.log().requests >= 5).await;
     assert_eq!(status(1)["droppedEvents"], 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receiver_that_recovers_while_later_events_are_tried_loses_nothing() {
+    let cluster = start(1).await;
+    let receiver = subscribe(&cluster, "--events userCreated").await;
+    receiver.log().behavior = Behavior::RejectFirst(3);
+    for name in ["alice", "bob"] {
+        cluster.create_user(1, name);
+    }
+    let has = |name: &str| receiver.events("userCreated").iter().any(|event| event["data"]["user"] == name);
+    eventually("both events arrive", TIMEOUT, || has("alice") && has("bob")).await;
+    assert_eq!(cluster.json(1, &["webhooks", "list"])[0]["status"]["droppedEvents"], 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn event_that_crashes_the_receiver_does_not_block_later_ones() {
+    let cluster = start(1).await;
+    let receiver = subscribe(&cluster, "--events userCreated").await;
+    receiver.log().behavior = Behavior::Crash("unwanted");
+    for name in ["unwanted", "alice"] {
+        cluster.create_user(1, name);
+    }
+    // A test event ends the wait for the next retry.
+    eventually("the later event arrives", TIMEOUT, || {
+        cluster.cli(1, "webhooks test -i 1");
+        !receiver.events("userCreated").is_empty()
+    })
+    .await;
+    assert!(receiver.log().requests > 9, "a server error should be retried for longer than a rejection");
+}

@@ -10,6 +10,7 @@ use quorumscale_state::{Command, FEATURE_FORMAT, Webhook, WebhookAttempt, Webhoo
 use quorumscale_util::http_client::{RequestError, RequestLimits};
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
+use std::ops::Range;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -23,8 +24,13 @@ const CHAT_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_ERROR: usize = 300;
 /// The number of failures after which later events are tried, to find out whether only the oldest are rejected.
 const FAILURES_BEFORE_SKIPPING: u32 = 2;
+/// The same for status 500, which more often means that the receiver is failing. These retries take eight minutes.
+const CRASHES_BEFORE_SKIPPING: u32 = 8;
 /// The maximum number of consecutive rejected events that can be skipped.
 const MAX_SKIPPED: usize = 20;
+
+/// An event's number, its request, and the receiver's status.
+type Accepted = (u64, Payload, StatusCode);
 
 pub(crate) struct Sender {
     pub cluster: Cluster,
@@ -48,8 +54,14 @@ pub(crate) enum DeliveryError {
 }
 
 impl DeliveryError {
-    fn may_be_caused_by_event(&self) -> bool {
-        matches!(self, Self::Rejected(status, Duration::ZERO) if matches!(status.as_u16(), 400 | 403 | 409 | 413 | 422))
+    /// Returns true if the event itself may be the cause, given the number of earlier failures in a row.
+    fn may_be_caused_by_event(&self, failures: u32) -> bool {
+        let Self::Rejected(status, Duration::ZERO) = self else { return false };
+        match status.as_u16() {
+            400 | 403 | 409 | 413 | 422 => failures >= FAILURES_BEFORE_SKIPPING,
+            500 => failures >= CRASHES_BEFORE_SKIPPING,
+            _ => false,
+        }
     }
 }
 
@@ -66,10 +78,13 @@ impl Sender {
         };
         let (started, timer) = (self.cluster.now(), Instant::now());
         let mut result = self.send(&webhook, payload.body.clone()).await;
-        if result.as_ref().is_err_and(DeliveryError::may_be_caused_by_event)
-            && let Some((number, later, status)) = self.send_later_event(id).await
+        let failures = self.cluster.view().webhook_queue(id).failures;
+        if result.as_ref().is_err_and(|error| error.may_be_caused_by_event(failures))
+            && let Some((number, later, status)) = self.skip_rejected(id, failures).await
         {
-            tracing::warn!(webhook = id, count = number.saturating_sub(first), oldest = ?payload.kinds, "dropping webhook events that the receiver rejects");
+            if number > first {
+                tracing::warn!(webhook = id, count = number - first, oldest = ?payload.kinds, "dropping webhook events that the receiver rejects");
+            }
             (first, payload, result) = (number, later, Ok(status));
         }
         let requested_delay = match result {
@@ -106,25 +121,31 @@ impl Sender {
         sleep(pause(&webhook).max(requested_delay)).await;
     }
 
-    /// Sends the events after the oldest, one at a time, and returns the first one that is accepted. Recording it drops
-    /// those before it. A receiver that rejects everything, for example because of a wrong secret, loses no events.
-    async fn send_later_event(&self, id: u64) -> Option<(u64, Payload, StatusCode)> {
+    /// Returns the oldest event that the receiver accepts. Recording it drops those before it. A receiver that rejects
+    /// everything, for example because of a wrong secret, loses no events.
+    async fn skip_rejected(&self, id: u64, failures: u32) -> Option<Accepted> {
         // Older replicas would not count the skipped events as dropped.
-        if !self.cluster.supports(FEATURE_FORMAT)
-            || self.cluster.view().webhook_queue(id).failures < FAILURES_BEFORE_SKIPPING
-        {
+        if !self.cluster.supports(FEATURE_FORMAT) {
             return None;
         }
-        for skipped in 1..=MAX_SKIPPED {
+        let (position, later) = self.send_each(id, 1..MAX_SKIPPED + 1, failures).await??;
+        // The receiver may just have been fixed, so the earlier events get another attempt.
+        Some(self.send_each(id, 0..position, failures).await?.map_or(later, |(_, earlier)| earlier))
+    }
+
+    /// Sends the events at these positions in the queue, one at a time, until one is accepted. Returns `Some(None)` if
+    /// all of them are rejected, and `None` after any other failure.
+    async fn send_each(&self, id: u64, positions: Range<usize>, failures: u32) -> Option<Option<(usize, Accepted)>> {
+        for skipped in positions {
             let (webhook, number, payload) = self.prepare(id, skipped).await?;
             sleep(pause(&webhook)).await;
             match self.send(&webhook, payload.body.clone()).await {
-                Ok(status) => return Some((number, payload, status)),
-                Err(error) if error.may_be_caused_by_event() => {}
-                Err(_) => break,
+                Ok(status) => return Some(Some((skipped, (number, payload, status)))),
+                Err(error) if error.may_be_caused_by_event(failures) => {}
+                Err(_) => return None,
             }
         }
-        None
+        Some(None)
     }
 
     /// Returns the endpoint, and the number of the first event and the payload of its next request.

@@ -38,6 +38,10 @@ pub enum Behavior {
     Limit(usize),
     /// Responds with 400 to a body that contains this text.
     Reject(&'static str),
+    /// Responds with 500 to a body that contains this text.
+    Crash(&'static str),
+    /// Responds with 400 to this many requests, and accepts the later ones.
+    RejectFirst(usize),
 }
 
 impl Receiver {
@@ -94,6 +98,8 @@ impl Log {
             }
             Behavior::Limit(bytes) if body.len() > *bytes => StatusCode::PAYLOAD_TOO_LARGE,
             Behavior::Reject(text) if body.contains(text) => StatusCode::BAD_REQUEST,
+            Behavior::Crash(text) if body.contains(text) => StatusCode::INTERNAL_SERVER_ERROR,
+            Behavior::RejectFirst(count) if self.requests <= *count => StatusCode::BAD_REQUEST,
             _ if is_signed(&self.secret, headers, body) => {
                 self.accepted.push(serde_json::from_str(body).expect("JSON"));
                 StatusCode::NO_CONTENT
