@@ -29,10 +29,15 @@ async fn restored_node_carries_traffic_without_a_login() {
         "tests": [{"src": "bob@", "accept": ["alice@:22"]}]}"#,
     );
     reaches_router(&laptop).await;
+    cluster.cli(1, "apikeys create --owner alice");
     let preview = cluster.cli(1, "users destroy -i 1 --with-nodes --dry-run");
-    for text in
-        ["Deletes 1 node (1 online): router", "serves these subnets: 10.1.0.0/24", "edit them: line 2", "For 30d"]
-    {
+    for text in [
+        "Deletes 1 node (1 online): router",
+        "serves these subnets: 10.1.0.0/24",
+        "edit them: line 2",
+        "revokes these API keys",
+        "For 30d",
+    ] {
         assert!(preview.contains(text), "{preview}");
     }
     cluster.cli(1, "users destroy -i 1 --with-nodes --force");

@@ -9,6 +9,7 @@ use crate::rest::request::{ReadState, read_id};
 use axum::Json;
 use ipnet::IpNet;
 use quorumscale_config::duration::display_prometheus;
+use quorumscale_state::people::offboarding::{self, AssetId};
 use quorumscale_state::{Node, NodeId, Owner, Service, State, User, trash};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -112,6 +113,8 @@ impl<'v> Change<'v> {
     fn owned(&self, view: &State) -> Vec<Option<String>> {
         let owners: BTreeSet<_> = self.users.iter().map(|user| user.id).collect();
         let keys = view.pre_auth_keys().filter(|key| matches!(key.owner, Owner::User(user) if owners.contains(&user)));
+        let assets = self.users.iter().flat_map(|user| offboarding::assets(view, user));
+        let api_keys = assets.filter(|asset| matches!(asset.id, AssetId::ApiKey(_)));
         let online = self.nodes.keys().filter(|id| view.is_online(**id)).count();
         let deleted = format!("Deletes {} ({online} online)", count(self.nodes.len(), "node"));
         vec![
@@ -119,6 +122,7 @@ impl<'v> Change<'v> {
             Some(keys.count())
                 .filter(|keys| *keys > 0)
                 .map(|keys| format!("Permanently deletes {}.", count(keys, "auth key"))),
+            listing("Permanently revokes these API keys", api_keys.map(|key| key.name)),
             listing(
                 "Ephemeral nodes cannot be restored",
                 self.nodes.values().filter(|node| node.ephemeral).map(|node| &node.given_name),
