@@ -1,7 +1,8 @@
 //! Forms of input that other control servers accept.
 
-use crate::support::{Cluster, Tailscaled, request};
+use crate::support::{Cluster, Tailscaled, eventually, request};
 use serde_json::json;
+use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_files_may_be_yaml_or_hujson() {
@@ -33,4 +34,21 @@ async fn routes_read_back_as_sent_and_never_divert_a_node() {
     }
     let users = request("GET", &format!("{api}/tailnet/-/users"), &headers, b"").await.unwrap().json();
     assert_eq!(users["users"][0]["loginName"], "alice@example.com");
+}
+
+/// jq's `fromdateiso8601` rejects fractions of a second.
+#[tokio::test(flavor = "multi_thread")]
+async fn device_times_are_whole_seconds() {
+    let (cluster, laptop) = (Cluster::start(1).await, Tailscaled::start().await);
+    laptop.join(&cluster.url(1), "laptop", &cluster.key_of_new_user("alice"), &[]);
+    cluster.cli(1, "nodes expire -i 1 --force");
+    drop(laptop);
+    let is_offline = || cluster.json(1, &["nodes", "list"])[0]["online"] != true;
+    eventually("the node is offline", Duration::from_secs(60), is_offline).await;
+    let (url, bearer) =
+        (format!("{}/api/v2/device/1", cluster.url(1)), format!("Bearer {}", cluster.cli(1, "apikeys create")));
+    let device = request("GET", &url, &[("authorization", &bearer)], b"").await.unwrap().json();
+    for field in ["created", "expires", "lastSeen"] {
+        assert_eq!(device[field].as_str().map(str::len), Some("2027-01-02T03:04:05Z".len()), "{field} in {device}");
+    }
 }

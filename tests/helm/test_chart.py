@@ -26,6 +26,8 @@ VALID = [
      "priorityClassName": "high", "resources": {"limits": {"memory": "1Gi"}}, "podLabels": {"a": "1"},
      "podAnnotations": {"a": "1"}, "extraEnv": [{"name": "A", "value": "1"}], "fullnameOverride": "n" * 44,
      "extraVolumes": [{"name": "a", "emptyDir": {}}], "extraVolumeMounts": [{"name": "a", "mountPath": "/a"}]},
+    # A parent chart passes on its condition and its global values.
+    {"enabled": True, "global": {"a": "b"}},
     # OpenShift assigns the IDs.
     {"podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None}, "resources": None},
 ]
