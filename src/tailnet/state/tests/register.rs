@@ -297,6 +297,18 @@ fn random_allocation_follows_the_seed() {
 }
 
 #[test]
+fn allocation_skips_the_4via6_range() {
+    for allocation in [Allocation::Sequential, Allocation::Random] {
+        let prefix_v6 = "fd7a:115c:a1e0:b1a::/63".parse().ok();
+        let mut world = World::with(Settings { allocation, prefix_v6, ..settings() });
+        for n in 1..=8 {
+            let id = world.node(n);
+            assert_eq!(world.get(id).ipv6.map(|address| address.segments()[3]), Some(0xb1b));
+        }
+    }
+}
+
+#[test]
 fn allocates_from_first_pool_with_room() {
     let mut world = World::new();
     world.key("alice", ALICE, true, false);
