@@ -43,7 +43,8 @@ pub fn patch(mut resource: Value, request: &Value) -> Result<Value, Error> {
         ));
     }
     for (op, text, value) in steps {
-        let mismatch = || Error::invalid("invalidPath", format!("the attribute in {text:.200} has another type"));
+        let mismatch =
+            || Error::invalid("invalidPath", format!("the value for {text:.200} does not match that attribute's type"));
         apply(&mut resource, op, &Path::parse(text)?, value).ok_or_else(mismatch)?;
     }
     Ok(resource)
@@ -78,9 +79,9 @@ fn apply(resource: &mut Value, op: Op, path: &Path, value: &Value) -> Option<()>
 
 fn set(target: &mut Value, op: Op, value: &Value) -> Option<()> {
     match (op, target, value) {
-        (Op::Remove, Value::Array(items), Value::Array(_) | Value::Object(_)) => {
-            let removed: HashSet<_> = values(value).iter().map(|item| get(item, "value")).collect();
-            items.retain(|item| !removed.contains(get(item, "value")));
+        (Op::Remove, Value::Array(items), _) if !value.is_null() => {
+            let removed: HashSet<_> = values(value).iter().map(identity).collect::<Option<_>>()?;
+            items.retain(|item| identity(item).is_none_or(|item| !removed.contains(&item)));
         }
         (Op::Remove, target, _) => *target = Value::Null,
         (Op::Add, Value::Array(items), _) => {
@@ -96,4 +97,40 @@ fn set(target: &mut Value, op: Op, value: &Value) -> Option<()> {
         (_, target, _) => *target = value.clone(),
     }
     Some(())
+}
+
+/// Returns the text that identifies an item of a list. Clients send an object with a `value`, or only that value.
+fn identity(item: &Value) -> Option<String> {
+    match if item.is_object() { get(item, "value") } else { item } {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(number) => Some(number.to_string()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn members_after(operation: Value) -> Result<Value, Error> {
+        let group = json!({"members": [{"value": "7"}, {"value": "8"}]});
+        Ok(patch(group, &json!({"Operations": [operation]}))?["members"].clone())
+    }
+
+    #[test]
+    fn removal_with_a_value_removes_only_that_member() {
+        for value in [json!([{"value": "7"}]), json!({"value": "7"}), json!([{"value": 7}]), json!(["7"]), json!("7")] {
+            let members = members_after(json!({"op": "remove", "path": "members", "value": value}));
+            assert_eq!(members.unwrap(), json!([{"value": "8"}]), "{value}");
+        }
+        assert!(members_after(json!({"op": "remove", "path": "members"})).unwrap().is_null());
+    }
+
+    #[test]
+    fn removal_that_identifies_no_member_is_an_error() {
+        for value in [json!([{"display": "Bob"}]), json!(true)] {
+            let members = members_after(json!({"op": "remove", "path": "members", "value": value}));
+            assert_eq!(members.unwrap_err().status, 400, "{value}");
+        }
+    }
 }
