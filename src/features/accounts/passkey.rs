@@ -10,6 +10,8 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 
 const PRESENT_AND_VERIFIED: u8 = 0x05;
+const MAY_BE_BACKED_UP: u8 = 0x08;
+const BACKED_UP: u8 = 0x10;
 const HAS_CREDENTIAL: u8 = 0x40;
 const MAX_ID_BYTES: usize = 1023;
 const MAX_KEY_BYTES: usize = 1100;
@@ -98,7 +100,8 @@ impl RelyingParty {
             && host == digest(&SHA256, self.host.as_bytes()).as_ref();
         let challenge = String::from_utf8(decode(&client.challenge)?).ok()?;
         let verified = Verified { challenge, counter: u32::from_be_bytes(*rest.first_chunk()?) };
-        (is_ours && client.r#type == ceremony && flags & required == required).then_some(verified)
+        let has_valid_flags = flags & required == required && flags & (MAY_BE_BACKED_UP | BACKED_UP) != BACKED_UP;
+        (is_ours && client.r#type == ceremony && has_valid_flags).then_some(verified)
     }
 }
 
@@ -114,10 +117,15 @@ impl<'a> PublicKey<'a> {
             }
         }
         let parameter = |label| parameters.get(&label).copied();
+        // A key of another size could be registered, but would never verify a signature.
+        let coordinate = |label| parameter(label).filter(|bytes| bytes.len() == 32);
         match algorithm? {
-            -7 => Some(Self::P256([&[4], parameter(-2)?, parameter(-3)?].concat())),
-            -8 => Some(Self::Ed25519(parameter(-2)?)),
-            -257 => Some(Self::Rsa(RsaPublicKeyComponents { n: parameter(-1)?, e: parameter(-2)? })),
+            -7 => Some(Self::P256([&[4], coordinate(-2)?, coordinate(-3)?].concat())),
+            -8 => Some(Self::Ed25519(coordinate(-2)?)),
+            -257 => {
+                let n = parameter(-1).filter(|modulus| modulus.len() >= 2048 / 8)?;
+                Some(Self::Rsa(RsaPublicKeyComponents { n, e: parameter(-2)? }))
+            }
             _ => None,
         }
     }
@@ -160,5 +168,22 @@ mod tests {
         assert_eq!(verify("get", ORIGIN, "other.test", 5, 1), None);
         assert_eq!(verify("get", ORIGIN, "vpn.test", 1, 1), None);
         assert_eq!(verify("get", ORIGIN, "vpn.test", 5, 2), None);
+        assert_eq!(verify("get", ORIGIN, "vpn.test", 5 | BACKED_UP, 1), None);
+        assert!(verify("get", ORIGIN, "vpn.test", 5 | MAY_BE_BACKED_UP | BACKED_UP, 1).is_some());
+    }
+
+    #[test]
+    fn registers_only_usable_keys() {
+        let register = |flags: u8, key: &[u8]| {
+            let client = r#"{"type": "webauthn.create", "challenge": "YQ", "origin": "https://vpn.test"}"#;
+            let data = [digest(&SHA256, b"vpn.test").as_ref(), &[flags], &[0; 20], &[0, 1, 0], key].concat();
+            let party = RelyingParty::of("https://vpn.test")?;
+            party.register(&BASE64.encode(client.as_bytes()), &BASE64.encode(&data)).map(|(_, new)| new.id)
+        };
+        let ed25519 = |size: u8| [vec![0xa2, 3, 0x27, 0x21, 0x58, size], vec![1; size.into()]].concat();
+        assert_eq!(register(0x45, &ed25519(32)), Some("AA".into()));
+        assert_eq!(register(0x41, &ed25519(32)), None, "the user was not verified");
+        assert_eq!(register(0x45, &ed25519(57)), None, "Ed448 shares the algorithm's number");
+        assert!((0..38).all(|length| register(0x45, &ed25519(32)[..length]).is_none()));
     }
 }

@@ -13,7 +13,7 @@ const VERSION: u8 = 1;
 /// One hash runs at a time, which leaves the other cores to the control plane.
 static WORKER: Semaphore = Semaphore::const_new(1);
 /// Unknown browsers have their own queue, so that they cannot crowd out known users.
-static STRANGERS: Semaphore = Semaphore::const_new(16);
+static UNKNOWN: Semaphore = Semaphore::const_new(16);
 static KNOWN: Semaphore = Semaphore::const_new(16);
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -30,7 +30,7 @@ pub struct Hasher(SemaphorePermit<'static>);
 impl Hasher {
     /// Returns `None` if the queue is full.
     pub fn reserve(is_known: bool) -> Option<Self> {
-        if is_known { &KNOWN } else { &STRANGERS }.try_acquire().ok().map(Self)
+        if is_known { &KNOWN } else { &UNKNOWN }.try_acquire().ok().map(Self)
     }
 
     /// Hashes a new password. `context` has the words that someone would try for this user.
@@ -68,4 +68,42 @@ fn encode(password: &str, salt: [u8; 16]) -> Vec<u8> {
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
     argon2.hash_password_into(password.as_bytes(), &salt, &mut hash).expect("the lengths should be valid");
     [&[VERSION][..], &salt, &hash].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn hash(password: &str) -> Result<Vec<u8>, WeakPassword> {
+        Hasher::reserve(true).unwrap().hash(password, ["wolfeschlegelstein".into(), String::new()]).await
+    }
+
+    #[tokio::test]
+    async fn passwords_are_salted_and_compared_exactly() {
+        let password = "plinth gazebo walrus ".repeat(6);
+        let stored = hash(&password).await.unwrap();
+        assert_ne!(stored, hash(&password).await.unwrap());
+        let verify =
+            async |password: &str, stored: &[u8]| Hasher::reserve(true).unwrap().verify(password, stored).await;
+        assert!(verify(&password, &stored).await);
+        assert!(!verify(password.trim(), &stored).await && !verify(&password.to_uppercase(), &stored).await);
+        assert!(!verify("", &[]).await);
+    }
+
+    #[tokio::test]
+    async fn weak_passwords_are_refused() {
+        for password in ["k3#vQ9!xLm2", &"x".repeat(257)] {
+            assert_eq!(hash(password).await, Err(WeakPassword::Length));
+        }
+        for password in ["password12345", "wolfeschlegelstein1", "quorumscale1", "aaaaaaaaaaaaaaaa"] {
+            assert_eq!(hash(password).await, Err(WeakPassword::Guessable), "{password}");
+        }
+    }
+
+    #[test]
+    fn unknown_browsers_cannot_fill_the_queue_of_known_ones() {
+        let queue: Vec<_> = std::iter::from_fn(|| Hasher::reserve(false)).collect();
+        assert_eq!(queue.len(), 16);
+        assert!(Hasher::reserve(true).is_some());
+    }
 }
