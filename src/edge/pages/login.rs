@@ -1,7 +1,7 @@
 //! The pages behind the login URL that a client shows to its user.
 //!
-//! Any replica can serve them. If an OpenID provider is configured, they redirect to it. Otherwise they are read-only
-//! and an administrator must approve the login, so the link itself grants no access.
+//! Any replica can serve them. If an OpenID provider is configured, they redirect to it. Otherwise they are read-only,
+//! and an administrator or a user with a built-in account approves the login, so the link itself grants no access.
 
 use super::Options;
 use super::{oidc, registered, ssh_check};
@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_oidc::LoginPurpose;
+use quorumscale_state::people::accounts;
 use quorumscale_state::{AuthId, LoginDecision, NodeId, PendingLogin, State as View, Time};
 use quorumscale_web::error::error_page;
 use quorumscale_web::page::{Page, escape};
@@ -160,10 +161,15 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
     let id = &login.id;
     // Show the link to everyone: browsers omit the console's cookie when the user arrives from another site.
     let approve = if options.has_console { approve_link(id) } else { String::new() };
+    let next_step = match (options.has_console, has_accounts(options)) {
+        (_, true) => " If it is yours, sign in with your passkey or password to add it.",
+        (true, false) => " To add machines yourself, ask an administrator to invite you.",
+        (false, false) => "",
+    };
     Page::new("Node registration", "Node registration")
         .watch(WAITING)
         .html(&node_details(login))
-        .text("This machine is waiting to join the network.")
+        .text(&format!("This machine is waiting to join the network.{next_step}"))
         .html(&approve)
         .text(
             "An administrator can approve it with the following command, replacing USERNAME with the user who will \
@@ -181,6 +187,11 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
              page updates automatically. {}",
             expiry_text(login, now)
         ))
+}
+
+/// Returns true if anyone can sign in with a passkey or password.
+pub fn has_accounts(options: &Options) -> bool {
+    options.has_console && accounts::all(&options.cluster.view()).next().is_some()
 }
 
 /// Returns a link to the console's approval page for this login. The console prompts for sign-in if necessary.

@@ -14,11 +14,10 @@ use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use quorumscale_oidc::LoginRedirect;
 use quorumscale_oidc::{
-    AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, RegisteredMachine,
+    AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, LoginRedirect,
+    RegisteredMachine,
 };
-use quorumscale_state::people::accounts;
 use quorumscale_state::{AuthId, Refused};
 use quorumscale_web::ClientIp;
 use quorumscale_web::error::{self, error_page};
@@ -46,9 +45,8 @@ pub fn console_routes() -> Router<Arc<Options>> {
 /// none has been discovered yet.
 pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
     let oidc = options.oidc.get()?;
-    let has_accounts = options.has_console && accounts::all(&options.cluster.view()).next().is_some();
     let built_in = match &purpose {
-        LoginPurpose::Registration(id) | LoginPurpose::SshSession(id) if has_accounts => {
+        LoginPurpose::Registration(id) | LoginPurpose::SshSession(id) if super::login::has_accounts(options) => {
             Some(format!("/console/#/approve/{id}"))
         }
         _ => None,

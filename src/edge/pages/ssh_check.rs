@@ -1,9 +1,10 @@
 //! The page for an SSH session that requires approval (docs/contributing/protocol.md, "SSH checks").
 //!
 //! Like the login pages, it redirects to the OpenID provider, where the owner of the source node approves the session
-//! by logging in. Without a provider, an administrator must approve it, so the link itself grants no access.
+//! by logging in. Without a provider, that user or an administrator approves it in the console, so the link itself grants
+//! no access.
 
-use super::login::{NO_PROVIDER, approve_link, program};
+use super::login::{NO_PROVIDER, approve_link, has_accounts, program};
 use super::{Options, oidc};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -74,6 +75,7 @@ fn name(check: &SshCheck) -> &'static str {
 fn waiting(options: &Options, view: &View, check: &SshCheck) -> Page {
     let id = &check.id;
     let approve = if options.has_console { approve_link(id) } else { String::new() };
+    let next_step = if has_accounts(options) { " If it is yours, sign in with your passkey or password." } else { "" };
     let rows = [
         ("From", node(view, check.source)),
         ("To", node(view, check.destination)),
@@ -89,7 +91,7 @@ fn waiting(options: &Options, view: &View, check: &SshCheck) -> Page {
     Page::new("Authentication check", "Authentication check")
         .watch(WAITING)
         .html(&format!("<dl>{}</dl>", rows.collect::<String>()))
-        .text("This SSH session requires approval.")
+        .text(&format!("This SSH session requires approval.{next_step}"))
         .html(&approve)
         .text("An administrator can approve it with the following command:")
         .command(&format!("{} auth approve --auth-id {id}", program()))
