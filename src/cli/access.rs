@@ -67,5 +67,9 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     for end in &all.end_dates {
         text += &format!("\nUser {} will be disabled at {}", sanitize(&end.user), end.ends_at);
     }
-    context.show(text, &all)
+    context.show(text, &all)?;
+    for group in &all.undefined_groups {
+        context.warn(&format!("{} cannot be requested until you define it in the policy", sanitize(group)));
+    }
+    Ok(())
 }

@@ -4,7 +4,7 @@ use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::output::Format;
-use super::table::Table;
+use super::table::{Table, sanitize};
 use clap::{Args, Subcommand};
 use quorumscale_api::scim::{ScimConnection, ScimConnections, ScimToken};
 use serde_json::{Value, json};
@@ -63,9 +63,7 @@ async fn connect(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
     if context.format == Format::Human {
         context.eprintln(&format!("Enter this token and the URL {} in your identity provider.", new.url));
     }
-    if new.issuer.is_empty() {
-        context.warn("oidc.issuer is not set. If you add single sign-on, run this command again to link its logins");
-    }
+    new.warning.iter().for_each(|warning| context.warn(&sanitize(warning)));
     Ok(())
 }
 
@@ -76,5 +74,10 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         let token = if *has_token { "valid" } else { "revoked" };
         table.row([domain, token, &users.to_string(), &groups.to_string(), issuer, link_by].map(Into::into).into());
     }
-    context.show(table.render(context.terminal.style()), &connections)
+    let text = if connections.is_empty() {
+        format!("No domain is connected. Run \"{} scim connect DOMAIN\" to create a token.", context.invocation())
+    } else {
+        table.render(context.terminal.style())
+    };
+    context.show(text, &connections)
 }

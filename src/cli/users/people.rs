@@ -1,5 +1,7 @@
 //! The commands that invite, merge and offboard users.
 
+mod offboard;
+
 use super::id_of;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -7,11 +9,10 @@ use crate::cli::identifier::{self, Identifier};
 use crate::cli::output::Format;
 use crate::cli::relative_time;
 use crate::cli::table::{Table, sanitize};
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use jiff::Timestamp;
 use quorumscale_api::people::access::AccessRequests;
 use quorumscale_api::people::invites::{UserInvite, UserInvites};
-use quorumscale_api::people::lifecycle::{Offboarded, UserAssets};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -67,22 +68,7 @@ pub(super) enum Command {
         time: String,
     },
     /// Disable a user, and revoke or transfer everything that they own or created
-    Offboard(Offboard),
-}
-
-#[derive(Debug, Args)]
-pub(super) struct Offboard {
-    #[arg(value_name = "USER", value_parser = identifier::parse)]
-    user: Identifier,
-    /// Items to transfer instead of revoking them, such as node:7,webhook:1
-    #[arg(long, value_name = "strings", value_delimiter = ',')]
-    transfer: Vec<String>,
-    /// Name or ID of the user who receives those items
-    #[arg(long, value_name = "string", value_parser = identifier::parse)]
-    to: Option<Identifier>,
-    /// List the items without changing anything
-    #[arg(long)]
-    dry_run: bool,
+    Offboard(offboard::Offboard),
 }
 
 pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(), Error> {
@@ -93,14 +79,17 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
         Command::Invites => list(context).await,
         Command::Uninvite { name } => uninvite(context, &name).await,
         Command::Reset { name } => {
-            super::preferred_id(context, &name, false).await?;
+            if super::lookup::find_named(&context.client()?, &name).await?.is_empty() {
+                // This fails with the usual advice about an unknown name.
+                super::preferred_id(context, &name, false).await?;
+            }
             context.require_confirmation(&format!("Delete the passkeys, password and sessions of {name:?}?"))?;
             invite(context, json!({"name": name, "reset": true})).await
         }
         Command::Approve { user } => approve(context, &user).await,
         Command::Merge { user, into } => merge(context, &user, &into).await,
         Command::SetEndDate { user, time } => set_end_date(context, &user, time).await,
-        Command::Offboard(args) => offboard(context, args).await,
+        Command::Offboard(args) => offboard::run(context, args).await,
     }
 }
 
@@ -113,8 +102,9 @@ async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
         let is_sent = invite.emailed_at.is_some() && invite.email_error.is_none();
         let step =
             if is_sent { format!("Emailed to {}", invite.email) } else { format!("Send this link to {}", invite.user) };
+        let user = if invite.is_existing_user { "an existing user" } else { "a new user" };
         context.eprintln(&sanitize(&format!(
-            "{step}. Their role is {}. The link works once, until {:.10}.",
+            "{step}. They are {user} with the role {}. The link works once, until {:.10}.",
             invite.role, invite.expires_at
         )));
     }
@@ -136,7 +126,10 @@ async fn uninvite(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
     let UserInvites { invites } = context.client()?.get("listing invitations", INVITES).await?;
     let missing =
         || Error::message(format!("{name:?} has no open invitation: see \"{} users invites\"", context.invocation()));
-    let invite = invites.iter().find(|invite| invite.user == name).ok_or_else(missing)?;
+    let invite = invites
+        .iter()
+        .find(|invite| invite.user == name || invite.email.eq_ignore_ascii_case(name))
+        .ok_or_else(missing)?;
     let response: Value =
         context.client()?.delete("revoking the invitation", &format!("{INVITES}/{}", invite.id)).await?;
     context.show("Invitation revoked", &response)
@@ -176,42 +169,4 @@ async fn set_end_date(context: &mut Context<'_>, user: &Identifier, time: String
     let path = format!("/api/v1/user/{}/end-date", id_of(context, user).await?);
     let response: Value = context.client()?.put("setting the end date", &path, &json!({"end": end})).await?;
     context.show(format!("End date of user {user}: {end}"), &response)
-}
-
-async fn offboard(context: &mut Context<'_>, Offboard { user, transfer, to, dry_run }: Offboard) -> Result<(), Error> {
-    let to = match (&to, transfer.is_empty()) {
-        (None, true) => None,
-        (Some(to), false) => Some(id_of(context, to).await?),
-        _ => return Err(Error::message("specify both --transfer and --to, or neither")),
-    };
-    let path = format!("/api/v1/user/{}", id_of(context, &user).await?);
-    let owned: UserAssets = context.client()?.get("listing the user's items", &format!("{path}/assets")).await?;
-    if let Some(unknown) = transfer.iter().find(|id| owned.assets.iter().all(|asset| asset.id != **id)) {
-        return Err(Error::message(format!(
-            "user {user} has no item {unknown:?}: use only --dry-run to list their items"
-        )));
-    }
-    let plan = plan(&owned, &transfer).render(context.terminal.style());
-    if dry_run {
-        return context.show(plan, &owned);
-    }
-    context.require_confirmation(&format!("{plan}\nOffboard user {user}?"))?;
-    let done: Offboarded = context
-        .client()?
-        .post("offboarding user", &format!("{path}/offboard"), &json!({"transfer": transfer, "to": to}))
-        .await?;
-    let lines: String = done.results.iter().map(|line| sanitize(line) + "\n").collect();
-    context.show(format!("{lines}User {user} is disabled and can no longer sign in."), &done)
-}
-
-fn plan(owned: &UserAssets, transfer: &[String]) -> Table {
-    let mut table = Table::new(&["Item", "Name", "Action"]);
-    for asset in &owned.assets {
-        let action = if transfer.contains(&asset.id) { "transfer" } else { "revoke" };
-        table.row([&asset.id, &asset.name, action].map(Into::into).into());
-    }
-    for key in &owned.lock_keys {
-        table.row(["lock key", key, "run \"tailscale lock remove\" first"].map(Into::into).into());
-    }
-    table
 }

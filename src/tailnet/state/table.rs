@@ -257,6 +257,8 @@ tables! {
     107 Directories directories: ByKey<String, people::directory::Directory>, index::none, write_set::none;
     108 DirectoryUsers directory_users: ById<UserId, people::directory::DirectoryUser>, index::none, write_set::none;
     109 DirectoryGroups directory_groups: ByKey<u64, people::directory::DirectoryGroup>, index::none, write_set::none;
+    110 AuthKeyCreators auth_key_creators: ByKey<u64, UserId>, index::none, write_set::none;
+    111 TaggedNodeCreators tagged_node_creators: ById<NodeId, UserId>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -75,19 +75,63 @@ async fn offboarding_revokes_or_transfers_everything() {
     let invites =
         bob.ok("POST", "/v2/tailnet/-/user-invites", json!([{"email": "eve@example.com", "role": "admin"}])).await;
     assert_eq!(bob.ok("GET", "/v2/tailnet/-/user-invites", json!({})).await, invites);
+    cluster.set_policy(1, POLICY);
+    let tagged = bob.ok("POST", "/preauthkey", json!({"aclTags": ["tag:db"], "reusable": true})).await;
+    for name in ["server", "workstation"] {
+        crate::policy::join(&cluster, &Machine::new(name), &text(&tagged["preAuthKey"]["key"])).await;
+    }
     cluster.create_user(1, "carol");
     cluster.cli(1, "users rename --name bob --new-name robert");
 
     let count = |name| cluster.json(1, &["users", "offboard", name, "--dry-run"])["assets"].as_array().unwrap().len();
     refused(bob.call("POST", "/user/1/offboard", json!({})).await, 409, "yourself");
     cluster.refuses(1, "users offboard robert --force --transfer node:1 --to robert", "another user");
-    assert_eq!(count("robert"), 6);
-    cluster.cli(1, "users offboard robert --force --transfer node:1,webhook:1 --to carol");
+    cluster.refuses(1, "users offboard robert --force --revoke node:1", "no tagged node");
+    assert_eq!(count("robert"), 8);
+    let results =
+        cluster.cli(1, "users offboard robert --force --transfer node:1,webhook:1 --to carol --revoke node:3");
+    for line in ["Revoked auth-key:2", "Kept node:2 (server)", "Revoked node:3 (workstation)", "(eve@example.com)"] {
+        assert!(results.contains(line), "{line}: {results}");
+    }
+    assert_eq!(cluster.nodes(1).len(), 2);
     assert_eq!([count("robert"), count("carol")], [0, 2]);
     cluster.cli(1, "users enable --name robert");
     assert!(!bob.is_signed_in().await);
     assert_eq!(sign_in(&cluster, 1, json!({"name": "robert", "password": PASSWORD})).await.status, 401);
     assert_eq!(accept(&cluster, 1, &text(&invites[0]["inviteUrl"]), PASSWORD).await.status, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn member_sees_only_what_they_can_reach() {
+    let cluster = Cluster::start(1).await;
+    let (bob, carol) = (Person::invite(&cluster, "bob").await, Person::invite(&cluster, "carol").await);
+    let policy = json!({
+        "groups": {"group:oncall": []},
+        "tagOwners": {"tag:wiki": [], "tag:vault": []},
+        "grants": [
+            {"src": ["bob@"], "dst": ["tag:wiki"], "ip": ["443"]},
+            {"src": ["carol@"], "dst": ["bob@", "tag:vault"], "ip": ["*"]},
+        ],
+    });
+    cluster.set_policy(1, &policy.to_string());
+    for (name, owner) in [
+        ("laptop", "--user bob"),
+        ("phone", "--user carol"),
+        ("wiki", "--tags tag:wiki"),
+        ("vault", "--tags tag:vault"),
+    ] {
+        crate::policy::join(&cluster, &Machine::new(name), &cluster.cli(1, &format!("preauthkeys create {owner}")))
+            .await;
+    }
+    let reachable = bob.ok("GET", "/account/reachable", json!({})).await["nodes"].clone();
+    assert!(reachable[1].is_null() && text(&reachable[0]["name"]).starts_with("wiki"), "{reachable}");
+    carol.request_access(&cluster, "1h").await;
+    cluster.cli(1, "settings set access_requests.groups group:typo");
+    assert_eq!(cluster.json(1, &["access", "list"])["undefinedGroups"], json!(["group:typo"]));
+    assert_eq!(bob.ok("GET", "/account/access", json!({})).await["requests"], json!([]));
+    for path in ["/access", "/invites", "/scim", "/user/2/assets", "/user/search", "/policy", "/audit"] {
+        assert_eq!(bob.call("GET", path, json!({})).await.status, 403, "{path}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -35,7 +35,8 @@ async fn one_time_values_work_once_in_the_cluster() {
     refused(bob.call("DELETE", "/account/methods/password", json!({})).await, 409, "add one first");
     let change = |current| json!({"password": "quartz meadow fiddle onyx", "currentPassword": current});
     refused(bob.call("POST", "/account/methods", change("")).await, 400, "current password");
-    bob.ok("POST", "/account/methods", change(PASSWORD)).await;
+    let changed = bob.ok("POST", "/account/methods", change(PASSWORD)).await;
+    assert_ne!(text(&changed["browser"]), text(&bob.welcome["browser"]));
     assert_eq!(bob.ok("GET", "/account", json!({})).await["sessions"].as_array().unwrap().len(), 1);
     refused(accept(&cluster, 1, &cluster.cli(3, "users reset bob --force"), PASSWORD).await, 409, "second factor");
     assert!(!bob.is_signed_in().await);
@@ -59,6 +60,17 @@ async fn guessing_reveals_nothing_and_spares_known_browsers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn sign_in_closes_the_session_that_it_replaces() {
+    let cluster = Cluster::start(1).await;
+    let (first, credentials) = (Person::invite(&cluster, "bob").await, json!({"name": "bob", "password": PASSWORD}));
+    let forged = Person { cookie: format!("{}0", first.cookie), ..Person::stranger(&cluster, 1) };
+    forged.ok("POST", "/console/account/signin", credentials.clone()).await;
+    assert!(first.is_signed_in().await);
+    let second = Person::signed_in(&cluster, &first.call("POST", "/console/account/signin", credentials).await);
+    assert!(second.is_signed_in().await && !first.is_signed_in().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn passwords_and_invitations_survive_a_restore() {
     let mut cluster = Cluster::start(1).await;
     Person::invite(&cluster, "bob").await;
@@ -76,4 +88,24 @@ async fn passwords_and_invitations_survive_a_restore() {
     cluster.healthy().await;
     assert_eq!(sign_in(&cluster, 1, json!({"name": "bob", "password": PASSWORD})).await.status, 200);
     assert_eq!(accept(&cluster, 1, &link, PASSWORD).await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the previous release: make check-all"]
+async fn rolling_upgrade_delays_accounts_and_provisioning() {
+    let release = std::env::var_os("QUORUMSCALE_0_3").expect("QUORUMSCALE_0_3 is set");
+    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
+    cluster.create_user(1, "bob");
+    let credentials = json!({"name": "bob", "password": PASSWORD});
+    for id in [1, 2] {
+        cluster.upgrade(id).await;
+        for command in ["users invite bob", "users set-end-date bob 1d", "scim connect example.com"] {
+            cluster.refuses(id, command, "upgrade it first");
+        }
+        refused(sign_in(&cluster, id, credentials.clone()).await, 401, "no one has an account");
+    }
+    cluster.upgrade(3).await;
+    Person::invite(&cluster, "bob").await;
+    assert_eq!(sign_in(&cluster, 3, credentials).await.status, 200);
+    cluster.cli(1, "cluster verify");
 }

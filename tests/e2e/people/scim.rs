@@ -1,4 +1,6 @@
-//! Provisioning, with the requests that each provider sends.
+//! Provisioning through SCIM.
+
+mod dialects;
 
 use super::*;
 
@@ -40,7 +42,7 @@ impl Client {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dialects_find_and_deactivate_users() {
+async fn token_finds_and_deactivates_only_its_own_users() {
     let cluster = Cluster::start(1).await;
     let (client, other) = (Client::connect(&cluster, "example.com"), Client::connect(&cluster, "example.org"));
     let (_, bob) = (client.user("alice").await, format!("Users/{}", client.user("bob").await));
@@ -73,7 +75,8 @@ async fn dialects_find_and_deactivate_users() {
     client.ok("DELETE", &bob, json!({})).await;
     assert!(cluster.cli(1, "trash list").contains("bob"));
     Client::connect(&cluster, "example.com");
-    assert_eq!(client.call("GET", "Users", json!({})).await.status, 401);
+    let reply = client.call("GET", "Users", json!({})).await;
+    assert!(reply.status == 401 && reply.header("www-authenticate") == "Bearer", "{reply:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,6 +128,10 @@ async fn logins_are_linked_by_address_in_either_order() {
         assert_eq!(client.ok("GET", &alice, json!({})).await, stored);
         client.ok("DELETE", &alice, json!({})).await;
     }
+    let warning =
+        |issuer: &str| cluster.json(1, &["scim", "connect", "example.org", "--issuer", issuer])["warning"].clone();
+    assert!(warning(&provider.issuer).is_null());
+    assert!(text(&warning("https://typo.example.com")).contains("no logins will be linked"));
     cluster.create_user(1, "carol");
     client.ok("DELETE", &format!("Users/{}", client.user("carol").await), json!({})).await;
     assert!(cluster.cli(1, "users list").contains("carol"));

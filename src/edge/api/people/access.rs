@@ -57,6 +57,8 @@ pub struct AccessRequests {
     /// Newest first.
     pub requests: Vec<AccessRequest>,
     pub requestable_groups: Vec<String>,
+    /// The entries of `access_requests.groups` that are not offered, because the policy doesn't define them.
+    pub undefined_groups: Vec<String>,
     pub max_seconds: u64,
     pub unapproved_users: Vec<crate::types::User>,
     pub end_dates: Vec<UserEndDate>,
@@ -141,7 +143,7 @@ fn render(options: &Options, mut requests: Vec<(&User, &access::AccessRequest)>)
             RequestStatus::Pending => "pending",
             RequestStatus::Active { .. } => "active",
             RequestStatus::Rejected => "rejected",
-            RequestStatus::Ended => "ended",
+            RequestStatus::Expired { .. } | RequestStatus::Ended => "ended",
         }),
         created_at: request.created.to_string(),
         ends_at: request.end().map(|end| end.to_string()),
@@ -152,6 +154,7 @@ fn render(options: &Options, mut requests: Vec<(&User, &access::AccessRequest)>)
     AccessRequests {
         requests: requests.collect(),
         requestable_groups,
+        undefined_groups: Vec::new(),
         max_seconds: longest.as_secs(),
         unapproved_users: Vec::new(),
         end_dates: Vec::new(),
@@ -160,7 +163,9 @@ fn render(options: &Options, mut requests: Vec<(&User, &access::AccessRequest)>)
 
 async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<AccessRequests> {
     let open = access::requests(&view).filter(|(_, request)| request.end().is_some()).collect();
+    let (policy, (groups, _)) = (options.policies.in_force(&view), rules(&options));
     Json(AccessRequests {
+        undefined_groups: groups.into_iter().filter(|group| !policy.defines_group(group)).collect(),
         unapproved_users: unapproved(&view).map(crate::rest::render::user).collect(),
         end_dates: people::all(&view)
             .filter_map(|(user, person)| {
@@ -190,27 +195,28 @@ async fn create(
     check(&options, &view, &group, duration)?;
     let subject = format!("{} requests {group} for {text}", me.user.name);
     let message = format!("Reason: {reason:?}\n\n{}\n", console_url(&options, "/approve"));
-    write(
-        &options,
-        ctx.0,
-        "requesting access",
-        PeopleEdit::Access(AccessEdit::Request { user: me.user.id, group, reason, duration }),
-    )
-    .await?;
-    if people::person(&view, me.user.id)
-        .requests
-        .iter()
-        .all(|earlier| earlier.created + EMAIL_INTERVAL < options.cluster.now())
-    {
-        let admins =
-            view.users().filter(|user| user.access.role == Role::Admin && !user.is_disabled() && user.id != me.user.id);
-        admins.for_each(|admin| mail::notify(&options, admin, &subject, &message));
+    submit(&options, ctx, "requesting access", AccessEdit::Request { user: me.user.id, group, reason, duration })
+        .await?;
+    let is_recent = |earlier: &access::AccessRequest| options.cluster.now() <= earlier.created + EMAIL_INTERVAL;
+    if !people::person(&view, me.user.id).requests.iter().any(is_recent) {
+        let is_approver = |user: &User| user.access.role == Role::Admin && !user.is_disabled() && user.id != me.user.id;
+        for admin in view.users().filter(|user| is_approver(user)) {
+            mail::notify(&options, admin, &subject, &message);
+        }
     }
     Ok(Json(Empty {}))
 }
 
+async fn submit(options: &Options, ctx: WriteContext, action: &str, edit: AccessEdit) -> Result<(), ApiError> {
+    write(options, ctx.0, action, PeopleEdit::Access(edit)).await.map(drop)
+}
+
 fn find(view: &View, text: &str) -> Result<(User, access::AccessRequest), ApiError> {
     access::request(view, id("invalid request id", text)?).map_err(|missing| ApiError::not_found(missing.to_string()))
+}
+
+fn announce(options: &Options, user: &User, subject: &str) {
+    mail::notify(options, user, subject, &console_url(options, "/account"));
 }
 
 async fn approve(
@@ -222,19 +228,9 @@ async fn approve(
     let view = options.cluster.linearizable().await?;
     let (user, request) = find(&view, &id)?;
     check(&options, &view, &request.group, request.duration)?;
-    write(
-        &options,
-        ctx.0,
-        "approving access",
-        PeopleEdit::Access(AccessEdit::Approve { id: request.id, by: principal.user(&view) }),
-    )
-    .await?;
-    mail::notify(
-        &options,
-        &user,
-        &format!("Your request for {} was approved", request.group),
-        &console_url(&options, "/account"),
-    );
+    submit(&options, ctx, "approving access", AccessEdit::Approve { id: request.id, by: principal.user(&view) })
+        .await?;
+    announce(&options, &user, &format!("Your request for {} was approved", request.group));
     Ok(Json(Empty {}))
 }
 
@@ -246,20 +242,10 @@ async fn close(
 ) -> Result<Json<Empty>, ApiError> {
     let view = options.cluster.linearizable().await?;
     let (user, request) = find(&view, &id)?;
-    write(
-        &options,
-        ctx.0,
-        "closing the request",
-        PeopleEdit::Access(AccessEdit::Close { id: request.id, by: principal.user(&view) }),
-    )
-    .await?;
+    submit(&options, ctx, "closing the request", AccessEdit::Close { id: request.id, by: principal.user(&view) })
+        .await?;
     let verb = if request.status == RequestStatus::Pending { "rejected" } else { "revoked" };
-    mail::notify(
-        &options,
-        &user,
-        &format!("Your access to {} was {verb}", request.group),
-        &console_url(&options, "/account"),
-    );
+    announce(&options, &user, &format!("Your access to {} was {verb}", request.group));
     Ok(Json(Empty {}))
 }
 
@@ -267,18 +253,12 @@ async fn withdraw(
     State(options): State<Arc<Options>>,
     me: Myself,
     ctx: WriteContext,
-    Path(id): Path<String>,
+    Path(text): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    let (user, request) = find(&*options.cluster.linearizable().await?, &id)?;
-    if user.id != me.user.id {
+    let (id, view): (u64, _) = (id("invalid request id", &text)?, options.cluster.linearizable().await?);
+    if people::person(&view, me.user.id).requests.iter().all(|request| request.id != id) {
         return Err(ApiError::not_found(format!("you have no access request with the ID {id}")));
     }
-    write(
-        &options,
-        ctx.0,
-        "withdrawing the request",
-        PeopleEdit::Access(AccessEdit::Close { id: request.id, by: Some(user.id) }),
-    )
-    .await?;
+    submit(&options, ctx, "withdrawing the request", AccessEdit::Close { id, by: Some(me.user.id) }).await?;
     Ok(Json(Empty {}))
 }

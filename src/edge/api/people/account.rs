@@ -1,7 +1,8 @@
 //! The signed-in user's own sign-in methods and sessions.
 
+use super::attempts::browser_token;
 use super::methods::{self, MAX_BODY, NewMethods};
-use super::proof::{Credentials, Verdict, browser_token};
+use super::proof::{Credentials, Verdict};
 use super::session::Myself;
 use super::{SecretWrite, console_url, mail, write};
 use crate::Options;
@@ -97,6 +98,8 @@ struct AddMethods {
 struct AddedMethods {
     /// New single-use codes, if an authenticator app was set up.
     recovery_codes: Vec<String>,
+    /// The token that exempts this browser from the limits on other people's failed sign-ins.
+    browser: Option<String>,
 }
 
 async fn editable(options: &Options, me: &Myself) -> Result<Account, ApiError> {
@@ -114,6 +117,7 @@ async fn add(
     let (account, sets_password) = (editable(&options, &me).await?, !new.password.is_empty());
     if sets_password && account.password.is_some() {
         let current = Credentials {
+            name: me.user.name.clone(),
             password: current_password,
             browser: browser_token(&options, &account),
             ..Credentials::default()
@@ -128,7 +132,8 @@ async fn add(
     let changes = new.check(&options, &me.user, &write.secret("recovery")).await?;
     write.commit(ACTION, &format!("{} {}", new.totp_secret, new.client_data), edit(&me, changes)).await?;
     announce(&options, &me).await;
-    Ok(Json(AddedMethods { recovery_codes: new.recovery_codes(&write.secret("recovery")) }))
+    let browser = accounts::get(&options.cluster.view(), me.user.id).map(|account| browser_token(&options, account));
+    Ok(Json(AddedMethods { recovery_codes: new.recovery_codes(&write.secret("recovery")), browser }))
 }
 
 async fn remove(

@@ -14,8 +14,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::invites::{self, Invite, InviteEdit, NewInvite};
-use quorumscale_state::{RoleError, key_parts};
-use quorumscale_state::{SecretHash, State as View, User};
+use quorumscale_state::{RoleError, SecretHash, State as View, User, key_parts};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -53,6 +52,8 @@ pub struct UserInvite {
     pub user: String,
     pub email: String,
     pub role: String,
+    /// Whether the user existed before this invitation, so that the link gives access to their nodes.
+    pub is_existing_user: bool,
     pub url: String,
     pub inviter_id: Option<String>,
     pub expires_at: String,
@@ -87,6 +88,7 @@ pub(crate) fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite
         user: user.name.clone(),
         email: user.email.clone(),
         role: user.access.role.name().into(),
+        is_existing_user: user.created < invite.created,
         url: console_url(options, &format!("invite={}", key(options, invite).ok_or_else(gone)?)),
         inviter_id: invite.inviter.map(|user| user.to_string()),
         expires_at: invite.expires.to_string(),
@@ -138,7 +140,10 @@ pub(crate) async fn create(
         (0..requests.len()).map(|n| write.secret(&n.to_string())[..12].into()).collect()
     };
     let invites = requests.iter().zip(ids(&write)).map(|(request, id)| request.check(options, id));
-    let edit = InviteEdit::Create { inviter: principal.operator()?.user, invites: invites.collect::<Result<_, _>>()? };
+    // An API key or sign-in link that names its owner counts as that person, so that offboarding them revokes the link.
+    let view = options.cluster.view();
+    let inviter = principal.user(&view).filter(|id| view.user(*id).is_some_and(|user| !user.is_disabled()));
+    let edit = InviteEdit::Create { inviter, invites: invites.collect::<Result<_, _>>()? };
     write.commit("inviting user", &format!("{requests:?}"), PeopleEdit::Invite(edit)).await?;
     futures::future::try_join_all(ids(&write).into_iter().map(|id| deliver(options, id))).await
 }

@@ -15,7 +15,7 @@ use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::access::AccessEdit;
-use quorumscale_state::people::offboarding::{self, Offboarding};
+use quorumscale_state::people::offboarding::{self, Asset, Offboarding};
 use quorumscale_state::{Done, Time, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -39,6 +39,8 @@ pub(crate) fn operations() -> Vec<Operation> {
 #[serde(rename_all = "camelCase")]
 pub struct UserAssets {
     pub assets: Vec<UserAsset>,
+    /// The tagged nodes that the user has added or used to own. They keep working unless they are listed in `revoke`.
+    pub tagged_nodes: Vec<UserAsset>,
     /// The trusted tailnet lock keys on the user's nodes, which only a signing node can remove.
     pub lock_keys: Vec<String>,
 }
@@ -52,12 +54,14 @@ pub struct UserAsset {
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
-struct Transfers {
+struct Choices {
     /// The IDs of the assets to transfer. All others are revoked.
     transfer: Vec<String>,
     /// The ID of the user who receives them.
     #[schemars(with = "formats::IdOrEmpty")]
     to: String,
+    /// The IDs of the tagged nodes to delete, such as `node:7`.
+    revoke: Vec<String>,
 }
 
 #[derive(Deserialize, JsonSchema, Serialize)]
@@ -84,10 +88,14 @@ fn user_id(text: &str) -> Result<UserId, ApiError> {
 
 async fn assets(Path(user): Path<String>, ReadState(view): ReadState) -> Result<Json<UserAssets>, ApiError> {
     let user = super::user(&view, user_id(&user)?)?;
-    let assets = offboarding::assets(&view, &user)
-        .into_iter()
-        .map(|asset| UserAsset { id: asset.id.to_string(), name: asset.name });
-    Ok(Json(UserAssets { assets: assets.collect(), lock_keys: Vec::from_iter(offboarding::lock_keys(&view, user.id)) }))
+    let render = |assets: Vec<Asset>| -> Vec<_> {
+        assets.into_iter().map(|Asset { id, name }| UserAsset { id: id.to_string(), name }).collect()
+    };
+    Ok(Json(UserAssets {
+        assets: render(offboarding::assets(&view, &user)),
+        tagged_nodes: render(offboarding::tagged_nodes(&view, user.id)),
+        lock_keys: Vec::from_iter(offboarding::lock_keys(&view, user.id)),
+    }))
 }
 
 async fn offboard(
@@ -95,7 +103,7 @@ async fn offboard(
     principal: Principal,
     ctx: WriteContext,
     Path(user): Path<String>,
-    OptionalBody(body): OptionalBody<Transfers>,
+    OptionalBody(body): OptionalBody<Choices>,
 ) -> Result<Json<Offboarded>, ApiError> {
     const ACTION: &str = "offboarding user";
     let user = user_id(&user)?;
@@ -105,7 +113,8 @@ async fn offboard(
         (false, false) => Some((user_id(&body.to)?, body.transfer.into_iter().collect())),
         _ => return Err(ApiError::conflict("specify both what to transfer and to whom, or neither")),
     };
-    let done = write(&options, ctx.0, ACTION, PeopleEdit::Offboard(Offboarding { user, transfer })).await?;
+    let offboarding = Offboarding { user, transfer, revoke: body.revoke.into_iter().collect() };
+    let done = write(&options, ctx.0, ACTION, PeopleEdit::Offboard(offboarding)).await?;
     revoked_everywhere(&options).await;
     let Done::Changes(results) = done else { return Err(unexpected(ACTION, &done)) };
     Ok(Json(Offboarded { results }))

@@ -6,14 +6,12 @@ use crate::auth::Principal;
 use crate::nodes::{logins, pending};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
-use crate::rest::request::RequestAuthor;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::State as View;
-use quorumscale_state::people::{self};
-use quorumscale_state::{AuthId, Owner, SshCheck};
+use quorumscale_state::people::accounts;
+use quorumscale_state::{AuthId, Owner, SshCheck, State as View};
 use std::sync::Arc;
 
 pub fn operations() -> Vec<Operation> {
@@ -32,7 +30,7 @@ pub fn operations() -> Vec<Operation> {
 
 /// Parses an ID, and returns its SSH check if that comes from one of the user's nodes.
 fn find<'v>(view: &'v View, me: &Myself, id: &str) -> Result<(AuthId, Option<&'v Arc<SshCheck>>), ApiError> {
-    if people::accounts::get(view, me.user.id).is_none() {
+    if accounts::get(view, me.user.id).is_none() {
         return Err(ApiError::not_found("you have no built-in account: open the link that the client printed"));
     }
     let id: AuthId = id.parse().map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;

@@ -1,23 +1,21 @@
 //! Validates new passwords, authenticator apps and passkeys.
 
+use super::attempts::hasher;
 use super::{seal, setting};
 use crate::Options;
 use crate::auth::now;
 use crate::rest::problem::ApiError;
 use quorumscale_accounts::passkey::RelyingParty;
-use quorumscale_accounts::password::Hasher;
 use quorumscale_accounts::totp;
-use quorumscale_state::people::accounts::{Challenge, MethodChange, Passkey, Totp, totp_step};
+use quorumscale_state::people::accounts::{CHALLENGE_LIFETIME, Challenge, MethodChange, Passkey, Totp, totp_step};
 use quorumscale_state::{SecretHash, Time, User};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use std::time::Duration;
 
 /// The purposes that stored values are encrypted for.
 pub(super) const PASSWORD: &str = "password hash";
 pub(super) const TOTP: &str = "TOTP secret";
 pub(super) const MAX_BODY: usize = 16 << 10;
-const CHALLENGE_LIFETIME: Duration = Duration::from_secs(5 * 60);
 const MAX_NAME: usize = 50;
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -88,11 +86,6 @@ pub(super) fn requires_second_factor(options: &Options) -> bool {
 
 pub(super) fn second_factor_required() -> ApiError {
     ApiError::conflict("this tailnet requires a second factor: set up an authenticator app, or use only passkeys")
-}
-
-pub(super) fn hasher(is_known: bool) -> Result<Hasher, ApiError> {
-    Hasher::reserve(is_known)
-        .ok_or_else(|| ApiError::too_many_requests("too many sign-ins are in progress", Duration::from_secs(2)))
 }
 
 pub(super) fn new_totp(options: &Options, secret: &str, code: &str, seed: &str) -> Result<Totp, ApiError> {

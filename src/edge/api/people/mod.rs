@@ -2,6 +2,7 @@
 
 pub mod access;
 pub(crate) mod account;
+mod attempts;
 pub mod invites;
 pub mod lifecycle;
 pub(crate) mod logins;

@@ -1,15 +1,13 @@
 //! Verifies that someone owns a built-in account.
 
+use super::attempts::{self, browser_token};
 use super::methods::{self, PASSWORD, TOTP};
 use crate::Options;
-use crate::auth::now;
 use crate::rest::problem::ApiError;
 use quorumscale_accounts::totp;
-use quorumscale_state::login_source;
-use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::accounts::{self, Account, Proof, SecondFactor, totp_step};
-use quorumscale_state::people::throttle::{self, Bucket, BucketKind};
-use quorumscale_state::{FeatureEdit, SecretHash, State as View, User};
+use quorumscale_state::people::throttle::Attempt;
+use quorumscale_state::{SecretHash, State as View, User};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::net::IpAddr;
@@ -43,15 +41,10 @@ pub(super) enum Verdict {
     Wrong(&'static str),
 }
 
-/// Returns the token that marks a browser as known. It only selects a rate limit, and grants no access.
-pub(super) fn browser_token(options: &Options, account: &Account) -> String {
-    hex::encode(options.cluster.derive("known browser", account.handle.as_bytes()))
-}
-
 impl Credentials {
     pub async fn verify(&self, options: &Options, ip: IpAddr) -> Result<Verdict, ApiError> {
         let view = options.cluster.linearizable().await?;
-        // Strangers cause no writes or hashes in a tailnet that doesn't use accounts.
+        // Unauthenticated clients cause no writes or hashes in a tailnet that doesn't use accounts.
         if accounts::all(&view).next().is_none() {
             return Ok(Verdict::Wrong("no one has an account yet: ask an admin for an invitation"));
         }
@@ -65,7 +58,10 @@ impl Credentials {
     fn named<'v>(&self, view: &'v View) -> Option<(&'v User, &'v Account)> {
         let name = Some(self.name.trim()).filter(|name| !name.is_empty())?;
         let is_named = |user: &User| [&user.name, &user.email].iter().any(|label| label.eq_ignore_ascii_case(name));
-        accounts::all(view).filter(|(user, _)| is_named(user)).min_by_key(|(user, _)| user.name != name)
+        // A user from an identity provider can take a local user's name, which must not lock that user out.
+        accounts::all(view)
+            .filter(|(user, _)| is_named(user))
+            .min_by_key(|(user, _)| (!user.provider_id.is_empty(), user.name != name))
     }
 
     fn verify_passkey(&self, options: &Options, view: &View) -> Option<Verdict> {
@@ -90,17 +86,9 @@ impl Credentials {
     ) -> Result<Verdict, ApiError> {
         let token = found.map(|(_, account)| SecretHash::of(&browser_token(options, account)));
         let is_known = token == Some(SecretHash::of(&self.browser));
-        let buckets = self.buckets(options, is_known, ip);
-        throttled(options, &buckets)?;
-        let hasher = methods::hasher(is_known)?;
-        // Counting first keeps parallel guesses at different replicas within the limit.
-        let counted = options
-            .cluster
-            .edit(Default::default(), FeatureEdit::People(PeopleEdit::CountAttempt(buckets.clone())))
-            .await;
-        if let Err(error) = counted {
-            return throttled(options, &buckets).and(Err(ApiError::write("signing in", error)));
-        }
+        let attempt =
+            Attempt { name: &self.name, address: ip, known_browser: is_known.then_some(self.browser.as_str()) };
+        let (buckets, hasher) = attempts::admit(options, &attempt).await?;
         let sealed = found.and_then(|(_, account)| account.password.as_deref());
         let stored = sealed.and_then(|sealed| options.cluster.unseal(PASSWORD, sealed)).unwrap_or_default();
         let is_right = hasher.verify(&self.password, &stored).await;
@@ -131,27 +119,4 @@ impl Credentials {
             totp::verify(&options.cluster.unseal(TOTP, &app.secret)?, &self.code, totp_step(options.cluster.now()))?;
         Some(SecondFactor::Totp { stored: SecretHash::of(&app.secret), step })
     }
-
-    fn buckets(&self, options: &Options, is_known: bool, ip: IpAddr) -> Vec<Bucket> {
-        let bucket = |kind, key: &str| Bucket::new(kind, options.cluster.derive("sign-in bucket", key.as_bytes()));
-        if is_known {
-            return vec![bucket(BucketKind::KnownBrowser, &self.browser)];
-        }
-        let (name, address) = (self.name.trim().to_ascii_lowercase(), login_source(ip).to_string());
-        vec![
-            bucket(BucketKind::Address, &address),
-            bucket(BucketKind::NameAndAddress, &format!("{address} {name}")),
-            bucket(BucketKind::Name, &name),
-        ]
-    }
-}
-
-fn throttled(options: &Options, buckets: &[Bucket]) -> Result<(), ApiError> {
-    let view = options.cluster.view();
-    let wait = throttle::wait(&view, buckets, now(&options.cluster, &view));
-    if wait.is_zero() {
-        return Ok(());
-    }
-    metrics::counter!("quorumscale_limited_total", "what" => "passwords").increment(1);
-    Err(ApiError::too_many_requests("too many failed sign-ins", wait))
 }

@@ -43,7 +43,7 @@ async fn list(
 ) -> Result<Json<Reachable>, ApiError> {
     scan(move || {
         let (policy, mut found, mut services) = (options.policies.in_force(&view), BTreeMap::new(), BTreeSet::new());
-        let has_access = |node: &&Arc<Node>| view.applied_node_access(node).is_granted();
+        let has_access = |node: &&Arc<Node>| view.authorize_applied(node).is_ok();
         for own in view.nodes_of_user(me.user.id).filter(has_access) {
             services.extend(policy.usable_services(own.id).iter().map(ToString::to_string));
             let peers = policy.visible_nodes(own.id).into_iter().filter_map(|peer| view.node(peer)).filter(has_access);

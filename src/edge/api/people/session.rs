@@ -1,14 +1,12 @@
 //! The caller of an operation on their own account.
 
 use crate::Options;
-use crate::auth::CurrentSession;
-use crate::auth::now;
+use crate::auth::{CurrentSession, now};
 use crate::openapi::{Describe, Draft};
 use crate::rest::problem::ApiError;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use quorumscale_state::User;
-use quorumscale_state::{ConsoleSession, ConsoleSessionKind};
+use quorumscale_state::{ConsoleSession, ConsoleSessionKind, User};
 use quorumscale_web::ClientIp;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;

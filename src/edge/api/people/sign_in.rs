@@ -1,30 +1,30 @@
 //! The endpoints that need no credential: accepting an invitation, and signing in to a built-in account.
 
+use super::attempts::browser_token;
 use super::methods::{self, MAX_BODY, NewMethods};
-use super::proof::{Credentials, Verdict, browser_token};
+use super::proof::{Credentials, Verdict};
 use super::session::client_ip;
 use super::{invites, random_hex, write};
 use crate::Options;
-use crate::auth::now;
+use crate::auth::{key_in_cookie, now};
 use crate::console::{COOKIE, SESSION_LIFETIME, SESSION_PREFIX, with_cookie};
 use crate::rest::body::Body;
 use crate::rest::problem::ApiError;
 use crate::rest::request::peer_address;
-use axum::Json;
-use axum::Router;
-use axum::extract::Request;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
+use axum::{Json, Router};
 use quorumscale_accounts::totp;
 use quorumscale_limits::{FailureLimiter, SourceNetwork};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::accounts::{self, AccountEdit, Proof, SecondFactor};
-use quorumscale_state::{Actor, ConsoleSession, ConsoleSessionKind, Origin};
-use quorumscale_state::{Role, SecretHash, User};
+use quorumscale_state::{
+    Actor, Command, ConsoleSession, ConsoleSessionKind, Origin, Role, SecretHash, User, key_parts,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -186,8 +186,20 @@ async fn start_session(
     };
     let origin =
         Origin { by: user.name.clone(), from: peer_address(&request.extensions), actor: Some(Actor::Member(user.id)) };
-    write(options, origin.into(), "signing in", PeopleEdit::Account(edit(session).into())).await?;
+    write(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into())).await?;
+    if let Some(id) = presented_session(options, request) {
+        // The new session works regardless, and the browser has lost the old one's secret.
+        let ended = options.cluster.write_once(origin.into(), Command::EndConsoleSession { id }).await;
+        _ = ended.inspect_err(|error| tracing::warn!(%error, "failed to close the session that a sign-in replaced"));
+    }
     let browser = accounts::get(&options.cluster.view(), user.id).map(|account| browser_token(options, account));
     let body = Json(json!({"browser": browser, "recoveryCodes": recovery_codes}));
     Ok(with_cookie(body, (COOKIE, &key), SESSION_LIFETIME, options.has_tls, &request.headers))
+}
+
+/// Returns the ID of the session in the request's cookie, which a sign-in replaces.
+fn presented_session(options: &Options, request: &Parts) -> Option<String> {
+    let text = key_in_cookie(&request.headers)?;
+    let (id, secret) = text.strip_prefix(SESSION_PREFIX).and_then(key_parts)?;
+    (options.cluster.view().console_session(id)?.hash == SecretHash::of(secret)).then(|| id.into())
 }

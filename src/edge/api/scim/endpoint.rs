@@ -8,18 +8,15 @@ use crate::rest::body::read_up_to;
 use crate::rest::problem::ApiError;
 use crate::rest::request::peer_address;
 use axum::Router;
-use axum::extract::Request;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::http::{HeaderValue, header};
+use axum::extract::{Path, Request, State};
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::WriteError;
 use quorumscale_scim::schema::{self, Kind};
 use quorumscale_scim::{Error, patch};
-use quorumscale_state::Origin;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::directory::{self, DirectoryEdit, Provision};
-use quorumscale_state::{Done, FeatureEdit, Refused, SecretHash};
+use quorumscale_state::{Done, FeatureEdit, Origin, Refused, SecretHash};
 use serde_json::Value;
 use std::sync::Arc;
 use tokio::sync::Mutex;
@@ -65,6 +62,9 @@ async fn serve(State(endpoint): State<Arc<Endpoint>>, Path(path): Path<String>, 
     let mut response = (status, [(header::CONTENT_TYPE, "application/scim+json")], text).into_response();
     let location = body["meta"]["location"].as_str().and_then(|url| HeaderValue::from_str(url).ok());
     response.headers_mut().extend(location.map(|url| (header::LOCATION, url)));
+    if status == StatusCode::UNAUTHORIZED {
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+    }
     response
 }
 

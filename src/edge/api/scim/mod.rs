@@ -66,6 +66,8 @@ pub struct ScimToken {
     pub token: String,
     /// Empty if no logins are linked to the provisioned users.
     pub issuer: String,
+    /// Why logins will not be linked to the provisioned users.
+    pub warning: Option<String>,
 }
 
 async fn list(ReadState(view): ReadState) -> Json<ScimConnections> {
@@ -125,7 +127,25 @@ async fn connect(
     write
         .commit("connecting SCIM", &format!("{body:?}"), PeopleEdit::Directory(DirectoryEdit::Connect(domain, new)))
         .await?;
-    Ok(Json(ScimToken { url: endpoint::base_url(&options), token: token(&write), issuer }))
+    Ok(Json(ScimToken {
+        url: endpoint::base_url(&options),
+        token: token(&write),
+        warning: issuer_warning(&options, &issuer),
+        issuer,
+    }))
+}
+
+/// Only warns, because an admin may set up provisioning before single sign-on.
+fn issuer_warning(options: &Options, issuer: &str) -> Option<String> {
+    if issuer.is_empty() {
+        return Some("oidc.issuer is not set. If you add single sign-on, create a new token to link its logins".into());
+    }
+    let (main, others) = (setting(options, "oidc.issuer"), setting(options, "oidc.providers"));
+    let others = others.as_object().into_iter().flatten().map(|(_, provider)| &provider["issuer"]);
+    let mut configured = others.chain([&main]).filter_map(|url| url.as_str());
+    (!configured.any(|url| url.trim_end_matches('/') == issuer.trim_end_matches('/'))).then(|| {
+        format!("no identity provider has the issuer {issuer}, so no logins will be linked: check the oidc settings")
+    })
 }
 
 async fn disconnect(

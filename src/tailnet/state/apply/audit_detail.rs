@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 /// Stores the details of this command's entry.
 pub(super) fn store(txn: &mut Transaction, command: &Command, actor: Actor, text: Option<(String, String)>) {
-    let detail = AuditDetail { actor, credential: txn.credential.clone(), text, changes: changes(txn, command) };
+    let credential = txn.credential.as_ref().map(Credential::audited);
+    let detail = AuditDetail { actor, credential, text, changes: changes(txn, command) };
     if detail.credential.is_some() || detail.text.is_some() || !detail.changes.is_empty() {
         txn.put::<AuditDetails>(txn.index(), detail);
     }

@@ -102,6 +102,7 @@ pub(super) fn delete_pre_auth_key(txn: &mut Transaction, id: AuthKeyId) -> Outco
         txn.edit_node(node, |node| node.auth_key = None)?;
     }
     txn.delete::<AuthKeyUses>(&id);
+    txn.delete::<table::AuthKeyCreators>(&id.0);
     txn.delete::<PreAuthKeys>(&id);
     Ok(Done::Nothing)
 }

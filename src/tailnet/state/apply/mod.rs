@@ -116,7 +116,7 @@ fn run_request<C>(
         return Err(Refused::CredentialRevoked);
     }
     txn.caller = Caller::of(proposal.origin.as_ref(), credential);
-    txn.credential = credential.map(Credential::audited);
+    txn.credential = credential.cloned();
     match &proposal.idempotency_key {
         None => txn.attempt(run),
         Some(key) => dedupe::apply_with_idempotency_key(txn, key, fingerprint(), |txn| txn.attempt(run)),
@@ -191,7 +191,7 @@ fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done) -> Outcom
     funnel::protect_ingresses(txn)?;
     // These rules follow the records that were written, so they cover every command.
     if txn.has_feature_format() {
-        people::reconcile(txn);
+        people::reconcile(txn, &proposal.command, &done);
         key_owners::reconcile(txn, &proposal.command, &done)?;
         trash::capture(txn, proposal);
         restoration::reconcile(txn, &proposal.command);

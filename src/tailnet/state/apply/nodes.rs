@@ -186,6 +186,7 @@ pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
     super::login_retry::end(txn, id);
     super::posture::clear(txn, id);
     super::lock_nodes::remove(txn, id);
+    txn.delete::<table::TaggedNodeCreators>(&id);
     txn.delete::<Nodes>(&id);
 }
 

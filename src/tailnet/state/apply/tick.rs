@@ -48,7 +48,7 @@ pub(super) fn tick(txn: &mut Transaction) -> Outcome {
         keys::delete_pre_auth_key(txn, id)?;
     }
     trash::expire(txn);
-    people::access::expire(txn)?;
+    people::expire(txn)?;
     super::posture::expire(txn);
     super::lock::expire_consent(txn);
     let is_due = |invitation: &&Arc<Invitation>| invitation.expires + INVITATION_KEPT <= now;

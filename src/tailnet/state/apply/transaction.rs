@@ -26,8 +26,8 @@ pub(crate) struct Transaction<'a> {
     touched: WriteSet,
     /// Who proposed the command. Only the rules of format 11 and later may depend on it.
     pub caller: Caller,
-    /// The kind of credential behind the command, for its audit entry.
-    pub credential: Option<AuditCredential>,
+    /// The credential of an API caller on the network.
+    pub credential: Option<Credential>,
     /// See [`FeatureCommand::WithOwnedTags`].
     pub owns_requested_tags: bool,
 }

@@ -1,7 +1,7 @@
-//! Time-limited access: requested group memberships, and users' end dates.
+//! Requests for temporary membership in a group.
 
 use super::*;
-use crate::apply::{audit, users};
+use crate::apply::users;
 use std::time::Duration;
 
 /// How long a request waits for a decision.
@@ -23,8 +23,15 @@ pub struct AccessRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestStatus {
     Pending,
-    Active { until: Time },
+    Active {
+        until: Time,
+    },
+    /// The membership ran out. A clock correction can undo this.
+    Expired {
+        at: Time,
+    },
     Rejected,
+    /// The request was withdrawn or revoked, or lapsed without a decision.
     Ended,
 }
 
@@ -57,7 +64,7 @@ impl AccessRequest {
         match self.status {
             RequestStatus::Pending => Some(self.created + PENDING_FOR),
             RequestStatus::Active { until } => Some(until),
-            RequestStatus::Rejected | RequestStatus::Ended => None,
+            RequestStatus::Expired { .. } | RequestStatus::Rejected | RequestStatus::Ended => None,
         }
     }
 }
@@ -79,40 +86,38 @@ impl AccessEdit {
                 let (group, reason, status) = (group.clone(), audit::sanitize(reason), RequestStatus::Pending);
                 add(txn, user, AccessRequest { id: txn.index(), group, reason, duration, created: txn.now(), status })
             }
-            Self::Approve { id, by } => {
-                let (user, request) = request(txn, id)?;
-                if by == Some(user.id) {
-                    return conflict("you cannot approve your own request: ask another admin");
-                }
-                if request.status != RequestStatus::Pending {
-                    return conflict(format!("request {id} is no longer pending"));
-                }
-                users::check_enabled(txn, user.id)?;
-                let until = txn.now() + request.duration;
-                set_status(txn, user.id, id, RequestStatus::Active { until });
-                audited("access.approve", &user, format!("{} until {until}", request.group))
-            }
-            Self::Close { id, by } => {
-                let (user, request) = request(txn, id)?;
-                let (action, status) = match request.status {
-                    RequestStatus::Pending if by != Some(user.id) => ("access.reject", RequestStatus::Rejected),
-                    RequestStatus::Pending | RequestStatus::Active { .. } => ("access.revoke", RequestStatus::Ended),
-                    RequestStatus::Rejected | RequestStatus::Ended => {
-                        return conflict(format!("request {id} is already closed"));
-                    }
-                };
-                set_status(txn, user.id, id, status);
-                audited(action, &user, request.group)
-            }
-            Self::SetEndDate { end: Some(end), .. } if end <= txn.now() => {
-                conflict(format!("{end} is in the past: choose a later time, or disable the user"))
-            }
-            Self::SetEndDate { user, end } => {
-                edit_person(txn, user, |person| person.end = end);
-                audited("user.end_date", &find(txn, user)?, end.map_or("none".into(), |end| end.to_string()))
-            }
+            Self::Approve { id, by } => approve(txn, id, by),
+            Self::Close { id, by } => close(txn, id, by),
+            Self::SetEndDate { user, end } => end_date::set(txn, user, end),
         }
     }
+}
+
+fn approve(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, Refused> {
+    let (user, request) = request(txn, id)?;
+    if by == Some(user.id) {
+        return conflict("you cannot approve your own request: ask another admin");
+    }
+    if request.status != RequestStatus::Pending {
+        return conflict(format!("request {id} is no longer pending"));
+    }
+    users::check_enabled(txn, user.id)?;
+    let until = txn.now() + request.duration;
+    set_status(txn, user.id, id, RequestStatus::Active { until });
+    audited("access.approve", &user, format!("{} until {until}", request.group))
+}
+
+fn close(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, Refused> {
+    let (user, request) = request(txn, id)?;
+    let (action, status) = match request.status {
+        RequestStatus::Pending if by != Some(user.id) => ("access.reject", RequestStatus::Rejected),
+        RequestStatus::Pending | RequestStatus::Active { .. } => ("access.revoke", RequestStatus::Ended),
+        RequestStatus::Expired { .. } | RequestStatus::Rejected | RequestStatus::Ended => {
+            return conflict(format!("request {id} is already closed"));
+        }
+    };
+    set_status(txn, user.id, id, status);
+    audited(action, &user, request.group)
 }
 
 fn add(txn: &mut Transaction, user: UserId, new: AccessRequest) -> Result<Edited, Refused> {
@@ -143,42 +148,36 @@ pub(super) fn granted_groups(state: &State, user: UserId) -> impl Iterator<Item 
     requests.filter(|request| matches!(request.status, RequestStatus::Active { .. })).map(|request| request.group)
 }
 
-pub(super) fn next_end(person: &Person) -> Option<Time> {
-    person.requests.iter().filter_map(AccessRequest::end).chain(person.end).min()
-}
-
-/// Ends everything that is due.
-pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
-    let (now, mut ended) = (txn.now(), Vec::new());
-    let is_due = |end: Option<Time>| end.is_some_and(|end| end <= now);
-    while let Some((_, id)) = txn.indexes.access_end.get_min().filter(|(end, _)| *end <= now).copied() {
-        let (name, Person { requests, end, .. }) = (find(txn, id)?.name, person(txn, id));
-        for request in requests.iter().filter(|request| is_due(request.end())) {
-            set_status(txn, id, request.id, RequestStatus::Ended);
-            ended.extend((request.status != RequestStatus::Pending).then(|| format!("{name} in {}", request.group)));
-        }
-        if is_due(end) {
-            edit_person(txn, id, |person| person.end = None);
-            users::set_disabled(txn, id, true)?;
-            ended.push(name);
-        }
-    }
-    if !ended.is_empty() {
-        audit::record_timer(txn, "access.expire", ended.join(", "));
-    }
-    Ok(())
-}
-
-pub(super) fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time) {
-    let now = txn.now();
-    for user in txn.tables.people.clone().keys() {
-        edit_person(txn, user, |person| {
-            for request in &mut person.requests {
-                request.created = request.created.min(now);
-                if let RequestStatus::Active { until } = &mut request.status {
-                    *until = expiry(*until - request.duration, *until).min(now + request.duration);
-                }
+/// Closes a user's requests that are due, and describes the memberships that have expired.
+pub(super) fn expire(txn: &mut Transaction, user: UserId) -> Result<Vec<String>, Refused> {
+    let (now, name) = (txn.now(), find(txn, user)?.name);
+    let mut expired = Vec::new();
+    edit_person(txn, user, |person| {
+        for request in person.requests.iter_mut().filter(|request| request.end().is_some_and(|end| end <= now)) {
+            if let RequestStatus::Active { until } = request.status {
+                request.status = RequestStatus::Expired { at: until };
+                expired.push(format!("{name} in {}", request.group));
+            } else {
+                request.status = RequestStatus::Ended;
             }
-        });
-    }
+        }
+    });
+    Ok(expired)
+}
+
+pub(super) fn rewind(txn: &mut Transaction, user: UserId, expiry: Rewind) {
+    let now = txn.now();
+    edit_person(txn, user, |person| {
+        for request in &mut person.requests {
+            let duration = request.duration;
+            let corrected = |end: Time| expiry(end - duration, end).min(now + duration);
+            request.created = request.created.min(now);
+            request.status = match request.status {
+                RequestStatus::Active { until } => RequestStatus::Active { until: corrected(until) },
+                RequestStatus::Expired { at } if now < corrected(at) => RequestStatus::Active { until: corrected(at) },
+                RequestStatus::Expired { at } => RequestStatus::Expired { at: corrected(at) },
+                other => other,
+            };
+        }
+    });
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 /// How long one code of an authenticator app is valid.
 pub const TOTP_PERIOD: Duration = Duration::from_secs(30);
+pub const CHALLENGE_LIFETIME: Duration = Duration::from_secs(5 * 60);
 const MAX_PASSKEYS: usize = 20;
 const MAX_USED_CHALLENGES: usize = 50;
 
@@ -42,14 +43,14 @@ pub struct Passkey {
     pub created: Time,
 }
 
-/// A WebAuthn challenge. It is stored only after it has been used, so strangers cannot fill the state.
+/// A WebAuthn challenge. It is stored only after it has been used, so unauthenticated clients cannot fill the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Challenge {
     pub nonce: u64,
     pub expires: Time,
 }
 
-/// What a replica has verified.
+/// The credentials that a replica has verified.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Proof {
     Password { stored: SecretHash, factor: SecondFactor, buckets: Vec<throttle::Bucket> },
@@ -150,10 +151,13 @@ impl AccountEdit {
 impl Account {
     fn consume_challenge(&mut self, challenge: Challenge, now: Time) -> Result<(), Refused> {
         self.used_challenges.retain(|used| now < used.expires);
-        if challenge.expires <= now || self.used_challenges.contains(&challenge) {
+        // A challenge from further in the future was issued while the clock was wrong.
+        let is_current =
+            |challenge: &Challenge| now < challenge.expires && challenge.expires <= now + CHALLENGE_LIFETIME * 2;
+        if !is_current(&challenge) || self.used_challenges.contains(&challenge) {
             return conflict("this passkey request has expired or was already used: try again");
         }
-        if self.used_challenges.len() == MAX_USED_CHALLENGES {
+        if self.used_challenges.iter().filter(|used| is_current(used)).count() >= MAX_USED_CHALLENGES {
             return conflict("this account has used passkeys too often: try again in five minutes");
         }
         self.used_challenges.push(challenge);

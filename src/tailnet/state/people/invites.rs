@@ -15,6 +15,7 @@ pub struct Invite {
     /// Encrypted rather than hashed, because Tailscale's API lists and resends links.
     pub secret: String,
     pub user: UserId,
+    /// The invitation is revoked when this user is disabled or stops being an admin.
     pub inviter: Option<UserId>,
     pub created: Time,
     pub expires: Time,
@@ -46,7 +47,7 @@ pub enum InviteEdit {
 
 impl Invite {
     fn is_valid(&self, state: &State, now: Time) -> bool {
-        now < self.expires && self.inviter.is_none_or(|inviter| state.active_role(inviter) == Some(Role::Admin))
+        now < self.expires && self.inviter.is_none_or(|inviter| state.active_role(inviter).is_some())
     }
 }
 
@@ -60,7 +61,8 @@ pub fn get<'s>(state: &'s State, id: &str, now: Time) -> Result<&'s Invite, Refu
     invite.map(AsRef::as_ref).ok_or_else(|| Refused::Missing(GONE.into()))
 }
 
-pub const GONE: &str = "this invitation has expired, or was used or revoked: ask an admin for a new one";
+pub const GONE: &str =
+    "this invitation has expired, or was used or revoked: sign in if you accepted it, or ask an admin for a new one";
 
 impl InviteEdit {
     pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
@@ -69,7 +71,10 @@ impl InviteEdit {
                 revoke_where(txn, |state, invite| !invite.is_valid(state, state.clock()));
                 let names = invites.iter().map(|new| create(txn, *inviter, new)).collect::<Result<Vec<_>, _>>()?;
                 if invites.iter().any(|new| get(txn, &new.id, txn.now()).is_err()) {
-                    return conflict("invite each person once, and without giving up your own admin role");
+                    return conflict("the list names a person twice: invite each person once");
+                }
+                if inviter.is_some_and(|inviter| has_lost_admin_role(txn, inviter)) {
+                    return conflict("an invitation cannot remove your own admin role: omit the role");
                 }
                 let action = if invites.iter().any(|new| new.resets) { "account.reset" } else { "user.invite" };
                 Ok(Edited::audited(Done::Nothing, action, names.join(", "), ""))
@@ -90,24 +95,55 @@ impl InviteEdit {
     }
 }
 
+/// Stores an invitation, and returns the name of its user.
 fn create(txn: &mut Transaction, inviter: Option<UserId>, new: &NewInvite) -> Result<String, Refused> {
-    let named = |state: &State| {
-        let user = state.user_by_name(&new.name).or_else(|| state.users().find(|user| user.has_label(&new.name)));
-        user.map(|user| User::clone(user)).ok_or(Refused::UserNotFound)
-    };
-    if named(txn).is_err() && !new.resets {
-        users::create(txn, &new.name, "", "", "")?;
-    }
-    let mut user = named(txn)?;
-    let (id, name) = (user.id, user.name.clone());
-    users::check_enabled(txn, id)?;
+    let User { id: user, name, .. } = find_or_create_user(txn, new)?;
+    users::check_enabled(txn, user)?;
     if new.resets {
-        accounts::delete(txn, id);
-    } else if accounts::get(txn, id).is_some() {
+        accounts::delete(txn, user);
+    } else if accounts::get(txn, user).is_some() {
         return conflict(format!(
             "{name} already has an account: to replace it, run \"quorumscale users reset {name}\""
         ));
     }
+    update_user(txn, user, new)?;
+    revoke_where(txn, |_, invite| invite.user == user);
+    if txn.tables.user_invites.len() >= MAX_INVITES {
+        return conflict(format!("there can be at most {MAX_INVITES} open invitations: revoke some first"));
+    }
+    let NewInvite { id, secret, .. } = new.clone();
+    let (created, expires) = (txn.now(), txn.now() + LIFETIME);
+    txn.put::<UserInvites>(id.clone(), Invite { id, secret, user, inviter, created, expires, emailed: None });
+    Ok(name)
+}
+
+fn find_or_create_user(txn: &mut Transaction, new: &NewInvite) -> Result<User, Refused> {
+    let labeled = || {
+        let candidates = txn.users().filter(|user| user.has_label(&new.name));
+        candidates.min_by_key(|user| accounts::get(txn, user.id).is_none())
+    };
+    let Some(user) = txn.user_by_name(&new.name).or_else(labeled).map(|user| User::clone(user)) else {
+        if new.resets {
+            return Err(Refused::UserNotFound);
+        }
+        users::create(txn, &new.name, "", "", "")?;
+        return txn.user_by_name(&new.name).map(|user| User::clone(user)).ok_or(Refused::UserNotFound);
+    };
+    // People often choose their own name at a provider, so this may be someone else than the admin has in mind.
+    let is_addressed = [&new.name, &new.email].iter().any(|text| text.eq_ignore_ascii_case(&user.email));
+    if !user.provider_id.is_empty() && !is_addressed && !new.resets {
+        return conflict(format!(
+            "{} is a user from an identity provider: invite {} if you mean that user, or choose another name",
+            user.name, user.email
+        ));
+    }
+    Ok(user)
+}
+
+/// Sets the role and email address that an invitation specifies.
+fn update_user(txn: &mut Transaction, id: UserId, new: &NewInvite) -> Result<(), Refused> {
+    let before = find(txn, id)?;
+    let mut user = before.clone();
     user.access.role = new.role.unwrap_or(user.access.role);
     if !new.email.is_empty() && !new.email.eq_ignore_ascii_case(&user.email) {
         if let Some(other) = txn.users().find(|other| other.id != id && other.has_label(&new.email)) {
@@ -115,21 +151,15 @@ fn create(txn: &mut Transaction, inviter: Option<UserId>, new: &NewInvite) -> Re
         }
         user.email = new.email.clone();
     }
-    if !user.provider_id.is_empty() && user != named(txn)? {
-        return conflict(format!("{name} gets their role and email address from an identity provider: omit both"));
+    if !user.provider_id.is_empty() && user != before {
+        return conflict(format!(
+            "{} gets their role and email address from an identity provider: omit both",
+            user.name
+        ));
     }
     txn.put::<Users>(id, user);
     console::end_invalid(txn);
-    revoke_where(txn, |_, invite| invite.user == id);
-    if txn.tables.user_invites.len() >= MAX_INVITES {
-        return conflict(format!("there can be at most {MAX_INVITES} open invitations: revoke some first"));
-    }
-    let (created, expires, secret) = (txn.now(), txn.now() + LIFETIME, new.secret.clone());
-    txn.put::<UserInvites>(
-        new.id.clone(),
-        Invite { id: new.id.clone(), secret, user: id, inviter, created, expires, emailed: None },
-    );
-    Ok(name)
+    Ok(())
 }
 
 pub(super) fn consume(txn: &mut Transaction, id: &str) -> Result<UserId, Refused> {
@@ -143,6 +173,10 @@ pub(super) fn revoke_all(txn: &mut Transaction, user: UserId) {
     revoke_where(txn, |_, invite| invite.user == user || invite.inviter == Some(user));
 }
 
+pub(super) fn revoke_from(txn: &mut Transaction, inviter: UserId) {
+    revoke_where(txn, |_, invite| invite.inviter == Some(inviter));
+}
+
 fn revoke_where(txn: &mut Transaction, matches: impl Fn(&State, &Invite) -> bool) {
     for (id, invite) in txn.tables.user_invites.clone().iter() {
         if matches(txn, invite) {
@@ -151,7 +185,7 @@ fn revoke_where(txn: &mut Transaction, matches: impl Fn(&State, &Invite) -> bool
     }
 }
 
-pub(super) fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time) {
+pub(super) fn rewind(txn: &mut Transaction, expiry: Rewind) {
     for (id, invite) in txn.tables.user_invites.clone().iter() {
         let (created, expires) = (invite.created.min(txn.now()), expiry(invite.created, invite.expires));
         let emailed = invite.emailed.map(|time| time.min(txn.now()));

@@ -9,8 +9,9 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
     let (source, mut target) = (find(txn, from)?, find(txn, into)?);
     check(txn, &source, &target)?;
     for asset in offboarding::assets(txn, &source) {
-        asset.id.transfer(txn, &target)?;
+        asset.id.transfer(txn, from, &target)?;
     }
+    creators::reassign_nodes(txn, from, into);
     if let Some(account) = accounts::get(txn, from).cloned() {
         txn.put::<Accounts>(into, account);
         invites::revoke_all(txn, into);
@@ -22,7 +23,7 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
     users::delete(txn, from)?;
     let gains_provider = !source.provider_id.is_empty();
     if gains_provider {
-        target = User { id: into, name: target.name, created: target.created, ..source.clone() };
+        target = User { id: into, name: target.name, created: target.created, suspended: false, ..source.clone() };
     } else if target.email.is_empty() && target.provider_id.is_empty() {
         target.email = source.email;
     }
@@ -49,7 +50,11 @@ fn check(state: &State, source: &User, target: &User) -> Result<(), Refused> {
     } else if both(&|user| accounts::get(state, user.id).is_some()) {
         "have a built-in account: reset one of them first"
     } else {
-        return users::check_enabled(state, source.id).and(users::check_enabled(state, target.id));
+        // An admin who recognizes a new user as an existing one has no need to approve them first.
+        if !person(state, source.id).needs_approval {
+            users::check_enabled(state, source.id)?;
+        }
+        return users::check_enabled(state, target.id);
     };
     conflict(format!("both {} and {} {problem}", source.name, target.name))
 }

@@ -2,26 +2,32 @@
 
 pub mod access;
 pub mod accounts;
+pub mod creators;
 pub mod directory;
+pub mod end_date;
 pub mod invites;
 pub mod offboarding;
 pub mod throttle;
 
 mod merge;
+#[cfg(test)]
+mod tests;
 
-use crate::apply::{Edited, Transaction, alerts};
+use crate::apply::{Edited, Transaction, alerts, audit};
 use crate::index::Indexes;
 use crate::table::{Accounts, People, UserApproval, Users};
 use crate::*;
 use serde::{Deserialize, Serialize};
 
-/// What the released [`User`] has no fields for.
+/// The properties of a user that the released [`User`] type has no fields for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
     /// Oldest first.
     pub requests: Vec<access::AccessRequest>,
     /// When the user will be disabled.
     pub end: Option<Time>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passed_end: Option<end_date::PassedEnd>,
     /// The user is disabled until an admin enables them for the first time.
     pub needs_approval: bool,
     /// The user existed before they were linked to an identity provider, so policies use their earlier name.
@@ -124,40 +130,85 @@ fn alert(txn: &mut Transaction, kind: AlertKind, user: &User) {
     alerts::publish(txn, &Alert::new(txn.now(), kind, &[("user", &user.name)]));
 }
 
-/// Follows the users that a command has changed.
-pub(crate) fn reconcile(txn: &mut Transaction) {
-    for id in txn.touched_users() {
-        let Ok(user) = find(txn, id) else {
-            invites::revoke_all(txn, id);
-            directory::forget(txn, id);
-            txn.delete::<Accounts>(&id);
-            txn.delete::<People>(&id);
-            continue;
-        };
-        if let Some(before) = txn.record_before::<Users>(&id).filter(|before| before.name != user.name) {
-            offboarding::move_webhooks(txn, &before.name, &user.name);
-        }
-        if user.is_disabled() {
-            invites::revoke_all(txn, id);
-        } else if person(txn, id).needs_approval {
-            edit_person(txn, id, |person| person.needs_approval = false);
-            alert(txn, AlertKind::UserApproved, &user);
-        }
-        update_groups(txn, id);
+/// Updates the records that depend on what a command has changed.
+pub(crate) fn reconcile(txn: &mut Transaction, command: &Command, done: &Done) {
+    creators::record(txn, command, done);
+    // This changes no record if the user is already disabled, but the admin's decision must outlast the first cause.
+    if let Command::SetUserDisabled { user, .. } = command {
+        directory::keep_disabled(txn, *user);
+        end_date::keep_disabled(txn, *user);
     }
+    for id in txn.touched_users() {
+        match find(txn, id) {
+            Ok(user) => follow_user(txn, &user),
+            Err(_) => forget_user(txn, id),
+        }
+    }
+}
+
+fn follow_user(txn: &mut Transaction, user: &User) {
+    let id = user.id;
+    if let Some(before) = txn.record_before::<Users>(&id).filter(|before| before.name != user.name) {
+        offboarding::move_webhooks(txn, &before, &user.name);
+    }
+    if has_lost_admin_role(txn, id) {
+        invites::revoke_from(txn, id);
+    }
+    if user.is_disabled() {
+        invites::revoke_all(txn, id);
+    } else if person(txn, id).needs_approval {
+        edit_person(txn, id, |person| person.needs_approval = false);
+        alert(txn, AlertKind::UserApproved, user);
+    }
+    update_groups(txn, id);
+}
+
+fn forget_user(txn: &mut Transaction, id: UserId) {
+    invites::revoke_all(txn, id);
+    directory::forget(txn, id);
+    txn.delete::<Accounts>(&id);
+    txn.delete::<People>(&id);
+}
+
+fn has_lost_admin_role(txn: &Transaction, id: UserId) -> bool {
+    let is_admin = |user: &User| user.access.role == Role::Admin;
+    txn.record_before::<Users>(&id).is_some_and(|user| is_admin(&user))
+        && !txn.user(id).is_some_and(|user| is_admin(user))
 }
 
 pub(crate) fn reindex(ix: &mut Indexes, user: &UserId, old: Option<&Person>, new: Option<&Person>) {
-    let due = |person: Option<&Person>| Some((access::next_end(person?)?, *user));
-    if let Some(old) = due(old) {
+    let due = |person: &Person| {
+        let ends = person.requests.iter().filter_map(access::AccessRequest::end).chain(person.end);
+        ends.min().map(|end| (end, *user))
+    };
+    if let Some(old) = old.and_then(due) {
         ix.access_end.remove(&old);
     }
-    ix.access_end.extend(due(new));
+    ix.access_end.extend(new.and_then(due));
 }
 
-/// Adjusts stored times after cluster time was moved back. `expiry` maps a time of issue and an expiry.
+/// Expires the access requests and end dates that are due.
+pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
+    let mut expired = Vec::new();
+    while let Some((_, user)) = txn.indexes.access_end.get_min().filter(|(end, _)| *end <= txn.now()).copied() {
+        expired.extend(access::expire(txn, user)?);
+        expired.extend(end_date::expire(txn, user)?);
+    }
+    if !expired.is_empty() {
+        audit::record_timer(txn, "access.expire", expired.join(", "));
+    }
+    Ok(())
+}
+
+/// Maps a time of issue and an expiry to the expiry after a clock correction.
+type Rewind<'a> = &'a dyn Fn(Time, Time) -> Time;
+
+/// Adjusts stored times after cluster time was moved back.
 pub(crate) fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time) {
-    access::rewind(txn, expiry);
+    for user in txn.tables.people.clone().keys() {
+        access::rewind(txn, user, expiry);
+        end_date::rewind(txn, user, expiry);
+    }
     invites::rewind(txn, expiry);
     accounts::rewind(txn);
     throttle::clear(txn);

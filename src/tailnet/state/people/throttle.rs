@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::table::SignInBuckets;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// Names and addresses are hashed into this many slots of each kind, which bounds the table.
@@ -15,6 +16,18 @@ pub enum BucketKind {
     Name,
     /// Replaces the other kinds for a browser that has signed in to the account before.
     KnownBrowser,
+    /// Replaces [`Self::Name`] while that is full.
+    NameReserve,
+    /// One network's share of the reserves. It is so small that keeping a reserve full takes 360 networks.
+    NetworkReserve,
+}
+
+/// The source and target of a password attempt.
+pub struct Attempt<'a> {
+    pub name: &'a str,
+    pub address: IpAddr,
+    /// The token of a browser that has signed in to this account, if it is valid.
+    pub known_browser: Option<&'a str>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,12 +42,17 @@ impl Bucket {
         Self { kind, slot: u64::from(u16::from_be_bytes([hash[0], hash[1]])) % SLOTS }
     }
 
+    pub fn kind(self) -> BucketKind {
+        self.kind
+    }
+
     /// Returns the number of attempts in a burst, and the time in which one drains.
     fn rate(self) -> (u32, Duration) {
         match self.kind {
             BucketKind::Address => (100, Duration::from_secs(6)),
             BucketKind::NameAndAddress | BucketKind::KnownBrowser => (10, Duration::from_secs(300)),
-            BucketKind::Name => (40, Duration::from_secs(60)),
+            BucketKind::Name | BucketKind::NameReserve => (40, Duration::from_secs(60)),
+            BucketKind::NetworkReserve => (6, Duration::from_secs(6 * 60 * 60)),
         }
     }
 
@@ -47,8 +65,35 @@ impl Bucket {
     }
 }
 
+impl Attempt<'_> {
+    /// Returns the first set of buckets that has room, or else the time until one has. `hash` must be keyed.
+    pub fn buckets(&self, state: &State, now: Time, hash: impl Fn(&str) -> [u8; 32]) -> Result<Vec<Bucket>, Duration> {
+        let bucket = |kind, key: &str| Bucket::new(kind, hash(key));
+        let (name, source) = (self.name.trim().to_ascii_lowercase(), login_source(self.address).to_string());
+        let address = bucket(BucketKind::Address, &source);
+        let pair = bucket(BucketKind::NameAndAddress, &format!("{source} {name}"));
+        let share = bucket(BucketKind::NetworkReserve, &network(self.address).to_string());
+        let known = self.known_browser.map(|token| vec![bucket(BucketKind::KnownBrowser, token)]);
+        let regular = vec![address, pair, bucket(BucketKind::Name, &name)];
+        let reserve = vec![address, pair, bucket(BucketKind::NameReserve, &name), share];
+        let best = known.into_iter().chain([regular, reserve]).map(|buckets| (wait(state, &buckets, now), buckets));
+        match best.min_by_key(|(wait, _)| *wait).unwrap_or_default() {
+            (Duration::ZERO, buckets) => Ok(buckets),
+            (wait, _) => Err(wait),
+        }
+    }
+}
+
+/// Groups IPv6 addresses by /48, which is the most that one customer of an ISP usually has.
+fn network(address: IpAddr) -> IpAddr {
+    match address {
+        IpAddr::V4(_) => address,
+        IpAddr::V6(v6) => IpAddr::V6((v6.to_bits() >> 80 << 80).into()),
+    }
+}
+
 /// Returns the time until the next attempt is allowed.
-pub fn wait(state: &State, buckets: &[Bucket], now: Time) -> Duration {
+fn wait(state: &State, buckets: &[Bucket], now: Time) -> Duration {
     let of_bucket = |bucket: &Bucket| {
         let (burst, interval) = bucket.rate();
         bucket.level(state, now).saturating_sub(interval * (burst - 1))

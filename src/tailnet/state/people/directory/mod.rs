@@ -1,13 +1,17 @@
 //! The users and groups that identity providers provision through SCIM.
 
+mod group_edits;
+mod logins;
+mod user_edits;
+
+pub(crate) use logins::link;
+pub(super) use user_edits::{forget, keep_disabled, reassign};
+
 use super::*;
-use crate::apply::users;
 use crate::table::{Directories, DirectoryGroups, DirectoryUsers};
 use std::collections::BTreeSet;
 
 const MAX_DIRECTORIES: usize = 10;
-const MAX_GROUPS: usize = 2000;
-const MAX_USERS: usize = 50_000;
 
 /// A SCIM client, stored under the domain in the names of its groups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,30 +134,6 @@ pub(super) fn groups_of(state: &State, id: UserId) -> impl Iterator<Item = Strin
     user(state, id).into_iter().flat_map(of_user)
 }
 
-impl Directory {
-    /// Returns true if a login's provider ID and email address belong to this user.
-    fn links(&self, user: &DirectoryUser, provider_id: &str, email: &str) -> bool {
-        let rest = provider_id.strip_prefix(self.issuer.trim_end_matches('/')).filter(|_| !self.issuer.is_empty());
-        // Another slash could be part of a longer issuer.
-        let subject = rest.and_then(|rest| rest.strip_prefix('/')).filter(|subject| !subject.contains('/'));
-        subject.is_some_and(|subject| match self.link_by {
-            LinkBy::Email => !email.is_empty() && email.eq_ignore_ascii_case(&user.content.profile.email),
-            LinkBy::ExternalId => subject == user.external_id,
-        })
-    }
-}
-
-/// Finds the provisioned user for a first login.
-pub(crate) fn link(txn: &mut Transaction, login: &ProviderUser) -> Option<UserId> {
-    let email = login.email.as_deref().unwrap_or_default();
-    let is_unlinked = |id: UserId| txn.user(id).is_some_and(|user| user.provider_id.is_empty());
-    let (id, _) = all(txn).find_map(|(domain, directory)| {
-        users(txn, domain).find(|(id, user)| directory.links(user, &login.provider_id, email) && is_unlinked(*id))
-    })?;
-    edit_person(txn, id, |person| person.keeps_name = true);
-    Some(id)
-}
-
 impl DirectoryEdit {
     pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
@@ -189,19 +169,10 @@ impl DirectoryEdit {
 impl Provision {
     fn apply(&self, txn: &mut Transaction, domain: &str) -> Result<Edited, Refused> {
         match self {
-            Self::PutUser(revision, profile) => put_user(txn, domain, revision, profile),
-            Self::PutGroup(revision, members) => put_group(txn, domain, revision, members),
-            Self::DeleteUser(id) => {
-                let user = find(txn, users(txn, domain).find(|(_, user)| user.id == *id).ok_or(Refused::Stale)?.0)?;
-                users::delete_with_nodes(txn, user.id)?;
-                audited("user.delete", &user, "")
-            }
-            Self::DeleteGroup(id) => {
-                let group = groups(txn, domain).find(|group| group.id == *id).ok_or(Refused::Stale)?.clone();
-                txn.delete::<DirectoryGroups>(id);
-                update_members(txn, domain, &group.content);
-                Ok(Edited::audited(Done::Nothing, "scim.delete", group.policy_name(), ""))
-            }
+            Self::PutUser(revision, profile) => user_edits::put(txn, domain, revision, profile),
+            Self::PutGroup(revision, members) => group_edits::put(txn, domain, revision, members),
+            Self::DeleteUser(id) => user_edits::delete(txn, domain, *id),
+            Self::DeleteGroup(id) => group_edits::delete(txn, domain, *id),
         }
     }
 }
@@ -220,9 +191,7 @@ impl Revision {
         for other in existing {
             if replaces == Some((other.id, other.version)) {
                 created = Some(other.created);
-            } else if other.id != id
-                && other.name.chars().flat_map(char::to_lowercase).eq(name.chars().flat_map(char::to_lowercase))
-            {
+            } else if other.id != id && is_same_name(&other.name, &name) {
                 return conflict(format!("{name:?} already exists, with the ID {}", other.id));
             }
         }
@@ -241,104 +210,16 @@ impl Revision {
     }
 }
 
-fn put_user(txn: &mut Transaction, domain: &str, revision: &Revision, profile: &Profile) -> Result<Edited, Refused> {
-    let content = Provisioned { profile: profile.clone(), was_disabled_here: false };
-    let mut record = revision.check(txn, domain, users(txn, domain).map(|(_, user)| user), content)?;
-    let old = users(txn, domain).find(|(_, old)| old.id == record.id).map(|(id, old)| (id, old.clone()));
-    let id = match &old {
-        Some((id, _)) => *id,
-        None => adopt_or_create(txn, &record)?,
-    };
-    let mut user = find(txn, id)?;
-    // After the first login, the provider's claims determine the profile. A conflict must not block a deactivation.
-    if user.provider_id.is_empty() {
-        let is_free = |label: &str| txn.users().all(|other| other.id == id || !other.has_label(label));
-        let is_renamed = old.as_ref().is_some_and(|(_, old)| old.name == user.name);
-        if is_renamed && is_free(&record.name) && users::validate(&record.name).is_ok() {
-            user.name = record.name.clone();
-        }
-        user.email = if is_free(&profile.email) { profile.email.clone() } else { String::new() };
-        // An admin has to recognize a user with a numbered name.
-        let needs_label = profile.display_name.is_empty() && user.name != record.name;
-        user.display_name = if needs_label { &record.name } else { &profile.display_name }.clone();
-        txn.put::<Users>(id, user.clone());
-    }
-    let was_disabled_here = old.is_some_and(|(_, old)| old.content.was_disabled_here);
-    record.content.was_disabled_here = !profile.is_active && (was_disabled_here || !user.suspended);
-    if !profile.is_active || was_disabled_here {
-        users::set_disabled(txn, id, !profile.is_active)?;
-    }
-    let done = Done::Changes(vec![record.id.to_string()]);
-    txn.put::<DirectoryUsers>(id, record);
-    Ok(Edited::audited(done, "scim.update", user.name, if profile.is_active { "active" } else { "inactive" }))
+fn is_same_name(a: &str, b: &str) -> bool {
+    a.chars().flat_map(char::to_lowercase).eq(b.chars().flat_map(char::to_lowercase))
 }
 
-/// Returns the user who has already logged in with this identity, or else a new one. A name is never enough.
-fn adopt_or_create(txn: &mut Transaction, record: &DirectoryUser) -> Result<UserId, Refused> {
-    if txn.tables.directory_users.len() >= MAX_USERS {
-        return conflict(format!("at most {MAX_USERS} users can be provisioned"));
-    }
-    let directory = txn.tables.directories.get(&record.domain).ok_or(Refused::CredentialRevoked)?;
-    let is_same =
-        |other: &User| directory.links(record, &other.provider_id, &other.email) && user(txn, other.id).is_none();
-    if let Some(user) = txn.users().find(|other| is_same(other)) {
-        return Ok(user.id);
-    }
-    // The numbered name leaves it to an admin to merge the two.
-    let is_usable = users::validate(&record.name).is_ok() && !txn.users().any(|other| other.has_label(&record.name));
-    let name = if is_usable { record.name.clone() } else { format!("scim-{}", record.id) };
-    users::create(txn, &name, "", "", "")?;
-    Ok(txn.user_by_name(&name).ok_or(Refused::UserNotFound)?.id)
-}
-
-fn put_group(
-    txn: &mut Transaction,
-    domain: &str,
-    revision: &Revision,
-    members: &BTreeSet<u64>,
-) -> Result<Edited, Refused> {
-    let group = revision.check(txn, domain, groups(txn, domain), members.clone())?;
-    let changed = match txn.tables.directory_groups.get(&group.id) {
-        Some(old) if old.name == group.name => &old.content ^ members,
-        Some(old) => &old.content | members,
-        None if txn.tables.directory_groups.len() < MAX_GROUPS => members.clone(),
-        None => return conflict(format!("at most {MAX_GROUPS} groups can be provisioned")),
-    };
-    let done = Done::Changes(vec![group.id.to_string()]);
-    let edited = Edited::audited(done, "scim.update", group.policy_name(), format!("members: {}", members.len()));
-    txn.put::<DirectoryGroups>(group.id, group);
-    update_members(txn, domain, &changed);
-    Ok(edited)
-}
-
-fn update_members(txn: &mut Transaction, domain: &str, members: &BTreeSet<u64>) {
-    let ids: Vec<_> = users(txn, domain).filter(|(_, user)| members.contains(&user.id)).map(|(id, _)| id).collect();
-    ids.into_iter().for_each(|id| update_groups(txn, id));
-}
-
-/// Handles a deleted user.
-pub(super) fn forget(txn: &mut Transaction, id: UserId) {
-    let Some(record) = user(txn, id).cloned() else { return };
-    txn.delete::<DirectoryUsers>(&id);
-    for mut group in
-        groups(txn, &record.domain).filter(|group| group.content.contains(&record.id)).cloned().collect::<Vec<_>>()
-    {
-        group.content.remove(&record.id);
-        txn.put::<DirectoryGroups>(group.id, Resource { version: txn.index(), ..group });
-    }
-}
-
-pub(super) fn reassign(txn: &mut Transaction, from: UserId, to: UserId) {
-    if let Some(record) = user(txn, from).cloned() {
-        txn.delete::<DirectoryUsers>(&from);
-        txn.put::<DirectoryUsers>(to, record);
-    }
-}
-
-/// Prevents the client from enabling a user.
-pub(super) fn keep_disabled(txn: &mut Transaction, id: UserId) {
-    if let Some(mut record) = user(txn, id).cloned() {
-        record.content.was_disabled_here = false;
-        txn.put::<DirectoryUsers>(id, record);
-    }
+/// Returns a resource's ID to the client. Clients resend unchanged resources regularly, and auditing those requests would
+/// evict the entries that matter.
+fn stored(id: u64, subject: &str, change: Option<String>) -> Result<Edited, Refused> {
+    let done = Done::Changes(vec![id.to_string()]);
+    Ok(match change {
+        Some(change) => Edited::audited(done, "scim.update", subject, change),
+        None => Edited { done, audit: None },
+    })
 }

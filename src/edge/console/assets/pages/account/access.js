@@ -79,7 +79,7 @@ export function ownRequests(app) {
     const rows = all.requests.map((item) => [
       cell(item.group, item.reason),
       state(item),
-      item.endsAt && action("Withdraw", "DELETE", `/account/access/${item.id}`),
+      item.endsAt && action(item.status === "active" ? "End now" : "Withdraw", "DELETE", `/account/access/${item.id}`),
     ]);
     const actions = all.requestableGroups.length > 0 && writeButton("Request access", () => ask(all));
     return (

@@ -15,7 +15,7 @@ import { ownRequests } from "./access.js";
 import { CODE, PASSWORD, enroll } from "./enroll.js";
 import { getOptional } from "./optional.js";
 import { createPasskey, hasPasskeys, usePasskey } from "./passkeys.js";
-import { NAME, signInAgain } from "./signin.js";
+import { NAME, rememberBrowser, signInAgain } from "./signin.js";
 
 /** @typedef {import("./types").Account} Account */
 /** @typedef {import("./types").AccountRules} AccountRules */
@@ -23,7 +23,7 @@ import { NAME, signInAgain } from "./signin.js";
 /** @type {(label: string, action: () => Promise<unknown>) => HTMLElement} */
 const small = (label, action) => writeButton(label, () => action().then(resync), { class: "small" });
 /** @type {import("./types").Submit} */
-const add = (values) => request("POST", "/account/methods", values);
+const add = (values) => request("POST", "/account/methods", values).then(rememberBrowser);
 
 /** @type {import("../../types").Page} */
 export default async function accountPage(app) {

@@ -21,7 +21,15 @@ export const NAME = { name: "name", label: "User name or email", autocomplete: "
  * @param {Values} body
  */
 async function send(step, body) {
-  const result = await request("POST", `/console/account/${step}`, body);
+  return rememberBrowser(await request("POST", `/console/account/${step}`, body));
+}
+
+/**
+ * Stores the token in a response, and returns the response.
+ * @template {{ browser?: string }} T
+ * @param {T} result
+ */
+export function rememberBrowser(result) {
   if (result.browser) localStorage.setItem(BROWSER, result.browser);
   return result;
 }

@@ -1,6 +1,6 @@
 // Changes a user's groups by editing the policy.
 
-import { request } from "../../core/api.js";
+import { get, request } from "../../core/api.js";
 import { form } from "../../ui/form.js";
 import { notify } from "../../ui/toast.js";
 import { activePolicy } from "../policy/active.js";
@@ -17,7 +17,10 @@ export async function editGroups(user) {
   const token = (user.provider && user.email) || (user.name.includes("@") ? user.name : `${user.name}@`);
   const aliases = [user.name, `${user.name}@`, user.email].map((alias) => alias.toLowerCase());
   const isUser = (/** @type {string} */ name) => aliases.includes(name.toLowerCase());
-  const current = Object.keys(groups).filter((group) => groups[group]?.some(isUser));
+  // Two users can share a name, and only the server can tell which of them an entry refers to.
+  /** @type {import("./types").UserPage} */
+  const { users } = await get(`/user/search?id=${user.id}`);
+  const current = Object.keys(groups).filter((group) => groups[group]?.some(isUser) && users[0]?.groups?.includes(group));
   const field = {
     name: "groups",
     label: "Groups",

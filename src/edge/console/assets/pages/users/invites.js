@@ -13,7 +13,7 @@ import { cell, pagedTable } from "../../ui/table.js";
 import { getOptional } from "../account/optional.js";
 import { ROLES } from "./actions.js";
 
-/** @typedef {{ id: string, user: string, email: string, url: string, expiresAt: string, emailedAt?: string, emailError?: string }} Invite */
+/** @typedef {{ id: string, user: string, email: string, url: string, expiresAt: string, emailedAt?: string, emailError?: string, isExistingUser: boolean }} Invite */
 
 const NAME = {
   name: "name",
@@ -24,7 +24,7 @@ const NAME = {
 const EMAIL = { name: "email", label: "Email address", type: "email", placeholder: "Optional" };
 
 /** @param {Invite} invite */
-function showLink({ user, email, url, expiresAt, emailError }, wasEmailed = false) {
+function showLink({ user, email, url, expiresAt, emailError, isExistingUser }, wasEmailed = false) {
   resync();
   return dialog(`Invitation for ${user}`, (close) => [
     emailError && callout("warn", "The email was not sent", emailError),
@@ -35,6 +35,7 @@ function showLink({ user, email, url, expiresAt, emailError }, wasEmailed = fals
       " It works once, until ",
       date(expiresAt),
       ".",
+      isExistingUser && ` Anyone who opens it can sign in as the existing user ${user}.`,
     ),
     copyable(url),
     h("div", { class: "actions" }, button("Done", close, { class: "main" })),
@@ -62,11 +63,12 @@ export async function inviteUser() {
  * @param {import("../../types").User} user
  * @param {boolean} reset
  */
-export async function inviteAgain({ name }, reset) {
+export async function inviteAgain({ name, email, provider }, reset) {
   const text =
     "Their passkeys, password and sessions are deleted, and you get a new invitation link. Their machines stay connected.";
   if (reset && !(await confirm({ title: `Reset the account of ${name}?`, text, action: "Reset" }))) return;
-  await showNewLink(await request("POST", "/invites", { name, reset }));
+  // A name that two users share refers to the local one.
+  await showNewLink(await request("POST", "/invites", { name: (provider && email) || name, reset }));
 }
 
 /** Offers an account to an admin who signed in with a link or an API key. */

@@ -8,6 +8,7 @@ import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 
 /** @typedef {import("../../types").User} User */
+/** @typedef {{ id: string, name: string }} Asset */
 
 /** @type {Record<string, string>} */
 const KINDS = {
@@ -16,8 +17,8 @@ const KINDS = {
   "api-key": "API key",
   webhook: "Webhook",
   "scim-token": "SCIM token for",
+  invitation: "Invitation for",
 };
-const CHOICES = ["Revoke", "Transfer"];
 
 /**
  * Returns a field that selects another active user.
@@ -37,32 +38,40 @@ async function otherUser(user, label) {
 
 /** @param {User} user */
 export async function offboardUser(user) {
-  /** @type {{ assets: { id: string, name: string }[], lockKeys: string[] }} */
-  const { assets, lockKeys } = await get(`/user/${user.id}/assets`);
-  /** @param {Record<string, string>} values */
-  const kept = (values) => assets.map(({ id }) => id).filter((id) => values[id] === "Transfer");
+  /** @type {{ assets: Asset[], taggedNodes: Asset[], lockKeys: string[] }} */
+  const { assets, taggedNodes, lockKeys } = await get(`/user/${user.id}/assets`);
+  /** @type {(items: Asset[], values: Record<string, string>, choice: string) => string[]} */
+  const chosen = (items, values, choice) => items.map(({ id }) => id).filter((id) => values[id] === choice);
   /** @type {import("../../ui/form.js").Fields} */
   const fields = [
     ...assets.map(({ id, name }) => ({
       name: id,
       label: `${KINDS[id.replace(/:.*/, "")] ?? ""} ${name}`,
       type: "segmented",
-      options: CHOICES,
+      options: ["Revoke", "Transfer"],
+    })),
+    ...taggedNodes.map(({ id, name }) => ({
+      name: id,
+      label: `Tagged machine ${name}`,
+      type: "segmented",
+      options: ["Keep", "Revoke"],
     })),
     {
       ...(await otherUser(user, "Transfer to")),
       hint: `Transferred items keep their secrets, which ${user.name} may know.`,
-      when: (values) => kept(values).length > 0,
+      when: (values) => chosen(assets, values, "Transfer").length > 0,
     },
   ];
+  const total = count(assets.length + taggedNodes.length, "item");
   const description = [
-    `This disables ${user.name} and deletes their sign-in methods. Revoked machines go to the trash. They own or created ${count(assets.length, "item")}.`,
+    `This disables ${user.name} and deletes their sign-in methods. Revoked machines go to the trash. They own or created ${total}.`,
     lockKeys.length > 0 &&
       callout("warn", "First run this on a signing machine", copyable(`tailscale lock remove ${lockKeys.join(" ")}`)),
   ];
   /** @param {Record<string, string>} values */
   const submit = async (values) => {
-    await request("POST", `/user/${user.id}/offboard`, { transfer: kept(values), to: values.to });
+    const [transfer, revoke] = [chosen(assets, values, "Transfer"), chosen(taggedNodes, values, "Revoke")];
+    await request("POST", `/user/${user.id}/offboard`, { transfer, to: values.to, revoke });
     notify(`Offboarded ${user.name}.`);
   };
   await form(`Offboard ${user.name}?`, fields, "Offboard user", submit, { description, danger: true });

@@ -32,27 +32,34 @@ export async function manageScim() {
 }
 
 function connect() {
-  const hint = "Policies use group:NAME@DOMAIN. A new token replaces the domain's previous one.";
-  return form(
-    "Create a SCIM token",
-    [{ name: "domain", label: "Domain", placeholder: "example.com", hint, required: true }],
-    "Create",
-    async (values) => {
-      const { token, url, issuer } = await request("POST", "/scim", values);
-      const unlinked = callout(
-        "warn",
-        "",
-        "If you set up single sign-on later, create a new token to link its logins.",
-      );
-      await reveal(
-        "SCIM token",
-        token,
-        help("Enter it at your provider with this URL:"),
-        copyable(url),
-        !issuer && unlinked,
-      );
+  const fields = [
+    {
+      name: "domain",
+      label: "Domain",
+      placeholder: "example.com",
+      hint: "Policies use group:NAME@DOMAIN. A new token replaces the domain's previous one.",
+      required: true,
     },
+    {
+      name: "linkBy",
+      label: "Match logins by",
+      options: [
+        { value: "", label: "Email address, or the domain's current choice" },
+        { value: "email", label: "Email address" },
+        { value: "external-id", label: "External ID" },
+      ],
+    },
+    { name: "issuer", label: "Issuer URL", placeholder: "Optional", hint: "Needed only with several providers." },
+  ];
+  return form("Create a SCIM token", fields, "Create", async ({ domain, linkBy, issuer }) =>
+    showToken(await request("POST", "/scim", { domain, linkBy: linkBy || undefined, issuer: issuer || undefined })),
   );
+}
+
+/** @param {{ token: string, url: string, warning: string | null }} connection */
+async function showToken({ token, url, warning }) {
+  const unlinked = warning && callout("warn", "Logins are not linked", `${warning}.`);
+  await reveal("SCIM token", token, help("Enter it at your provider with this URL:"), copyable(url), unlinked);
 }
 
 /** @param {string} domain */

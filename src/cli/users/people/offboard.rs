@@ -1,0 +1,80 @@
+//! The `users offboard` command.
+
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use crate::cli::identifier::{self, Identifier};
+use crate::cli::table::{Table, sanitize};
+use crate::cli::users::id_of;
+use clap::Args;
+use quorumscale_api::people::lifecycle::{Offboarded, UserAsset, UserAssets};
+use serde_json::json;
+
+#[derive(Debug, Args)]
+pub(in crate::cli::users) struct Offboard {
+    #[arg(value_name = "USER", value_parser = identifier::parse)]
+    user: Identifier,
+    /// Items to transfer instead of revoking them, such as node:7,webhook:1
+    #[arg(long, value_name = "strings", value_delimiter = ',')]
+    transfer: Vec<String>,
+    /// Name or ID of the user who receives those items
+    #[arg(long, value_name = "string", value_parser = identifier::parse)]
+    to: Option<Identifier>,
+    /// Tagged nodes to delete, such as node:8; the others keep working
+    #[arg(long, value_name = "strings", value_delimiter = ',')]
+    revoke: Vec<String>,
+    /// List the items without changing anything
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(), Error> {
+    let user = &args.user;
+    let to = match (&args.to, args.transfer.is_empty()) {
+        (None, true) => None,
+        (Some(to), false) => Some(id_of(context, to).await?),
+        _ => return Err(Error::message("specify both --transfer and --to, or neither")),
+    };
+    let path = format!("/api/v1/user/{}", id_of(context, user).await?);
+    let owned: UserAssets = context.client()?.get("listing the user's items", &format!("{path}/assets")).await?;
+    args.check(&args.transfer, &owned.assets, "transferable item")?;
+    args.check(&args.revoke, &owned.tagged_nodes, "tagged node")?;
+    let plan = match args.plan(&owned) {
+        Some(table) => table.render(context.terminal.style()),
+        None => format!("User {user} has no nodes, keys or other items."),
+    };
+    if args.dry_run {
+        return context.show(plan, &owned);
+    }
+    context.require_confirmation(&format!("{plan}\nOffboard user {user}?"))?;
+    let body = json!({"transfer": args.transfer, "to": to, "revoke": args.revoke});
+    let done: Offboarded = context.client()?.post("offboarding user", &format!("{path}/offboard"), &body).await?;
+    let lines: String = done.results.iter().map(|line| sanitize(line) + "\n").collect();
+    context.show(format!("{lines}User {user} is disabled and can no longer sign in."), &done)
+}
+
+impl Offboard {
+    fn check(&self, ids: &[String], assets: &[UserAsset], kind: &str) -> Result<(), Error> {
+        let Some(unknown) = ids.iter().find(|id| assets.iter().all(|asset| asset.id != **id)) else { return Ok(()) };
+        Err(Error::message(format!(
+            "user {} has no {kind} {unknown:?}: use only --dry-run to list their items",
+            self.user
+        )))
+    }
+
+    /// Returns what happens to each item, or `None` if there are no items.
+    fn plan(&self, UserAssets { assets, tagged_nodes, lock_keys }: &UserAssets) -> Option<Table> {
+        let mut table = Table::new(&["Item", "Name", "Action"]);
+        for UserAsset { id, name } in assets {
+            let action = if self.transfer.contains(id) { "transfer" } else { "revoke" };
+            table.row([id, name, action].map(Into::into).into());
+        }
+        for UserAsset { id, name } in tagged_nodes {
+            let action = if self.revoke.contains(id) { "revoke" } else { "keep (tagged; see --revoke)" };
+            table.row([id, name, action].map(Into::into).into());
+        }
+        for key in lock_keys {
+            table.row(["lock key", key, "run \"tailscale lock remove\" first"].map(Into::into).into());
+        }
+        (assets.len() + tagged_nodes.len() + lock_keys.len() > 0).then_some(table)
+    }
+}

@@ -1,0 +1,67 @@
+//! Records which person is behind an auth key or a tagged node, so that offboarding can list them.
+//!
+//! [`KeyNote::creator`] cannot serve this purpose: the caller chooses it, and it lets a key take over that user's nodes.
+
+use super::*;
+use crate::table::{AuthKeyCreators, Nodes, TaggedNodeCreators};
+
+/// Records the creator of the key or tagged node that a command has produced.
+pub(super) fn record(txn: &mut Transaction, command: &Command, done: &Done) {
+    match (command, done) {
+        (Command::CreatePreAuthKey { .. }, Done::PreAuthKey(key)) => {
+            if let Some(user) = caller(txn) {
+                txn.put::<AuthKeyCreators>(key.id.0, user);
+            }
+        }
+        (Command::ApproveLogin { user, .. }, Done::Node(node)) => record_node(txn, *node, Some(*user)),
+        (Command::RegisterWithKey { prefix, .. }, Done::Node(node)) => {
+            let creator = txn.pre_auth_key_by_prefix(prefix).and_then(|key| of_auth_key(txn, key).or(key.note.creator));
+            record_node(txn, *node, creator);
+        }
+        (Command::SetTags { id, .. }, _) => record_node(txn, *id, None),
+        (Command::SetNodeOwner { id, .. }, _) => txn.delete::<TaggedNodeCreators>(id),
+        _ => {}
+    }
+}
+
+/// Records the former owner of a tagged node, who probably still has the machine, or else its creator.
+fn record_node(txn: &mut Transaction, id: NodeId, creator: Option<UserId>) {
+    if !txn.node(id).is_some_and(|node| matches!(node.owner, Owner::Tags(_))) {
+        return txn.delete::<TaggedNodeCreators>(&id);
+    }
+    let former_owner = txn.record_before::<Nodes>(&id).and_then(|node| match node.owner {
+        Owner::User(user) => Some(user),
+        Owner::Tags(_) => None,
+    });
+    if let Some(user) = former_owner.or(creator) {
+        txn.put::<TaggedNodeCreators>(id, user);
+    }
+}
+
+/// Returns the user that the command's credential belongs to.
+fn caller(txn: &Transaction) -> Option<UserId> {
+    match txn.credential.as_ref()? {
+        Credential::ApiKey(id, _) => txn.api_key(*id).and_then(|key| key.user.or_else(|| txn.key_owner(key))),
+        Credential::Session(id, _) => {
+            let session = txn.console_session(id)?;
+            txn.session_authority(session, txn.now())?.user.or_else(|| Some(txn.user_by_name(&session.owner)?.id))
+        }
+        Credential::Token(..) => None,
+    }
+}
+
+pub(super) fn of_auth_key(state: &State, key: &PreAuthKey) -> Option<UserId> {
+    state.tables.auth_key_creators.get(&key.id.0).map(|user| **user)
+}
+
+/// Returns the tagged nodes that a user has added or used to own.
+pub fn tagged_nodes(state: &State, user: UserId) -> impl Iterator<Item = &Node> {
+    let records = state.tables.tagged_node_creators.iter().filter(move |(_, creator)| ***creator == user);
+    records.filter_map(|(id, _)| state.node(id).map(AsRef::as_ref))
+}
+
+pub(super) fn reassign_nodes(txn: &mut Transaction, from: UserId, to: UserId) {
+    for id in tagged_nodes(txn, from).map(|node| node.id).collect::<Vec<_>>() {
+        txn.put::<TaggedNodeCreators>(id, to);
+    }
+}

@@ -1,0 +1,109 @@
+use super::*;
+use crate::people::offboarding::{Asset, Offboarding};
+use crate::tests::{registration, tags};
+
+fn ids(assets: Vec<Asset>) -> Vec<String> {
+    assets.iter().map(|asset| asset.id.to_string()).collect()
+}
+
+fn offboard(world: &mut World, user: UserId, revoke: &[&str]) -> Outcome {
+    let revoke = revoke.iter().map(ToString::to_string).collect();
+    edit(world, PeopleEdit::Offboard(Offboarding { user, transfer: None, revoke }))
+}
+
+/// Creates an auth key for each owner with an API key that belongs to bob. Their secrets are `0`, `1` and so on.
+fn create_keys_as_bob(world: &mut World, owners: Vec<Owner>) {
+    let (prefix, hash, role) = ("bob".to_owned(), SecretHash::of("secret"), Role::Admin);
+    world.ok(Command::CreateApiKey { owner: prefix.clone(), prefix, hash, expiration: None, role, user: None });
+    for (number, owner) in owners.into_iter().enumerate() {
+        let (prefix, hash, note) = (number.to_string(), SecretHash::of(&number.to_string()), KeyNote::default());
+        let (reusable, ephemeral, preapproved) = (true, false, false);
+        let create =
+            Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration: None, note, preapproved };
+        let command =
+            FeatureCommand::AsCaller { credential: Credential::ApiKey(ApiKeyId(1), role), command: create.into() };
+        let proposal = world.proposal(Command::Tick).with_command(command).0.into_any();
+        let applied = world.state.apply_any(world.state.index() + 1, proposal);
+        applied.outcome.unwrap();
+        world.rows.extend(applied.rows.into_iter().map(|row| (row.key, row.value.unwrap())));
+    }
+}
+
+#[test]
+fn offboarding_revokes_keys_and_invitations_that_the_user_created_for_others() {
+    let mut world = World::new();
+    create_keys_as_bob(&mut world, vec![Owner::Tags(tags(&["tag:db"])), Owner::User(ALICE)]);
+    invite(&mut world, Some(BOB), "carol").unwrap();
+    let assets = |world: &World| ids(offboarding::assets(&world.state, world.state.user(BOB).unwrap()));
+    assert_eq!(assets(&world), ["auth-key:1", "auth-key:2", "api-key:1", "invitation:carol"]);
+    offboard(&mut world, BOB, &[]).unwrap();
+    assert!(assets(&world).is_empty() && world.state.pre_auth_keys().all(|key| key.revoked.is_some()));
+    world.ok(Command::DeletePreAuthKey { id: AuthKeyId(1) });
+    assert_eq!(world.state.tables.auth_key_creators.len(), 1);
+}
+
+#[test]
+fn transferred_key_keeps_registering_nodes_for_the_same_user() {
+    let mut world = World::new();
+    create_keys_as_bob(&mut world, vec![Owner::User(ALICE)]);
+    let carol = log_in(&mut world, "1", "carol", "carol@example.com");
+    let transfer = Some((carol.id, ["auth-key:1".to_owned()].into()));
+    edit(&mut world, PeopleEdit::Offboard(Offboarding { user: BOB, transfer, revoke: Default::default() })).unwrap();
+    assert_eq!(ids(offboarding::assets(&world.state, &carol)), ["auth-key:1"]);
+    let node = world.register("0", registration(1));
+    assert_eq!(world.get(node).owner, Owner::User(ALICE));
+}
+
+#[test]
+fn tagged_nodes_are_listed_and_revoked_only_on_request() {
+    let mut world = World::new();
+    create_keys_as_bob(&mut world, vec![Owner::Tags(tags(&["tag:db"])), Owner::User(BOB)]);
+    let (server, laptop) = (world.register("0", registration(1)), world.register("1", registration(2)));
+    world.ok(Command::SetTags { id: laptop, tags: tags(&["tag:db"]), policy_version: 0 });
+    assert_eq!(ids(offboarding::tagged_nodes(&world.state, BOB)), ["node:1", "node:2"]);
+    assert_refused(offboard(&mut world, ALICE, &["node:2"]), "node:2");
+    assert!(!is_disabled(&world, ALICE));
+    let Ok(Done::Changes(results)) = offboard(&mut world, BOB, &["node:2"]) else { panic!("no results") };
+    assert!(results.contains(&"Kept node:1 (host-1), which is tagged".to_owned()), "{results:?}");
+    assert!(world.state.node(server).is_some() && world.state.node(laptop).is_none());
+    assert_eq!(world.state.tables.tagged_node_creators.len(), 1);
+}
+
+#[test]
+fn namesake_from_a_provider_does_not_affect_a_local_users_webhooks() {
+    let mut world = World::new();
+    let create = WebhookEdit::Create {
+        url: WebhookUrl { origin: "https://hooks.example.com".into(), sealed: "c2VhbGVk".into() },
+        url_digest: String::new(),
+        provider: WebhookProvider::Generic,
+        subscriptions: vec!["nodeCreated".to_owned().try_into().unwrap()],
+        creator: "alice".into(),
+    };
+    world.ok(Command::EditWebhooks { edit: create });
+    for name in ["alice", "mallory"] {
+        log_in(&mut world, "1", name, "mallory@example.com");
+    }
+    let namesake = log_in(&mut world, "1", "alice", "mallory@example.com");
+    offboard(&mut world, namesake.id, &[]).unwrap();
+    assert_eq!(ids(offboarding::assets(&world.state, world.state.user(ALICE).unwrap())), ["webhook:1"]);
+}
+
+#[test]
+fn admin_merges_a_login_that_is_waiting_for_approval() {
+    let mut world = World::new();
+    edit(&mut world, PeopleEdit::RequireApproval(true)).unwrap();
+    let second = log_in(&mut world, "1", "bob", "bob@example.com");
+    edit(&mut world, PeopleEdit::Merge { from: second.id, into: BOB }).unwrap();
+    let bob = log_in(&mut world, "1", "robert", "bob@example.com");
+    assert_eq!((bob.id, bob.name.as_str(), bob.is_disabled()), (BOB, "bob", false));
+    assert_eq!(world.state.users().count(), 2);
+}
+
+#[test]
+fn merge_does_not_enable_a_disabled_user() {
+    let mut world = World::new();
+    world.ok(Command::SetUserDisabled { user: BOB, disabled: true });
+    for (from, into) in [(ALICE, BOB), (BOB, ALICE)] {
+        assert_refused(edit(&mut world, PeopleEdit::Merge { from, into }), "bob is disabled");
+    }
+}

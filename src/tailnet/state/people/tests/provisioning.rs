@@ -1,0 +1,80 @@
+use super::*;
+use crate::people::directory::{Directory, DirectoryEdit, LinkBy, Profile, Provision, Revision};
+
+fn connected() -> World {
+    let mut world = World::new();
+    let (token, issuer) = (Some(SecretHash::of("token")), "https://id.example.com".to_owned());
+    let directory = Directory { token, issuer, link_by: LinkBy::Email, creator: None };
+    edit(&mut world, PeopleEdit::Directory(DirectoryEdit::Connect("example.com".into(), directory))).unwrap();
+    world
+}
+
+/// Creates or updates the only provisioned user.
+fn put_carol(world: &mut World, is_active: bool) -> UserId {
+    let carol =
+        |world: &World| directory::users(&world.state, "example.com").next().map(|(id, it)| (id, (it.id, it.version)));
+    let (replaces, attributes) = (carol(world).map(|(_, version)| version), format!(r#"{{"active":{is_active}}}"#));
+    let revision = Revision { replaces, attributes, name: "carol".into(), external_id: String::new() };
+    let profile = Profile { display_name: String::new(), email: "carol@example.com".into(), is_active };
+    let (token, change) = (SecretHash::of("token"), Box::new(Provision::PutUser(revision, profile)));
+    edit(world, PeopleEdit::Directory(DirectoryEdit::Provision { token, change })).unwrap();
+    carol(world).unwrap().0
+}
+
+#[test]
+fn reactivation_does_not_override_an_end_date() {
+    let mut world = connected();
+    let carol = put_carol(&mut world, false);
+    set_end_date(&mut world, carol, 60);
+    advance(&mut world, 60);
+    put_carol(&mut world, true);
+    assert!(is_disabled(&world, carol));
+}
+
+#[test]
+fn reactivation_does_not_override_an_admin_who_disabled_the_user_later() {
+    for decisions in [vec![true], vec![false, true]] {
+        let mut world = connected();
+        let user = put_carol(&mut world, false);
+        for disabled in decisions {
+            world.ok(Command::SetUserDisabled { user, disabled });
+        }
+        put_carol(&mut world, true);
+        assert!(is_disabled(&world, user));
+    }
+}
+
+#[test]
+fn provisioning_decides_about_a_user_who_is_waiting_for_approval() {
+    for is_active in [true, false] {
+        let mut world = connected();
+        edit(&mut world, PeopleEdit::RequireApproval(true)).unwrap();
+        let carol = log_in(&mut world, "1", "carol", "carol@example.com").id;
+        assert_eq!(put_carol(&mut world, is_active), carol);
+        assert_eq!((is_disabled(&world, carol), person(&world.state, carol).needs_approval), (!is_active, false));
+        put_carol(&mut world, true);
+        assert!(!is_disabled(&world, carol));
+    }
+}
+
+#[test]
+fn login_is_linked_by_issuer_and_address_but_not_by_name() {
+    let mut world = connected();
+    let carol = put_carol(&mut world, true);
+    assert_ne!(log_in(&mut world, "1", "carol", "mallory@example.com").id, carol);
+    assert_eq!(log_in(&mut world, "2", "c", "Carol@example.com").id, carol);
+
+    let mut world = connected();
+    let carol = put_carol(&mut world, true);
+    assert_ne!(log_in(&mut world, "other-realm/2", "c", "carol@example.com").id, carol);
+}
+
+#[test]
+fn audit_log_names_changes_and_omits_repeated_requests() {
+    let mut world = connected();
+    for is_active in [true, true, false, false, true] {
+        put_carol(&mut world, is_active);
+    }
+    let entries = world.state.audit().filter(|entry| entry.action == "scim.update");
+    assert_eq!(entries.map(|entry| entry.detail.as_str()).collect::<Vec<_>>(), ["reactivated", "deactivated", "added"]);
+}
