@@ -110,9 +110,11 @@ async fn passkey_survives_a_replica_killed_during_sign_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn password_and_app_work_at_an_ip_address() {
-    let cluster = Cluster::start(3).await;
+    let mut cluster = Cluster::start(3).await;
+    let leader = cluster.leader(1).await;
+    let (first, second) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let (_database, laptop, admin) =
-        (database(&cluster, 2).await, Tailscaled::start().await, signed_in(&cluster, 1, "admin").await);
+        (database(&cluster, first).await, Tailscaled::start().await, signed_in(&cluster, first, "admin").await);
     capture(&admin, "first-account").await;
     admin.press("Create my account").await;
     admin.fill("#field-name", "alice").await;
@@ -135,13 +137,14 @@ async fn password_and_app_work_at_an_ip_address() {
     bob.press("Done").await;
     bob.shows("What you can reach", TIMEOUT).await;
 
-    let up = laptop.start_up(&cluster.url(3), &[]);
-    bob.visit(&format!("{}/register/{}", cluster.url(3), auth_id(&up).await)).await;
+    let up = laptop.start_up(&cluster.url(second), &[]);
+    bob.visit(&format!("{}/register/{}", cluster.url(second), auth_id(&up).await)).await;
     bob.press("Sign in to the console").await;
     bob.fill("#field-name", "bob").await;
     bob.fill("#field-password", PASSWORD).await;
     bob.press("Sign in with a password").await;
     bob.fill("#field-code", &code(&secret, 1)).await;
+    cluster.kill(leader);
     bob.press("Verify").await;
     work_and_leave(&admin, &bob, &laptop).await;
 }

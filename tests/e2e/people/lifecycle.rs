@@ -24,7 +24,6 @@ async fn access_ends_on_time_across_a_leader_change() {
     reaches_database(&laptop, true).await;
     cluster.cli(1, &format!("access approve {}", bob.request_access(&cluster, "8s").await));
     cluster.cli(1, &format!("access revoke {long}"));
-    assert!(cluster.cli(1, "users roles").contains("group:oncall"), "the overlapping request should remain");
     cluster.cli(1, "users set-end-date carol 8s");
     cluster.kill_leader().await;
     laptop.omits(&["status"], "database").await;

@@ -25,8 +25,8 @@ fn create_keys_as_bob(world: &mut World, owners: Vec<Owner>) {
         let proposal = world.proposal(Command::Tick).with_command(command).0.into_any();
         let applied = world.state.apply_any(world.state.index() + 1, proposal);
         applied.outcome.unwrap();
-        world.rows.extend(applied.rows.into_iter().map(|row| (row.key, row.value.unwrap())));
     }
+    world.rows = world.state.rows().map(|row| (row.key, row.value.unwrap())).collect();
 }
 
 #[test]

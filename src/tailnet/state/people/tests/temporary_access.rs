@@ -26,6 +26,17 @@ fn membership_outlasts_a_refresh_and_expires_on_time() {
 }
 
 #[test]
+fn revoking_a_request_keeps_an_overlapping_one() {
+    let mut world = World::new();
+    let id = grant(&mut world, "group:oncall", HOUR);
+    grant(&mut world, "group:oncall", 60);
+    edit(&mut world, PeopleEdit::Access(AccessEdit::Close { id, by: None })).unwrap();
+    assert_eq!(groups(&world), ["group:oncall"]);
+    advance(&mut world, 60);
+    assert!(groups(&world).is_empty());
+}
+
+#[test]
 fn clock_correction_restores_only_memberships_that_the_jump_cut_short() {
     let mut world = World::new();
     grant(&mut world, "group:before", 1);
