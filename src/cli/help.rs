@@ -1,6 +1,7 @@
 //! Formats help text in cobra's layout.
 
 use super::error::Error;
+use super::parse::operands;
 use super::{examples, suggest};
 use clap::{Arg, ArgAction, Command};
 
@@ -45,6 +46,9 @@ fn render(command: &Command, path: &str, globals: &[Arg], is_root: bool) -> Stri
     text += "Usage:\n";
     if subcommands.is_empty() {
         text += &format!("  {path}{} [flags]\n", positionals(command));
+        if let Some(arguments) = operands::usage(&path.split(' ').skip(1).collect::<Vec<_>>(), command) {
+            text += &format!("  {path}{arguments} [flags]\n");
+        }
     } else {
         text += &format!("  {path} [command]\n");
     }
@@ -94,8 +98,9 @@ fn wrap(paragraph: &str, width: usize) -> String {
 
 /// Returns the positional arguments of a command for its usage line.
 pub(super) fn positionals(command: &Command) -> String {
-    let shown = command.get_positionals().filter(|arg| !arg.is_hide_set());
-    shown.map(|arg| format!(" {}", value_name(arg))).collect()
+    let mut shown: Vec<_> = command.get_positionals().filter(|arg| !arg.is_hide_set()).collect();
+    shown.sort_by_key(|arg| arg.get_index());
+    shown.into_iter().map(|arg| format!(" {}", value_name(arg))).collect()
 }
 
 /// Returns the flags that every command has.

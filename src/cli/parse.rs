@@ -1,6 +1,8 @@
 //! Parses arguments in the same way as cobra: a flag's value may start with a dash, the last occurrence of a flag wins,
 //! `--force=false` is allowed, and errors have cobra's wording. Unlike in cobra, an unknown subcommand is an error.
 
+pub(super) mod operands;
+
 use super::args::Cli;
 use super::error::Error;
 use super::{go_format, help, suggest};
@@ -40,12 +42,15 @@ pub(super) fn parse(program: &str, args: Vec<OsString>) -> Result<Parsed, Error>
     let command = command(program);
     let args = commands_first(&command, args);
     let words: Vec<String> = args.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned()).collect();
-    let matches = match command.clone().try_get_matches_from(args) {
+    let path = path(&command, &words);
+    let adapted = operands::adapt(&command, &path, &args)?;
+    let has_operands = adapted.is_some();
+    let matches = match adapted.unwrap_or_else(|| command.clone()).try_get_matches_from(args) {
         Ok(matches) => matches,
         Err(error) => return explain(&error, &command, &words, program),
     };
     let ignored = ignored(&matches);
-    check_ignored(&path(&command, &words), &ignored)?;
+    check_ignored(&path, &ignored, has_operands)?;
     let cli = Cli::from_arg_matches(&matches).map_err(|error| Error::message(first_line(&error)))?;
     Ok(Parsed::Command { cli: Box::new(cli), ignored })
 }
@@ -116,7 +121,8 @@ fn ignored(matches: &ArgMatches) -> Vec<String> {
 }
 
 /// Rejects an unused argument if ignoring it would change access, as a route without `-r` would withdraw all routes.
-fn check_ignored(path: &[&str], ignored: &[String]) -> Result<(), Error> {
+/// After a target that is an argument, an unused one is always rejected, because it may be meant as a second target.
+fn check_ignored(path: &[&str], ignored: &[String], has_operands: bool) -> Result<(), Error> {
     let Some(argument) = ignored.iter().find(|argument| !argument.is_empty()) else { return Ok(()) };
     let fix = match path {
         ["nodes", "approve-routes" | "reject-routes"] => "list the routes after --routes, separated by commas",
@@ -124,6 +130,8 @@ fn check_ignored(path: &[&str], ignored: &[String]) -> Result<(), Error> {
         ["recorder"] => "use \"recordings status\" or \"recordings list\", or remove it to run a recorder",
         ["nodes", "tag"] => "list the tags after --tags, separated by commas",
         ["nodes", "expire"] => "select one node with --identifier, and set a time with --expiry",
+        ["nodes", "update-client"] if has_operands => "separate the nodes with commas",
+        _ if has_operands => "the command takes one target (see --help)",
         _ => return Ok(()),
     };
     Err(Error::message(format!("unexpected argument {argument:?}: {fix}")))
@@ -161,14 +169,14 @@ fn explain(error: &clap::Error, command: &Command, words: &[String], program: &s
             let Some(ContextValue::Strings(args)) = error.get(ContextKind::InvalidArg) else {
                 return Err(Error::message(first_line(error)));
             };
-            if args.iter().all(|arg| arg.starts_with('<')) {
-                return Err(Error::message(format!("missing arguments: {} (see --help)", args.join(" "))));
+            let (arguments, flags): (Vec<_>, Vec<_>) =
+                args.iter().map(String::as_str).partition(|arg| arg.starts_with('<'));
+            if flags.is_empty() {
+                return Err(Error::message(format!("missing arguments: {} (see --help)", arguments.join(" "))));
             }
-            let mut names: Vec<_> = args.iter().map(|arg| format!("{:?}", long_name(arg))).collect();
+            let mut names: Vec<_> = flags.iter().map(|arg| format!("{:?}", long_name(arg))).collect();
             names.sort();
-            let has_bare_name = names == ["\"identifier\""] && has_operand(command, words);
-            let hint = if has_bare_name { "; put -i before the ID or name" } else { "" };
-            format!("required flag(s) {} not set{hint}", names.join(", "))
+            format!("required flag(s) {} not set", names.join(", "))
         }
         ErrorKind::InvalidValue if text(ContextKind::InvalidValue).is_empty() => {
             format!("flag needs an argument: --{}", flag(&text(ContextKind::InvalidArg)))
@@ -185,7 +193,9 @@ fn unknown_command(name: &str, root: &Command, words: &[String]) -> String {
     // At the top level, the message is the same as Headscale's.
     let see_help = || (!path.is_empty()).then(|| format!("; run \"{full_name} --help\" to see all commands"));
     let on_client = (path == ["lock"]).then(|| super::lock::client_command_hint(name)).flatten();
-    let hint = on_client.or_else(|| suggest::subcommands(group, name)).or_else(see_help).unwrap_or_default();
+    let synonym = || path.is_empty().then(|| suggest::synonym(name)).flatten();
+    let hint =
+        on_client.or_else(synonym).or_else(|| suggest::subcommands(group, name)).or_else(see_help).unwrap_or_default();
     format!("unknown command {name:?} for {full_name:?}{hint}")
 }
 
@@ -215,12 +225,6 @@ fn with_shorthand(command: &Command, words: &[String], long: &str) -> String {
 /// Returns the innermost command that the arguments name.
 fn leaf<'a>(root: &'a Command, words: &[String]) -> &'a Command {
     path(root, words).iter().try_fold(root, |group, name| group.find_subcommand(name)).unwrap_or(root)
-}
-
-/// Returns true if a command that takes only flags was given another argument.
-fn has_operand(root: &Command, words: &[String]) -> bool {
-    let matches = root.clone().no_binary_name(true).ignore_errors(true).try_get_matches_from(words);
-    matches.is_ok_and(|matches| !ignored(&matches).is_empty())
 }
 
 /// Returns the command path from the arguments, up to the first word that isn't a command.

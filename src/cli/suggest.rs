@@ -35,7 +35,28 @@ pub(super) fn subcommands(group: &Command, typed: &str) -> Option<String> {
         let by_alias = command.get_all_aliases().filter_map(|alias| distance(typed, alias)).filter(|edits| *edits <= 1);
         Some((by_alias.map(|edits| (edits, true)).chain(by_name).min()?, command.get_name()))
     });
-    let lines: String = nearest(ranked).iter().map(|name| format!("\t{name}\n")).collect();
+    did_you_mean(&nearest(ranked))
+}
+
+/// Returns the paragraph that suggests the commands for a word from the console or from another tool.
+pub(super) fn synonym(typed: &str) -> Option<String> {
+    let commands: &[&str] = match typed.to_lowercase().as_str() {
+        "machine" | "machines" | "device" | "devices" => &["nodes"],
+        "key" | "keys" | "token" | "tokens" => &["preauthkeys", "apikeys"],
+        "auth-key" | "auth-keys" => &["preauthkeys"],
+        "acl" | "acls" | "grants" => &["policy"],
+        "approve" | "approvals" => &["nodes pending"],
+        "route" | "routes" => &["nodes list-routes"],
+        "backup" | "backups" => &["cluster snapshot"],
+        "replicas" | "status" => &["cluster status"],
+        "log" | "logs" => &["audit list"],
+        _ => &[],
+    };
+    did_you_mean(commands)
+}
+
+fn did_you_mean(commands: &[&str]) -> Option<String> {
+    let lines: String = commands.iter().map(|name| format!("\t{name}\n")).collect();
     (!lines.is_empty()).then(|| format!("\n\nDid you mean this?\n{lines}"))
 }
 

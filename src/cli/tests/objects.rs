@@ -523,7 +523,7 @@ fn health_prints_an_empty_line() {
 
 #[test]
 fn unused_argument_is_ignored_with_warning() {
-    let output = call("users list alice").at(&users());
+    let output = call("users list -n alice alice").at(&users());
     assert_eq!((output.code, output.err.as_str()), (0, "Warning: the argument \"alice\" has no effect\n"));
 }
 

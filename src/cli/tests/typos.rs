@@ -30,6 +30,8 @@ fn nearest_command_is_suggested() {
         ("cluster snapshot sav file", "save"),
         ("nodes appro", "approve\n\tapprove-routes"),
         ("help nodes lst", "list"),
+        ("machines list", "nodes"),
+        ("Keys", "preauthkeys\n\tapikeys"),
     ] {
         let output = call(line).run();
         let end = format!("Did you mean this?\n\t{nearest}\n\n");
@@ -49,7 +51,6 @@ fn invalid_values_send_no_request() {
         ("nodes -o jsno", format),
         ("nodes list --status onlin", "did you mean \"online\"?"),
         ("nodes list --stauts online", "unknown flag: --stauts; did you mean --status?"),
-        ("nodes get gateway", "put -i before the ID or name"),
         (
             "nodes approve-routes -i 1 10.2.0.0/16",
             "unexpected argument \"10.2.0.0/16\": list the routes after --routes",
