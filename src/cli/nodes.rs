@@ -63,8 +63,8 @@ enum Command {
     SetIp(edit::SetIp),
     /// Transfer a node to another user
     ///
-    /// The node keeps its name, addresses and approved routes, and does not need to log in again. A tagged node loses its
-    /// tags and stops hosting services.
+    /// The node keeps its name, addresses and approved routes, and does not need to log in again. It loses its custom
+    /// posture attributes. A tagged node also loses its tags and stops hosting services.
     #[command(visible_alias = "move")]
     SetOwner(edit::SetOwner),
     /// Delete a node

@@ -4,7 +4,7 @@ use super::super::*;
 use super::transaction::Transaction;
 
 /// Makes a user the owner of a node. Unlike a login as another user, this is an admin's decision, so the node keeps
-/// its approvals and posture attributes, as it does when it is tagged.
+/// its approvals. It loses its custom posture attributes, which would give the new owner the previous owner's access.
 pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     let node = txn.node(id).cloned().ok_or(Refused::NodeNotFound)?;
     let name = &txn.user(user).ok_or(Refused::UserNotFound)?.name;
@@ -22,6 +22,9 @@ pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     }
     let expiry = node.expiry.or_else(|| first_expiry(txn, &node));
     super::login_retry::end(txn, id);
+    if txn.has_feature_format() {
+        super::posture::clear(txn, id);
+    }
     txn.edit_node(id, |node| (node.owner, node.expiry) = (owner, expiry))?;
     Ok(Done::Node(id))
 }
