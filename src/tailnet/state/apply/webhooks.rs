@@ -161,6 +161,15 @@ pub(super) fn append<T: Table<Key = (u64, u64)>>(txn: &mut Transaction, id: u64,
     });
 }
 
+/// Postpones an endpoint's next request, unless its backoff is already longer.
+pub(crate) fn delay(txn: &mut Transaction, id: u64, seconds: u32) -> super::Edited {
+    if txn.tables.webhooks.get(&id).is_some() {
+        let until = txn.now() + Duration::from_secs(seconds.into());
+        edit_queue(txn, id, |_, queue| queue.retry_at = queue.retry_at.max(Some(until)));
+    }
+    super::Edited::UNAUDITED
+}
+
 fn record_attempt(txn: &mut Transaction, id: u64, attempt: &WebhookAttempt) {
     let Some(is_deleted) = txn.tables.webhooks.get(&id).map(|webhook| webhook.deleted) else { return };
     super::alerts::record_attempt(txn, id, attempt);

@@ -41,6 +41,11 @@ pub enum FeatureEdit {
     Trash(trash::TrashEdit),
     Restoration(restoration::RestorationEdit),
     People(people::PeopleEdit),
+    /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
+    DelayWebhook {
+        id: u64,
+        seconds: u32,
+    },
     /// An edit that contains secrets, which differ each time it is built. A retry is recognized by `request`, and
     /// returns the first `salt`, from which the caller derives the same secrets.
     Salted {
@@ -56,6 +61,7 @@ impl FeatureEdit {
             Self::Trash(edit) => edit.apply(txn),
             Self::Restoration(edit) => edit.apply(txn),
             Self::People(edit) => edit.apply(txn),
+            Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::Salted { salt, edit, .. } => {
                 Ok(apply::Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? })
             }

@@ -125,6 +125,19 @@ fn forwarding_is_reported_once_a_day() {
 }
 
 #[test]
+fn requested_delay_extends_the_backoff() {
+    let mut world = World::new();
+    world.ok(create(&["userCreated"]));
+    world.ok(create_user("carol"));
+    world.ok(attempt(1, 0, 1, Some("too many requests")));
+    for (id, seconds, expected) in [(1, 1, 2), (1, 120, 120), (9, 300, 120)] {
+        assert_eq!(world.edit(FeatureEdit::DelayWebhook { id, seconds }), Ok(Done::Nothing));
+        assert_eq!(world.state.webhook_queue(1).retry_at.unwrap().since(world.now).as_secs(), expected);
+    }
+    assert_eq!(world.state.webhook_queue(9).retry_at, None);
+}
+
+#[test]
 fn failures_back_off_and_keep_events() {
     let mut world = World::new();
     world.ok(create(&["userCreated"]));
