@@ -141,8 +141,7 @@ pub(super) enum Command {
     Completion(completion::Group),
     #[command(hide = true)]
     Mockoidc,
-    /// Debug and load test a server
-    #[command(hide = true)]
+    /// Collect a debug bundle, or load test a server
     Debug(debug::Group),
     /// Help about any command
     Help {

@@ -1,5 +1,6 @@
-//! The `debug` commands, which test a server from the outside. They are hidden, as in Headscale.
+//! The `debug` commands, which inspect and test a server from the outside.
 
+mod bundle;
 mod create_node;
 mod fleet;
 mod swarm;
@@ -18,6 +19,11 @@ pub(super) struct Group {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Save the status, events, configuration and metrics of all reachable replicas in one file
+    ///
+    /// The file contains no secrets, but it does contain host names, addresses and the email addresses in settings.
+    /// Without a quorum, run this command on a surviving replica, without --server.
+    Bundle(bundle::Bundle),
     /// Create a pending login for testing; complete it with "auth register"
     CreateNode(create_node::CreateNode),
     /// Load test servers with simulated nodes
@@ -38,6 +44,7 @@ enum Command {
 
 pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
+        Command::Bundle(args) => super::runtime()?.block_on(bundle::run(context, args)),
         Command::CreateNode(args) => super::runtime()?.block_on(create_node::run(context, args)),
         Command::Swarm(args) => swarm::run(context, *args),
         Command::SwarmWorker => super::runtime()?.block_on(quorumscale_swarm::run_worker()).map_err(|error| {

@@ -124,6 +124,7 @@ fn is_own(path: &str) -> bool {
         || ["oidc.roles.", "oidc.refresh_", "oidc.providers"].iter().any(|start| path.starts_with(start))
         || path.starts_with("funnel.")
         || path.starts_with("limits.")
+        || path.starts_with("recordings.")
 }
 
 /// Returns the expected type of every key that the server reads.

@@ -68,6 +68,8 @@ impl Components<'_> {
             outage_sessions: quorumscale_api::OutageSessions::new(config.listen_addr),
             outbound: self.outbound.clone(),
         };
+        let handle = recorder.clone();
+        quorumscale_api::types::debug_bundle::share(api.clone(), Live::new(move || handle.values()));
         let hosts =
             hosts(config, cluster).with_server_host(Live::derived(live, |config| config.server_url.host().into()));
         let pages = quorumscale_pages::Options {

@@ -1,5 +1,7 @@
 //! The console and the CLI without a quorum, and the history of cluster events.
 
+mod debug_bundle;
+
 use crate::console::{PAGE_TIMEOUT, PAGES, capture, open_page};
 use crate::support::{Chromium, Cluster, Fleet, Settings, Up, eventually, eventually_some};
 use serde_json::Value;
@@ -88,6 +90,9 @@ async fn console_shows_an_outage_and_recovers() {
     let lags = "return [...document.querySelectorAll('[data-head=Lag]')].map((cell) => cell.innerText).join(' ')";
     assert_eq!(reader.run(lags).await, "– – –", "lag is unknown without a quorum");
     capture(&reader, "outage-cluster").await;
+    reader.press("Download bundle").await;
+    let bundle: Value = serde_json::from_slice(&reader.downloaded(".json").await).expect("a debug bundle");
+    assert_eq!(bundle["replicas"][2]["report"]["status"]["has_quorum"], false);
 
     cluster.start_replica(1);
     admin.shows("Create a user", PAGE_TIMEOUT).await;

@@ -33,6 +33,24 @@ async fn wait_for_failure(cluster: &Cluster, id: u64, text: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn list_shows_the_requested_delay() {
+    let cluster = start(1).await;
+    let receiver = subscribe(&cluster, "--events userCreated").await;
+    receiver.log().behavior = Behavior::Throttle(600);
+    let is_delayed = || {
+        let next = cluster.json(1, &["webhooks", "list"])[0]["status"]["nextAttemptAt"].take();
+        let next = next.as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
+        next.is_some_and(|time| time > jiff::Timestamp::now() + Duration::from_secs(300))
+    };
+    // The second test event has to wait for the delay that the first one caused.
+    for _ in 0..2 {
+        cluster.cli(1, "webhooks test 1");
+        eventually("the list shows the delay", TIMEOUT, is_delayed).await;
+    }
+    assert_eq!(receiver.log().requests, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn no_event_is_lost_when_the_leader_dies() {
     let mut cluster = start(3).await;
     let receiver = subscribe(&cluster, "--events userCreated").await;

@@ -1,6 +1,7 @@
 //! Tests for each command's output and requests.
 
 mod cluster;
+mod debug_bundle;
 mod errors;
 mod fake;
 mod files;
@@ -11,6 +12,7 @@ mod names;
 mod nodes;
 mod oauth_clients;
 mod objects;
+mod operands;
 mod servers;
 mod services;
 mod typos;

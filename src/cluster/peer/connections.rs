@@ -89,6 +89,7 @@ type Peer = (ReplicaId, String);
 pub struct PeerConnections {
     pub round_trips: RoundTrips,
     pub acknowledged: Acknowledged,
+    pub debug_reporter: super::debug_report::Reporter,
     own: ReplicaId,
     dialer: Dialer,
     secret_path: PathBuf,
@@ -114,6 +115,7 @@ impl PeerConnections {
     fn over(dialer: Dialer, own: ReplicaId, secret_path: PathBuf, feed: Arc<Feed>) -> Self {
         Self {
             round_trips: RoundTrips::default(),
+            debug_reporter: Default::default(),
             own,
             dialer,
             secret_path,

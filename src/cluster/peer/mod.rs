@@ -4,10 +4,11 @@
 //! [`identity`] adds the caller, the called replica and the cluster to every call, so that an
 //! address which now belongs to another replica is noticed. [`connections`] keeps the connections
 //! open. [`network`] implements openraft's network, and [`voter_logs`] saves a new leader
-//! round trips. [`listen`] and [`server`] handle incoming calls.
+//! round trips. [`listen`] and [`server`] handle incoming calls. [`debug_report`] collects the parts of a debug bundle.
 
 mod acknowledged;
 mod connections;
+mod debug_report;
 mod identity;
 #[cfg(test)]
 mod intruder_tests;

@@ -154,6 +154,15 @@ impl peer_server::Peer for PeerService {
         Ok(Response::new(self.replica()?.activity.export()))
     }
 
+    async fn debug_report(
+        &self,
+        _: Request<wire::DebugReportRequest>,
+    ) -> Result<Response<wire::DebugReportResponse>, Status> {
+        let report = self.replica()?.node.links().debug_reporter.report().await;
+        let json = report.ok_or_else(|| Status::aborted("this replica is starting or stopping"))?;
+        Ok(Response::new(wire::DebugReportResponse { json }))
+    }
+
     async fn digest(&self, request: Request<wire::DigestRequest>) -> Result<Response<wire::DigestResponse>, Status> {
         Ok(Response::new(self.replica()?.verifier.digest(request.into_inner().index).await))
     }

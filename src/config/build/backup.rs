@@ -119,7 +119,7 @@ fn s3(reader: &mut Reader) -> Option<S3Location> {
     location.with_options(options).map_err(|reason| reader.problem(ADDRESSING_STYLE, "virtual", reason)).ok()
 }
 
-fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, key: &str) -> Option<T> {
+pub(super) fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, key: &str) -> Option<T> {
     let text = reader.non_empty(key)?;
     let report = |error| {
         let shown = if error == InvalidS3Location::HasCredentials { "" } else { text.as_str() };

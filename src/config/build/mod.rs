@@ -15,6 +15,7 @@ mod limits;
 mod oidc;
 mod outbound;
 mod people;
+mod recordings;
 mod rfc2136;
 mod stateful_set;
 mod timing;
@@ -106,6 +107,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     general::check_id_token_subject(reader);
     general::check_trash(reader);
     people::check(reader);
+    recordings::check(reader);
     config
 }
 

@@ -52,7 +52,7 @@ pub use crate::v2::webhook::{Webhook, WebhookDeliveries, WebhookDelivery, Webhoo
 
 // Shared with the CLI, and not part of the stable API.
 #[doc(hidden)]
-pub use crate::{nodes::wireguard::file as wireguard_file, rest::error_text};
+pub use crate::{cluster::debug_bundle, nodes::wireguard::file as wireguard_file, rest::error_text};
 
 /// Go's zero time, which Headscale prints for "never set".
 pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";

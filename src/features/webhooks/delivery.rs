@@ -6,13 +6,15 @@ use bytes::Bytes;
 use http::{Request, StatusCode, header};
 use http_body_util::Full;
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{Command, FEATURE_FORMAT, Webhook, WebhookAttempt, WebhookEdit, WebhookProvider};
+use quorumscale_state::{
+    Command, FEATURE_FORMAT, FeatureCommand, FeatureEdit, Webhook, WebhookAttempt, WebhookEdit, WebhookProvider,
+};
 use quorumscale_util::http_client::{RequestError, RequestLimits};
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
 use std::ops::Range;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// How long an endpoint has to return the response headers, including the time to connect.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -118,7 +120,23 @@ impl Sender {
             tracing::debug!(webhook = id, %error, "cannot record a webhook delivery");
             sleep(CLUSTER_RETRY).await;
         }
-        sleep(pause(&webhook).max(requested_delay)).await;
+        tokio::join!(sleep(pause(&webhook)), self.wait_as_requested(id, requested_delay));
+    }
+
+    /// Waits for the delay from `Retry-After`. It is also stored, so that admins see it and a new leader honors it.
+    async fn wait_as_requested(&self, id: u64, delay: Duration) {
+        let (end, mut is_stored) = (Instant::now() + delay, false);
+        while Instant::now() < end {
+            let queue = self.cluster.view().webhook_queue(id);
+            // A test event clears the stored time, but has to wait too.
+            if (!is_stored || queue.retry_at.is_none()) && queue.pending() > 0 && self.cluster.supports(FEATURE_FORMAT)
+            {
+                let seconds = u32::try_from((end - Instant::now()).as_millis().div_ceil(1000)).unwrap_or(u32::MAX);
+                let edit = FeatureEdit::DelayWebhook { id, seconds };
+                is_stored = self.cluster.write_feature(FeatureCommand::Edit { credential: None, edit }).await.is_ok();
+            }
+            sleep_until(end.min(Instant::now() + CLUSTER_RETRY)).await;
+        }
     }
 
     /// Returns the oldest event that the receiver accepts. Recording it drops those before it. A receiver that rejects

@@ -34,6 +34,8 @@ pub enum Behavior {
     /// Reads the request, but never responds.
     Hang,
     Redirect(String),
+    /// Responds with 429, and asks for a delay of this many seconds.
+    Throttle(u32),
     /// Responds with 413 to a body that has more bytes than this.
     Limit(usize),
     /// Responds with 400 to a body that contains this text.
@@ -95,6 +97,10 @@ impl Log {
             Behavior::Redirect(url) => {
                 response_headers.insert(header::LOCATION, url.parse().expect("a URL"));
                 StatusCode::TEMPORARY_REDIRECT
+            }
+            Behavior::Throttle(seconds) => {
+                response_headers.insert(header::RETRY_AFTER, (*seconds).into());
+                StatusCode::TOO_MANY_REQUESTS
             }
             Behavior::Limit(bytes) if body.len() > *bytes => StatusCode::PAYLOAD_TOO_LARGE,
             Behavior::Reject(text) if body.contains(text) => StatusCode::BAD_REQUEST,

@@ -39,10 +39,15 @@ pub(super) async fn list(
         Ok(number @ 1..=MAX_CLUSTER_EVENTS) => number,
         _ => return Err(invalid_param("limit", "a number from 1 to 1000", &limit)),
     };
-    let Options { cluster, journal, .. } = &*options;
+    let cluster = &options.cluster;
     let has_quorum = *cluster.quorum().borrow();
     let is_current =
         has_quorum && matches!(tokio::time::timeout(CONFIRMATION_TIMEOUT, cluster.linearizable()).await, Ok(Ok(_)));
+    Ok(Json(recent(&options, limit, is_current)))
+}
+
+/// Returns the newest events that this replica has, including those that are not replicated yet.
+pub(super) fn recent(Options { cluster, journal, .. }: &Options, limit: usize, is_current: bool) -> ClusterEventList {
     // Reading in this order ensures that an event that is being replicated appears in at least one of the two.
     let (local, view) = (journal.backlog().all_events(), cluster.view());
     let corrections = view.clock_corrections().iter().map(|it| (it.time, describe_correction(it)));
@@ -51,7 +56,7 @@ pub(super) async fn list(
     let faults = events.iter().filter(|event| event.ongoing).cloned().collect();
     events.truncate(limit);
     let stale_since = (!is_current).then(|| journal.current_as_of(&view).to_string());
-    Ok(Json(ClusterEventList { answered_by: cluster.id().0, stale_since, faults, events }))
+    ClusterEventList { answered_by: cluster.id().0, stale_since, faults, events }
 }
 
 fn newest_first(replicated: &ClusterHistory, local: &[ClusterEvent], mut others: Vec<(Time, Listed)>) -> Vec<Listed> {

@@ -1,6 +1,7 @@
 //! Cluster health, membership and leadership.
 
 mod activity;
+pub mod debug_bundle;
 mod encrypted_backup;
 pub mod health;
 mod history;
@@ -55,6 +56,12 @@ pub fn operations() -> Vec<Operation> {
             network::show,
         )
         .description("Each value includes its source."),
+        Operation::get("/cluster/debug-bundle", "getDebugBundle", "Collects a debug bundle", debug_bundle::collect)
+            .expensive()
+            .description(
+                "Contains the status, events, configuration and metrics of every reachable replica, without secrets. \
+                 Works without a quorum.",
+            ),
         Operation::get("/cluster/verify", "verifyCluster", "Verifies that all replicas have the same data", verify)
             .expensive(),
         Operation::post("/cluster/member", "addMember", "Adds a replica as a learner", add)
@@ -125,7 +132,7 @@ struct ClusterAnswer {
     nodes_online: usize,
     /// Whether an access policy is set.
     has_policy: bool,
-    /// The number of pending requests in the caller's inbox.
+    /// The number of pending requests and locked-out nodes in the caller's inbox.
     inbox: usize,
     /// The number of logins, nodes and SSH sessions awaiting approval, regardless of the caller's role.
     pending: usize,

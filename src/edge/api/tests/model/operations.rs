@@ -18,6 +18,7 @@ const V1: &Rules = &[
     (Auditor, "", "listAccessRequests listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
+        getDebugBundle \
         verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \
         getLockStatus listReservations listNodeAttributes getNodePeers \
         listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
@@ -31,6 +32,7 @@ const V1: &Rules = &[
         mergeUser setUserEndDate connectScim disconnectScim \
         restoreTrash purgeTrash emptyTrash \
         createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \
+        listRecordings getRecording \
         getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
         expireApiKey deleteApiKey deleteApiKeyById rotateIdTokenKey allowLockInit revokeLockInit setNodeAttribute \
         deleteNodeAttribute enableNodeExpiry deletePreAuthKey authApprove authReject registerNode debugCreateNode \

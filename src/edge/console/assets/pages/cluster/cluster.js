@@ -2,9 +2,11 @@
 
 import { strandedNotice } from "./stranded.js";
 import { get } from "../../core/api.js";
-import { linkButton, writeButton } from "../../ui/buttons.js";
+import { button, linkButton, writeButton } from "../../ui/buttons.js";
+import { saveFile } from "../../ui/csv.js";
 import { h, show } from "../../ui/dom.js";
 import { callout, card, definitions, pageHeader, section } from "../../ui/layout.js";
+import { notify } from "../../ui/toast.js";
 import { backupCard } from "./backups.js";
 import { distances } from "./distances.js";
 import { eventTable, loadEvents } from "./events.js";
@@ -37,7 +39,7 @@ export default async function cluster(app) {
     h("div", { class: "stack" }),
     h("div"),
   ];
-  const left = h("div", { class: "stack" }, card({ title: "Details" }, facts), comparison());
+  const left = h("div", { class: "stack" }, card({ title: "Details" }, facts), comparison(), debugBundle());
   const body = h(
     "div",
     {},
@@ -136,4 +138,21 @@ function comparison() {
     },
     result,
   );
+}
+
+function debugBundle() {
+  const save = async () => {
+    /** @type {{ createdAt: string, replicas: { id: number, error: string | null }[] }} */
+    const bundle = await get("/cluster/debug-bundle");
+    const name = `quorumscale-debug-${bundle.createdAt.replace(/[-:]|\.\d+/g, "")}.json`;
+    saveFile(name, new Blob([JSON.stringify(bundle, null, 2)], { type: "application/json" }));
+    const included = bundle.replicas.filter(({ error }) => !error).length;
+    notify(`Downloaded the reports of ${included} of ${bundle.replicas.length} replicas.`);
+  };
+  return card({
+    title: "Debug bundle",
+    description: "The status, events, configuration and metrics of every reachable replica, without secrets.",
+    manual: "guides/troubleshooting",
+    actions: button("Download bundle", save, { icon: "download" }),
+  });
 }
