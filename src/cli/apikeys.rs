@@ -5,9 +5,10 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::preauthkeys::{expiration, from_now};
-use super::table::Table;
+use super::table::{Cell, Table};
 use super::users::role_name;
 use clap::{Args, Subcommand};
+use quorumscale_api::apikeys::ListedApiKey;
 use quorumscale_api::types::ApiKey;
 use quorumscale_state::Role;
 use serde::Deserialize;
@@ -72,8 +73,8 @@ struct CreatedKey {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct KeyList {
-    api_keys: Vec<ApiKey>,
+struct KeyList<Key = ApiKey> {
+    api_keys: Vec<Key>,
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
@@ -120,16 +121,17 @@ pub(super) async fn keys(client: &Client) -> Result<Vec<ApiKey>, Error> {
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let keys = keys(&context.client()?).await?;
+    let KeyList::<ListedApiKey> { api_keys: keys } =
+        context.client()?.get("listing API keys", "/api/v1/apikey").await?;
     let mut table = Table::new(&["ID", "Prefix", "Expiration", "Created", "Role", "Owner", "Last used"]);
-    for key in &keys {
+    for ListedApiKey { key, suspended } in &keys {
         table.row(vec![
             key.id.as_str().into(),
             key.prefix.as_str().into(),
             expiration(key.expiration.as_deref()),
             go_format::table_time(&key.created_at).into(),
             if key.role.is_empty() { "-" } else { role_name(&key.role) }.into(),
-            owner(key).into(),
+            if *suspended { Cell::good(format!("{} (suspended)", owner(key)), false) } else { owner(key).into() },
             key.last_seen.as_deref().map_or_else(|| "-".into(), go_format::table_time).into(),
         ]);
     }

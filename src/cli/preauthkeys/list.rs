@@ -12,6 +12,9 @@ use serde::Deserialize;
 
 const ACTION: &str = "listing auth keys";
 
+const SUSPENDED: &str =
+    "A key is suspended while its user has no access, or one of its tags is missing from tagOwners.";
+
 const COLUMNS: &[Column] = &[
     Column::new("ID"),
     Column::new("Key").priority(2),
@@ -49,7 +52,8 @@ pub(super) async fn run(context: &mut Context<'_>, args: &List) -> Result<(), Er
         Some(keys) if args.details || context.is_on_screen() => {
             let mut table = FittedTable::new(COLUMNS);
             keys.iter().for_each(|key| table.row(row(key, Timestamp::now())));
-            return context.show(table.render(context.terminal, Vec::new()), &keys);
+            let notes = keys.iter().any(|key| key.status == "suspended").then(|| SUSPENDED.to_owned());
+            return context.show(table.render(context.terminal, notes.into_iter().collect()), &keys);
         }
         Some(keys) => keys.into_iter().map(|details| details.key).collect(),
         None => context.client()?.get::<KeyList>(ACTION, "/api/v1/preauthkey").await?.pre_auth_keys,

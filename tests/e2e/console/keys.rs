@@ -1,6 +1,6 @@
 //! Tests the Keys page.
 
-use super::{PAGE_TIMEOUT, inspect, open_page, signed_in};
+use super::{PAGE_TIMEOUT, capture, inspect, open_page, signed_in};
 use crate::policy::join;
 use crate::support::{Chromium, Cluster, Machine, request};
 use quorumscale::state::Scope;
@@ -185,4 +185,36 @@ async fn invites_and_backs_up(cluster: &Cluster, browser: &Chromium) {
     let inspect = ["cluster", "snapshot", "inspect", file.to_str().expect("a path")];
     let found = cluster.run_without_config(&[("QUORUMSCALE_SNAPSHOT_PASSPHRASE", "correct horse")], &inspect);
     assert!(found.status.success(), "{found:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lists_are_sorted_and_mark_suspended_keys() {
+    let cluster = Cluster::start(1).await;
+    for name in ["bob", "carol", "ann"] {
+        cluster.create_user(1, name);
+        cluster.cli(1, &format!("preauthkeys create -u {name} -d {name}"));
+        cluster.cli(1, &format!("apikeys create --owner {name}"));
+    }
+    cluster.cli(1, "users disable carol");
+    assert!(cluster.cli(1, "apikeys list").contains("carol (suspended)"));
+    assert!(cluster.cli(1, "preauthkeys list --details").contains("suspended"));
+    let browser = signed_in(&cluster, 1, "admin").await;
+    let order =
+        "[...document.querySelectorAll('main tbody tr')].map((row) => row.innerText.match(/ann|bob|carol/)).join()";
+    for (page, column, ascending, descending, mark) in [
+        ("users", "Joined", "bob,carol,ann", "ann,carol,bob", "Disabled"),
+        ("keys", "Owner", "ann,bob,carol", "carol,bob,ann", "Suspended"),
+        ("keys/api", "API key", "ann,bob,carol", "carol,bob,ann", "Suspended"),
+    ] {
+        open_page(&browser, &format!("#/{page}")).await;
+        browser.shows(mark, PAGE_TIMEOUT).await;
+        for expected in [ascending, descending] {
+            let header =
+                format!("[...document.querySelectorAll('th button')].find((it) => it.innerText === {column:?})");
+            browser.until(&format!("!{header}.ariaBusy"), PAGE_TIMEOUT).await;
+            browser.run(&format!("{header}.click()")).await;
+            browser.until(&format!("{order} === {expected:?}"), PAGE_TIMEOUT).await;
+        }
+        capture(&browser, &format!("sorted-{}", page.replace('/', "-"))).await;
+    }
 }

@@ -12,7 +12,7 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_operations::secret::NewKey;
-use quorumscale_state::{ApiKeyId, Command, Done, Refused, Role, STRICT_ACCESS_FORMAT, shown_part};
+use quorumscale_state::{ApiKeyId, Command, Done, Refused, Role, STRICT_ACCESS_FORMAT, Time, shown_part};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -48,7 +48,18 @@ struct ApiKeyAnswer {
 #[derive(JsonSchema, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ApiKeysAnswer {
-    api_keys: Vec<types::ApiKey>,
+    api_keys: Vec<ListedApiKey>,
+}
+
+/// An API key, and whether it currently works.
+#[doc(hidden)]
+#[derive(Debug, JsonSchema, Serialize, Deserialize)]
+pub struct ListedApiKey {
+    #[serde(flatten)]
+    pub key: types::ApiKey,
+    /// Whether the key is rejected because its user is disabled or has lost their role. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suspended: bool,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -152,7 +163,12 @@ async fn create(
 }
 
 async fn list(ReadState(view): ReadState) -> Json<ApiKeysAnswer> {
-    Json(ApiKeysAnswer { api_keys: view.api_keys().map(|key| render::api_key(&view, key)).collect() })
+    let now = Time::cluster_now().max(view.clock());
+    let keys = view.api_keys().map(|key| ListedApiKey {
+        key: render::api_key(&view, key),
+        suspended: key.expiration.is_none_or(|end| now < end) && view.key_authority(key, now).is_none(),
+    });
+    Json(ApiKeysAnswer { api_keys: keys.collect() })
 }
 
 async fn expire(

@@ -81,3 +81,11 @@ pub async fn scan<T: Send + 'static>(
     task.await
         .map_err(|_| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "searching the nodes failed; see the log"))?
 }
+
+/// Sorts a list in either direction, and keeps the order of equal items.
+pub fn sort<T, Key: Ord>(items: &mut [T], descending: bool, key: impl Fn(&T) -> Key) {
+    match descending {
+        true => items.sort_by_cached_key(|item| std::cmp::Reverse(key(item))),
+        false => items.sort_by_cached_key(key),
+    }
+}

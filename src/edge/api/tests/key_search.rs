@@ -51,3 +51,57 @@ async fn description_is_one_short_line() {
     }
     assert_eq!(world.cluster.view().pre_auth_keys().count(), 0);
 }
+
+#[tokio::test]
+async fn suspended_keys_are_marked() {
+    let world = World::new();
+    let alice = world.user("alice").await;
+    world.policy().await;
+    world.ok("POST", "/preauthkey", json!({"user": "1"})).await;
+    world.ok("POST", "/preauthkey", json!({"aclTags": ["tag:web"]})).await;
+    world.ok("POST", "/apikey", json!({"owner": "alice"})).await;
+    let inactive = async || world.ok("GET", "/preauthkey/search?status=inactive", Value::Null).await;
+    let is_suspended = async || world.ok("GET", "/apikey", Value::Null).await["apiKeys"][0]["suspended"].take();
+    assert_eq!((ids(&inactive().await).as_str(), is_suspended().await), ("", Value::Null));
+
+    world.ok("PUT", "/policy", json!({"policy": r#"{"tagOwners": {"tag:server": []}}"#})).await;
+    world.cluster.write(Command::SetUserDisabled { user: alice, disabled: true }).await.unwrap();
+    let keys = inactive().await;
+    assert_eq!(json!([keys["keys"][0]["status"], keys["keys"][1]["status"]]), json!(["suspended", "suspended"]));
+    assert_eq!(is_suspended().await, true);
+
+    world.cluster.write(Command::SetUserDisabled { user: alice, disabled: false }).await.unwrap();
+    world.policy().await;
+    assert_eq!((ids(&inactive().await).as_str(), is_suspended().await), ("", Value::Null));
+}
+
+#[tokio::test]
+async fn keys_and_users_are_sorted_before_paging() {
+    let world = World::new();
+    for (name, description) in [("bob", "b"), ("carol", "A"), ("alice", "b")] {
+        let user = world.user(name).await.to_string();
+        world.ok("POST", "/preauthkey", json!({"user": user, "description": description})).await;
+    }
+    for (query, expected) in [
+        ("sort=owner", "3 1 2"),
+        ("sort=description", "2 3 1"),
+        ("sort=description&descending=true&limit=2", "3 1"),
+        ("sort=created&offset=1", "2 3"),
+    ] {
+        assert_eq!(
+            ids(&world.ok("GET", &format!("/preauthkey/search?{query}"), Value::Null).await),
+            expected,
+            "{query}"
+        );
+    }
+    world.join("laptop", Owner::User(UserId(2))).await;
+    for (query, first) in
+        [("", "alice"), ("descending=true", "carol"), ("sort=created", "bob"), ("sort=nodes&descending=true", "carol")]
+    {
+        let page = world.ok("GET", &format!("/user/search?limit=1&{query}"), Value::Null).await;
+        assert_eq!(page["users"][0]["user"]["name"], first, "{query}");
+    }
+    for list in ["preauthkey", "user"] {
+        assert_eq!(world.error("GET", &format!("/{list}/search?sort=size"), Value::Null).await.0, 422);
+    }
+}

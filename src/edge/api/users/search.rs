@@ -1,6 +1,7 @@
 //! Searches users one page at a time.
 
 use super::roles;
+use crate::nodes::listing::sort;
 use crate::rest::problem::ApiError;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::request::{ReadState, id, invalid_param};
@@ -28,6 +29,11 @@ pub(super) struct UserQuery {
     /// Filters by status: active or disabled.
     #[schemars(regex(pattern = "^(active|disabled)?$"))]
     status: String,
+    /// Sorts by name (the default, which also breaks ties), role, status, nodes or created.
+    #[schemars(regex(pattern = "^(name|role|status|nodes|created)?$"))]
+    sort: String,
+    /// Sorts in descending order.
+    descending: bool,
     /// The number of users to skip.
     #[schemars(with = "formats::IdOrEmpty")]
     offset: String,
@@ -72,6 +78,16 @@ pub(super) async fn search(
     let policy = options.policies.in_force(&view);
     let mut matches: Vec<_> = view.users().filter(|user| filter.matches(&policy, user)).collect();
     matches.sort_by_cached_key(|user| user.name.to_lowercase());
+    let (users, descending) = (&mut matches[..], query.descending);
+    match query.sort.as_str() {
+        "" | "name" if descending => users.reverse(),
+        "" | "name" => {}
+        "role" => sort(users, descending, |user| user.access.role.name()),
+        "status" => sort(users, descending, |user| (people::person(&view, user.id).needs_approval, user.is_disabled())),
+        "nodes" => sort(users, descending, |user| view.nodes_of_user(user.id).count()),
+        "created" => sort(users, descending, |user| (user.created, user.id)),
+        other => return Err(invalid_param("sort", "name, role, status, nodes or created", other)),
+    }
     let users = matches.iter().skip(offset).take(limit).map(|user| summarize(&view, &policy, user)).collect();
     Ok(Json(UserPage { total: matches.len(), users }))
 }

@@ -334,11 +334,19 @@ pub(super) fn check_key(txn: &Transaction, key: &PreAuthKey) -> Result<(), Refus
     if key.used && !key.reusable {
         return Err(Refused::AuthKeyUsed);
     }
-    match &key.owner {
-        Owner::User(user) => {
-            super::users::check_enabled(txn, *user).and(super::provider::check_key(txn, *user, key.id))
+    txn.check_auth_key_owner(key)
+}
+
+impl State {
+    /// Fails if an auth key is suspended because its user or one of its tags has lost access.
+    #[doc(hidden)]
+    pub fn check_auth_key_owner(&self, key: &PreAuthKey) -> Result<(), Refused> {
+        match &key.owner {
+            Owner::User(user) => {
+                super::users::check_enabled(self, *user).and(super::provider::check_key(self, *user, key.id))
+            }
+            Owner::Tags(tags) => super::retired_tags::check_key(self, tags, key.id),
         }
-        Owner::Tags(tags) => super::retired_tags::check_key(txn, tags, key.id),
     }
 }
 

@@ -38,3 +38,15 @@ export function href(path, parameters = {}) {
 }
 
 const currentPath = () => location.hash.replace(/^#\/?|\?.*/g, "");
+
+/**
+ * Returns the table order that the URL names, if it is one of the columns.
+ * @param {{ sort?: string }[]} columns
+ * @param {import("../ui/types").Sort} fallback
+ * @returns {import("../ui/types").Sort}
+ */
+export function sortInQuery(columns, fallback) {
+  const key = query().get("sort");
+  const isKnown = key && columns.some((column) => column.sort === key);
+  return isKnown ? { key, descending: query().get("descending") === "true" } : fallback;
+}

@@ -28,16 +28,40 @@ export function table(headers, rows, empty) {
  * @param {Children[][]} rows
  * @param {string | Node} empty
  * @param {number} [limit]
+ * @param {boolean} [isSortable] Whether a click on a header sorts by that column's text or time.
  */
-export function pagedTable(headers, rows, empty, limit = 25) {
-  const element = h("div");
+export function pagedTable(headers, rows, empty, limit = 25, isSortable = false) {
+  if (!rows.length) return placeholder(empty);
+  const all = rows.map((row) => tableRow(row.map((content, n) => bodyCell({ header: headers[n] ?? "" }, content))));
+  const [body, pages] = [h("tbody", { role: "rowgroup" }), h("div")];
   /** @param {number} offset */
   const onPage = (offset) => {
-    const page = table(headers, rows.slice(offset, offset + limit), empty);
-    keepFocus(element, () => show(element, page, pager({ offset, limit, total: rows.length, onPage })));
+    show(body, all.slice(offset, offset + limit));
+    keepFocus(pages, () => show(pages, pager({ offset, limit, total: all.length, onPage })));
+  };
+  /** @param {import("./types").Sort} sort */
+  const onSort = ({ key, descending }) => {
+    const value = (/** @type {HTMLElement} */ row) => sortText(row.children[headers.indexOf(key)]);
+    all.sort((a, b) => (descending ? -1 : 1) * COLLATOR.compare(value(a), value(b)));
+    onPage(0);
   };
   onPage(0);
-  return element;
+  const head = sortableHeaders({
+    columns: headers.map((header) => ({ header, sort: header })),
+    onSort: isSortable ? onSort : undefined,
+  });
+  return h("div", {}, frame(headers.filter(Boolean).join(", "), head, body), pages);
+}
+
+/** @type {(headers: string[], rows: Children[][], empty: string | Node) => HTMLElement} */
+export const sortableTable = (headers, rows, empty) => pagedTable(headers, rows, empty, undefined, true);
+
+const COLLATOR = new Intl.Collator("en", { numeric: true });
+
+/** @param {Element | undefined} content */
+function sortText(content) {
+  const time = content?.querySelector("time");
+  return time ? String(Date.parse(time.dateTime)) : (content?.textContent ?? "");
 }
 
 /**
@@ -137,10 +161,7 @@ function bodyCell(column, content) {
   return h("td", { role: "cell", class: classes(column), "data-head": column.header || null }, content);
 }
 
-/**
- * @template T
- * @param {import("./types").TableOptions<T>} options
- */
+/** @param {{ columns: Header[] } & Pick<import("./types").TableOptions<unknown>, "sort" | "onSort">} options */
 function sortableHeaders({ columns, sort, onSort }) {
   return columns.map((column) => {
     const header = headerCell(column);

@@ -1,16 +1,16 @@
 // API keys.
 
 import { get, request, roleName } from "../../core/api.js";
-import { badge } from "../../ui/badges.js";
+import { badge, badges } from "../../ui/badges.js";
 import { reveal } from "../../ui/dialog.js";
 import { form } from "../../ui/form.js";
 import { date } from "../../ui/format.js";
 import { emptyState, section } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
-import { cell, pagedTable } from "../../ui/table.js";
+import { cell, sortableTable } from "../../ui/table.js";
 import { confirmedItem, createButton, identifier, inDays, lifetimeField, reloadable, timeOrNever } from "./shared.js";
 
-/** @typedef {import("../../types").ApiKey & { createdAt: string }} ApiKey */
+/** @typedef {import("../../types").ApiKey & { createdAt: string, suspended?: boolean }} ApiKey */
 /** @typedef {import("./shared.js").Reload} Reload */
 
 const ROLES = [
@@ -27,7 +27,7 @@ export function apiKeys(app) {
     const rows = keys
       .reverse()
       .map((key) => [
-        cell(key.owner || `API key ${key.id}`, identifier(key.prefix)),
+        cell(badges(key.owner || `API key ${key.id}`, key.suspended && suspended()), identifier(key.prefix)),
         cell(roleLabel(key.role), key.user && `Depends on user ${key.user}`),
         date(key.createdAt),
         timeOrNever(key.lastSeen),
@@ -41,7 +41,7 @@ export function apiKeys(app) {
         manual: "guides/keys#api-keys",
         actions: app.canWrite && createButton("Create an API key", () => create(reload)),
       },
-      pagedTable(
+      sortableTable(
         ["API key", "Role", "Created", "Last used", "Expires", ""],
         rows,
         emptyState({ icon: "code", title: "No API keys yet" }),
@@ -52,6 +52,8 @@ export function apiKeys(app) {
 
 /** @param {string} role */
 export const roleLabel = (role) => ROLES.find(({ value }) => value === roleName(role))?.label ?? "Member";
+
+const suspended = () => badge("Suspended: user has no access", "warn");
 
 /** @param {ApiKey} key */
 const isExpired = ({ expiration }) => expiration !== null && Date.parse(expiration) <= Date.now();

@@ -1,7 +1,7 @@
 // The list of auth keys.
 
 import { get, request } from "../../core/api.js";
-import { query, setQuery } from "../../core/url.js";
+import { query, setQuery, sortInQuery } from "../../core/url.js";
 import { badges, statusDot, tagBadge } from "../../ui/badges.js";
 import { linkButton } from "../../ui/buttons.js";
 import { searchBox, select } from "../../ui/controls.js";
@@ -40,16 +40,23 @@ const INACTIVE = { used: "Used", expired: "Expired", revoked: "Revoked" };
 
 /** @type {import("../../ui/types").Column<Key>[]} */
 const COLUMNS = [
-  { header: "Auth key", cell: (key) => cell(key.description || `Auth key ${key.id}`, identifier(key.key)) },
+  {
+    header: "Auth key",
+    sort: "description",
+    cell: (key) => cell(key.description || `Auth key ${key.id}`, identifier(key.key)),
+  },
   {
     header: "Owner",
+    sort: "owner",
     cell: (key) => (key.aclTags.length ? badges(key.aclTags.map((tag) => tagBadge(tag))) : key.user?.name),
   },
   { header: "Type", cell: typeCell },
-  { header: "Uses", class: "nowrap", cell: usesCell },
-  { header: "Created", class: "nowrap", cell: (key) => date(key.createdAt) },
-  { header: "Status", class: "nowrap", cell: statusCell },
+  { header: "Uses", sort: "uses", class: "nowrap", cell: usesCell },
+  { header: "Created", sort: "created", class: "nowrap", cell: (key) => date(key.createdAt) },
+  { header: "Status", sort: "status", class: "nowrap", cell: statusCell },
 ];
+
+const order = () => sortInQuery(COLUMNS, { key: "created", descending: true });
 
 /** @param {App} app */
 export async function authKeys(app) {
@@ -67,6 +74,8 @@ export async function authKeys(app) {
     columns: [...COLUMNS, { header: "", cell: (key) => keyMenu(app, key, reload) }],
     key: (key) => key.id,
     empty: noKeys,
+    sort: order(),
+    onSort: ({ key, descending }) => navigate(0, { sort: key, descending: descending ? "true" : "" }),
   });
   /** @param {KeyPage} page */
   const render = (page) => {
@@ -91,7 +100,10 @@ export async function authKeys(app) {
  */
 async function loadPage(offset) {
   const filter = new URLSearchParams(FILTERS.map((name) => [name, query().get(name) ?? ""]));
-  const page = await get(`/preauthkey/search?${filter}&limit=${PAGE_SIZE}&offset=${offset}`);
+  const { key, descending } = order();
+  const page = await get(
+    `/preauthkey/search?${filter}&sort=${key}&descending=${descending}&limit=${PAGE_SIZE}&offset=${offset}`,
+  );
   return offset > 0 && offset >= page.total ? loadPage(0) : { ...page, offset };
 }
 
@@ -150,7 +162,9 @@ function noKeys() {
 }
 
 /** @param {Key} key */
-function statusCell({ status, expiration }) {
+function statusCell({ status, expiration, aclTags }) {
+  if (status === "suspended")
+    return cell(statusDot("warn", "Suspended"), aclTags.length ? "Tag removed from the policy" : "User has no access");
   if (status !== "active") return statusDot("", INACTIVE[status]);
   return cell(statusDot("good", "Active"), expiration ? ["Expires ", relativeTime(expiration)] : "Never expires");
 }
@@ -176,7 +190,7 @@ function usesCell({ uses, nodes }) {
 function keyMenu(app, { id, description, status }, reload) {
   const name = description ? `auth key ${id} (${description})` : `auth key ${id}`;
   const text = "The key can no longer add machines. Machines that joined with it are not affected.";
-  const canExpire = (app.canWrite || app.isMember) && status === "active";
+  const canExpire = (app.canWrite || app.isMember) && ["active", "suspended"].includes(status);
   return menu(`Actions for ${name}`, [
     canExpire &&
       confirmedItem({ verb: "Expire", name, text }, () => request("POST", "/preauthkey/expire", { id }), reload),

@@ -6,7 +6,7 @@ import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { date } from "../../ui/format.js";
 import { emptyState, section } from "../../ui/layout.js";
-import { pagedTable } from "../../ui/table.js";
+import { sortableTable } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
 import { KEYS, accessCells, accessFields, accessOf, clientMenu, loadClients, nameCell } from "./access.js";
 import { createButton, reloadable } from "./shared.js";
@@ -30,7 +30,7 @@ export function federatedIdentities(app) {
         manual: "guides/ci",
         actions: app.canWrite && createButton("Create a federated identity", () => editIdentity(undefined, reload)),
       },
-      pagedTable(
+      sortableTable(
         ["Client", "Accepted tokens", "Scopes", "Tags", "Created", ""],
         rows,
         emptyState({ icon: "link", title: "No federated identities yet" }),

@@ -7,7 +7,7 @@ import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { date } from "../../ui/format.js";
 import { emptyState, section } from "../../ui/layout.js";
-import { pagedTable } from "../../ui/table.js";
+import { sortableTable } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
 import { KEYS, accessCells, accessFields, accessOf, clientMenu, loadClients, nameCell } from "./access.js";
 import { createButton, reloadable } from "./shared.js";
@@ -30,7 +30,7 @@ export function oauthClients(app) {
         manual: "guides/keys#oauth-clients-and-federated-identities",
         actions: app.canWrite && createButton("Create an OAuth client", () => create(reload)),
       },
-      pagedTable(
+      sortableTable(
         ["Client", "Scopes", "Tags", "Created", ""],
         rows,
         emptyState({ icon: "lock", title: "No OAuth clients yet" }),

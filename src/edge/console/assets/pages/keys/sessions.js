@@ -5,7 +5,7 @@ import { badge, badges } from "../../ui/badges.js";
 import { relativeTime } from "../../ui/format.js";
 import { section } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
-import { cell, pagedTable } from "../../ui/table.js";
+import { cell, sortableTable } from "../../ui/table.js";
 import { roleLabel } from "./apikeys.js";
 import { confirmedItem, identifier, reloadable } from "./shared.js";
 
@@ -30,7 +30,7 @@ export function sessions(app) {
         description: "Signed-in browsers and unused sign-in links.",
         manual: "guides/keys#console-sessions",
       },
-      pagedTable(["User", "Role", "Created", "Expires", ""], rows, "No active sessions."),
+      sortableTable(["User", "Role", "Created", "Expires", ""], rows, "No active sessions."),
     );
   });
 }

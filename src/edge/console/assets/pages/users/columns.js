@@ -25,11 +25,11 @@ const MAX_GROUPS = 3;
  */
 export function columns(app, reload) {
   return [
-    { header: "User", cell: profile },
-    { header: "Role", cell: roleAndGroups },
-    { header: "Status", cell: status },
-    { header: "Machines", cell: machines, class: "nowrap" },
-    { header: "Joined", cell: joined, class: "nowrap", hideOnPhone: true },
+    { header: "User", cell: profile, sort: "name" },
+    { header: "Role", cell: roleAndGroups, sort: "role" },
+    { header: "Status", cell: status, sort: "status" },
+    { header: "Machines", cell: machines, sort: "nodes", class: "nowrap" },
+    { header: "Joined", cell: joined, sort: "created", class: "nowrap", hideOnPhone: true },
     {
       header: "",
       cell: (row) => menu(`Actions for ${row.user.name}`, [...links(row), ...(app.canWrite ? edits(row, reload) : [])]),

@@ -1,7 +1,7 @@
 // The list of users. The server searches and pages it, and the filters are kept in the URL.
 
 import { get } from "../../core/api.js";
-import { query, setQuery } from "../../core/url.js";
+import { query, setQuery, sortInQuery } from "../../core/url.js";
 import { linkButton, writeButton } from "../../ui/buttons.js";
 import { searchBox, select } from "../../ui/controls.js";
 import { h, show } from "../../ui/dom.js";
@@ -32,9 +32,19 @@ const activeFilters = () => [...query()].filter(([name, value]) => FILTERS.inclu
 /** @type {import("../../types").Page} */
 export default async function usersPage(app) {
   const [summary, footer] = [h("span", { class: "soft push", role: "status" }), h("div")];
-  const load = () => fetchPage(Math.max(1, parseInt(query().get("page") ?? "") || 1));
+  const shown = columns(app, () => reload());
+  const order = () => sortInQuery(shown, { key: "name", descending: false });
+  const load = () => fetchPage(Math.max(1, parseInt(query().get("page") ?? "") || 1), order());
+  /** @type {() => Promise<void>} */
   const reload = follow(app, load, render, RELOAD_INTERVAL);
-  const list = dataTable({ label: "Users", columns: columns(app, reload), key: ({ user }) => user.id, empty });
+  const list = dataTable({
+    label: "Users",
+    columns: shown,
+    key: ({ user }) => user.id,
+    empty,
+    sort: order(),
+    onSort: ({ key, descending }) => navigate({ sort: key, descending: descending ? "true" : null }),
+  });
   /** @param {import("./types").UserPage} page */
   function render({ users, total, offset }) {
     list.setRows(users);
@@ -74,14 +84,16 @@ export default async function usersPage(app) {
 /**
  * Loads a page of users, or the last page if there are fewer.
  * @param {number} page
+ * @param {import("../../ui/types").Sort} sort
  * @returns {Promise<import("./types").UserPage>}
  */
-async function fetchPage(page) {
+async function fetchPage(page, sort) {
   const offset = (page - 1) * PAGE_SIZE;
   const filter = String(new URLSearchParams(activeFilters()));
-  const { users, total } = await get(`/user/search?limit=${PAGE_SIZE}&offset=${offset}&${filter}`);
+  const order = `sort=${sort.key}&descending=${sort.descending}`;
+  const { users, total } = await get(`/user/search?limit=${PAGE_SIZE}&offset=${offset}&${order}&${filter}`);
   const last = Math.max(1, Math.ceil(total / PAGE_SIZE));
-  return page > last ? fetchPage(last) : { users, total, offset, filter };
+  return page > last ? fetchPage(last, sort) : { users, total, offset, filter };
 }
 
 /** @param {(changed: Record<string, string>) => void} navigate */
