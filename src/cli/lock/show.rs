@@ -7,6 +7,9 @@ use crate::cli::terminal::Terminal;
 use jiff::Timestamp;
 use quorumscale_api::types::{LockConsent, LockStatus, Machine, MachineList, NodeSample, TrustedLockKey};
 
+const INGRESS_RISK: &str = ". Signing this Funnel ingress gives a signed node to anyone who compromises its replica. If \
+                            you accept that, run";
+
 pub(super) fn status(context: &Context<'_>, status: &LockStatus, locked_out: &MachineList, now: Timestamp) -> String {
     let (program, terminal) = (context.invocation(), &*context.terminal);
     let mut sections = match (status.enabled, &status.consent) {
@@ -38,7 +41,9 @@ pub(in crate::cli) fn sign_commands(machines: &[Machine], terminal: &Terminal) -
             (true, false) => "is locked out, and must restart Tailscale to report the key that renews its signature",
             (false, _) => "will be locked out at its next login",
         };
-        Some(format!("{}\n  {command}", paragraph(&format!("{} (ID {}) {state}:", node.given_name, node.id), terminal)))
+        let risk = if machine.funnel_ingress { INGRESS_RISK } else { "" };
+        let heading = format!("{} (ID {}) {state}{risk}:", node.given_name, node.id);
+        Some(format!("{}\n  {command}", paragraph(&heading, terminal)))
     };
     let entries: Vec<String> = machines.iter().filter_map(entry).collect();
     let advice = "Before you run a command on a signing node, compare its keys with \"tailscale lock status\" on the \

@@ -2,6 +2,7 @@
 
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::output::Format;
 use crate::cli::suggest;
 use crate::cli::table::{Cell, Column, FittedTable};
 use clap::Args;
@@ -44,6 +45,9 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Pending) -> Result<(),
     let split = |page: Inbox| (page.items, page.total);
     let items = context.client()?.get_all("listing requests", "/api/v1/inbox", &filters, split).await;
     let items = items.map_err(|error| error.suggest_upgrade("\"nodes pending\""))?;
+    if args.kind.is_none() && !args.rejected && context.format == Format::Human {
+        mention_locked_out(context).await?;
+    }
     if items.is_empty() && context.is_on_screen() {
         return context.show("No requests found.", &items);
     }
@@ -51,6 +55,18 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Pending) -> Result<(),
     items.iter().for_each(|item| table.row(row(item)));
     let notes = COMMANDS.into_iter().filter(|(kinds, _)| items.iter().any(|item| kinds.contains(&item.kind.name())));
     context.show(table.render(context.terminal, notes.map(|(_, note)| note.into()).collect()), &items)
+}
+
+/// Points out the nodes that need a signature, which an admin cannot approve here.
+async fn mention_locked_out(context: &mut Context<'_>) -> Result<(), Error> {
+    let page: serde_json::Value = context.client()?.get("listing requests", "/api/v1/inbox?limit=1").await?;
+    if let Some(count @ 1..) = page["lockedOut"].as_u64() {
+        let program = context.invocation();
+        context.eprintln(&format!(
+            "Nodes that need a tailnet lock signature: {count}. To sign them, run: {program} lock status"
+        ));
+    }
+    Ok(())
 }
 
 fn row(item: &InboxItem) -> Vec<Cell> {

@@ -193,3 +193,22 @@ async fn start_login(cluster: &Cluster, name: &str, hostinfo: Value) -> String {
     let response = connect(cluster, &machine).await.register(&body).await.expect("a response");
     response.auth_url().rsplit_once('/').expect("a login URL").1.to_owned()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expired_machine_keeps_its_owner() {
+    let cluster = Cluster::start(1).await;
+    cluster.create_user(1, "ann");
+    let laptop = crate::support::Tailscaled::start().await;
+    laptop.join(&cluster.url(1), "laptop", &cluster.key_of_new_user("bob"), &[]);
+    cluster.cli(1, "nodes expire laptop");
+    let _login = laptop.start_up(&cluster.url(1), &["--hostname=laptop", "--force-reauth"]);
+    let browser = signed_in(&cluster, 1, "admin").await;
+    open_page(&browser, "#/approve").await;
+    browser.shows("Logging in again", PAGE_TIMEOUT).await;
+    capture(&browser, "approve-again").await;
+    browser.click("[aria-label='Approve the login of laptop']").await;
+    browser.shows("This machine belongs to bob", PAGE_TIMEOUT).await;
+    browser.click("dialog[open] button.main").await;
+    browser.shows("laptop has joined as bob", PAGE_TIMEOUT).await;
+    assert_eq!(cluster.nodes(1).len(), 1);
+}

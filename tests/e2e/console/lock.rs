@@ -45,6 +45,8 @@ async fn admin_sets_up_the_lock() {
     open_page(&browser, "#/machines?status=locked-out").await;
     let only_web = "[...document.querySelectorAll('tbody tr')].map((row) => /web.*Locked out/s.test(row.innerText))";
     browser.until(&format!("{only_web}.join() === 'true'"), PAGE_TIMEOUT).await;
+    open_page(&browser, "#/approve").await;
+    shows(&format!("tailscale lock sign {} {}", web.node_key(), web.lock_key())).await;
     open_page(&browser, "#/").await;
     shows("Tailnet lock is blocking 1 machine").await;
     open_page(&browser, "#/machines/2").await;

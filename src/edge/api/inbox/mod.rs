@@ -14,7 +14,7 @@ use axum::Json;
 use quorumscale_state::{State, Unapproved};
 use requests::Requests;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use types::{Inbox, InboxKind};
 
 /// Returns the operations that list and decide requests.
@@ -25,9 +25,26 @@ pub fn operations() -> Vec<Operation> {
     std::iter::once(list).chain(decisions::operations()).collect()
 }
 
-/// Returns the number of pending requests in the caller's inbox.
+/// Returns the number of pending requests and locked-out nodes in the caller's inbox.
 pub fn pending_count(view: &State, principal: &Principal) -> usize {
-    Requests::new(view, principal, Unapproved::Pending).total()
+    Requests::new(view, principal, Unapproved::Pending).total() + locked_out_count(view, principal)
+}
+
+fn locked_out_count(view: &State, principal: &Principal) -> usize {
+    match principal.member() {
+        Some(member) => view.nodes_of_user(member).filter(|node| view.is_locked_out(node.id)).count(),
+        None => view.locked_out_count(),
+    }
+}
+
+/// One page of requests for approval, and the nodes that need a signature instead.
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct InboxPage {
+    #[serde(flatten)]
+    inbox: Inbox,
+    /// The number of nodes that tailnet lock blocks. `GET /machines?status=locked-out` lists them.
+    locked_out: usize,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -50,7 +67,7 @@ async fn list(
     principal: Principal,
     Query(filter): Query<Filter>,
     ReadState(view): ReadState,
-) -> Result<Json<Inbox>, ApiError> {
+) -> Result<Json<InboxPage>, ApiError> {
     let is_wanted = |kind: InboxKind| filter.kind.is_empty() || filter.kind == kind.name();
     if !InboxKind::ALL.into_iter().any(is_wanted) {
         return Err(invalid_param("kind", "login, ssh, device, route, exit-node or service-host", &filter.kind));
@@ -70,5 +87,5 @@ async fn list(
             inbox.total += count;
         }
     }
-    Ok(Json(inbox))
+    Ok(Json(InboxPage { inbox, locked_out: locked_out_count(&view, &principal) }))
 }

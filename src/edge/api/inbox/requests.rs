@@ -47,7 +47,7 @@ impl<'a> Requests<'a> {
             (InboxKind::Login, _) => {
                 let mut logins: Vec<_> = view.pending_logins(now).collect();
                 logins.sort_by_key(|login| login.created);
-                logins.into_iter().skip(skip).take(take).map(|login| login_item(login)).collect()
+                logins.into_iter().skip(skip).take(take).map(|login| login_item(view, login)).collect()
             }
             (InboxKind::Ssh, _) => {
                 let mut checks: Vec<_> = view.pending_ssh_checks(now).collect();
@@ -108,15 +108,18 @@ fn host_item(view: &State, service: &str, node: NodeId) -> InboxItem {
     InboxItem { ports, service: service.into(), ..node_item(view, InboxKind::ServiceHost, node) }
 }
 
-fn login_item(login: &PendingLogin) -> InboxItem {
+/// Describes a login. If its machine already has a node, the item names that node's owner.
+fn login_item(view: &State, login: &PendingLogin) -> InboxItem {
+    let known = pending::node_of_login(view, login).map(|node| node_item(view, InboxKind::Login, node.id));
+    let (known, requested) = (known.unwrap_or_default(), &login.hostinfo.request_tags);
     InboxItem {
         auth: Some(pending::render_login(login)),
         created_at: Some(login.created.to_string()),
         kind: InboxKind::Login,
         name: login.hostinfo.hostname.clone(),
         os: login.hostinfo.os.clone(),
-        tags: login.hostinfo.request_tags.clone(),
-        ..InboxItem::default()
+        tags: if requested.is_empty() { known.tags.clone() } else { requested.clone() },
+        ..known
     }
 }
 

@@ -33,7 +33,7 @@ pub struct InboxItem {
     pub name: String,
     pub node_id: String,
     pub os: String,
-    /// The name of the node's user. Empty for a tagged node.
+    /// The name of the node's user. Empty for a tagged node, and for the login of a new machine.
     pub owner: String,
     /// The ports on which the node serves `service`.
     pub ports: Vec<String>,

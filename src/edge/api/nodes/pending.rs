@@ -11,7 +11,7 @@ use crate::rest::request::ReadState;
 use crate::types;
 use axum::Json;
 use quorumscale_state::{
-    AuthId, LoginDecision, NodeId, Owner, PendingLogin, SshCheck, SshVerdict, State as View, Time,
+    AuthId, LoginDecision, Node, NodeId, Owner, PendingLogin, SshCheck, SshVerdict, State as View, Time,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -66,8 +66,12 @@ struct Selector {
 
 /// A login or an SSH session, and the decision about it.
 #[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct AuthStatus {
     auth: types::PendingAuth,
+    /// For a pending login, the node that its machine already has, if the caller may view it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    existing_node: Option<NodeJson>,
     /// The node that the login registered, if it still exists and the caller may view it.
     node: Option<NodeJson>,
     status: AuthDecision,
@@ -103,7 +107,7 @@ pub fn status_of(
             SshVerdict::Approved => AuthDecision::Approved,
             SshVerdict::Rejected => AuthDecision::Rejected,
         };
-        return Ok(Json(AuthStatus { auth: render_check(view, check), node: None, status }));
+        return Ok(Json(AuthStatus { auth: render_check(view, check), existing_node: None, node: None, status }));
     }
     let missing = || ApiError::not_found(format!("login {id} has expired or does not exist: log in again on the node"));
     let login = view.login(id).filter(|login| now < login.deadline).ok_or_else(missing)?;
@@ -113,8 +117,18 @@ pub fn status_of(
         LoginDecision::Approved => (AuthDecision::Approved, None),
         LoginDecision::Rejected => (AuthDecision::Rejected, None),
     };
-    let node = node.filter(|node| member.is_none_or(|member| node.owner == Owner::User(member)));
-    Ok(Json(AuthStatus { auth: render_login(login), node: node.map(|node| render::node(view, node).into()), status }))
+    let visible = |node: &Node| {
+        member.is_none_or(|member| node.owner == Owner::User(member)).then(|| render::node(view, node).into())
+    };
+    let existing_node =
+        node_of_login(view, login).filter(|_| login.verdict == LoginDecision::Waiting).and_then(visible);
+    Ok(Json(AuthStatus { auth: render_login(login), existing_node, node: node.and_then(|node| visible(node)), status }))
+}
+
+/// Returns the node that a login most likely renews. A machine can have one node for each user.
+pub fn node_of_login<'a>(view: &'a View, login: &PendingLogin) -> Option<&'a Node> {
+    let nodes = view.nodes_of_machine(&login.machine_key);
+    nodes.max_by_key(|node| (node.is_expired(login.created), node.last_seen)).map(|node| &**node)
 }
 
 /// Converts a login.

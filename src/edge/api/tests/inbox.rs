@@ -116,3 +116,26 @@ async fn status_outlasts_the_decision() {
     assert_eq!(world.ok("GET", &path(&second), Value::Null).await["status"], "rejected");
     assert_eq!(world.error("GET", &path(&AuthId::generate()), Value::Null).await.0, 404);
 }
+
+#[tokio::test]
+async fn login_of_an_expired_node_names_its_owner() {
+    let world = World::new();
+    let node = world.join("laptop", Owner::User(world.user("alice").await)).await;
+    world.ok("POST", "/node/1/expire", json!({})).await;
+    let other = world.login("phone", &[]).await;
+    let view = world.cluster.view();
+    let (id, machine_key) = (AuthId::generate(), view.node(node).unwrap().machine_key);
+    let template = PendingLogin::clone(view.login(&other).unwrap());
+    let login = PendingLogin { id: id.clone(), machine_key, node_key: NodeKey(rand::random()), ..template };
+    world.cluster.write(Command::StartLogin(login)).await.unwrap();
+
+    let inbox = world.ok("GET", "/inbox", Value::Null).await;
+    for (login, owner, node) in [(&id, "alice", "1"), (&other, "", "")] {
+        let item = inbox["items"].as_array().unwrap().iter().find(|item| item["auth"]["authId"] == login.to_string());
+        assert_eq!(json!([item.unwrap()["owner"], item.unwrap()["nodeId"]]), json!([owner, node]));
+    }
+    let path = format!("/auth/status?authId={id}");
+    assert_eq!(world.ok("GET", &path, Value::Null).await["existingNode"]["user"]["name"], "alice");
+    let bob = world.session_of(world.user("bob").await).await.unwrap();
+    assert_eq!(bob.ok(&world.network(), "GET", &path, Value::Null).await["existingNode"], Value::Null);
+}

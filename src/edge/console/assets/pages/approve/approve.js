@@ -13,6 +13,7 @@ import { canDecide, decide } from "./decide.js";
 import { follow } from "../../core/follow.js";
 import { COLUMNS, KINDS, keyOf, subject } from "./items.js";
 import { linkPage } from "./link.js";
+import { lockedOutSection } from "../lock/lockedout.js";
 import { requestsToDecide } from "../account/access.js";
 
 /** @typedef {import("../../types").App} App */
@@ -44,15 +45,24 @@ export default async function approve(app) {
   };
   const filter = kindFilter((kind) => navigate({ kind, offset: null }).catch(() => {}));
   const list = requestTable(app, rejected, () => refresh());
-  /** @param {Inbox & { offset: number }} inbox */
-  const render = (inbox) => {
+  const unsigned = lockedOutSection(() => refresh());
+  const load = async () => {
+    const inbox = await loadPage(rejected, query().get("kind") ?? "", requestedOffset());
+    return { inbox, lockedOut: await unsigned.load(rejected ? 0 : inbox.lockedOut) };
+  };
+  /** @param {Awaited<ReturnType<typeof load>>} data */
+  const render = ({ inbox, lockedOut }) => {
     show(views, statusTabs(inbox, rejected));
-    if (!app.isMember) setPending("machines", inbox.pending);
+    if (!app.isMember) setPending("machines", inbox.pending + inbox.lockedOut);
+    unsigned.update(lockedOut);
+    unsigned.element.hidden = !lockedOut.total;
+    list.element.hidden = lockedOut.total > 0 && !inbox.pending;
     filter.update(inbox.counts);
     list.setRows(inbox.items);
     show(pages, pager({ ...inbox, limit: PAGE_SIZE, onPage: (offset) => navigate({ offset: offset || null }) }));
   };
-  const refresh = follow(app, () => loadPage(rejected, query().get("kind") ?? "", requestedOffset()), render);
+  /** @type {() => Promise<void>} */
+  const refresh = follow(app, load, render);
   const people = !app.isMember && (await requestsToDecide(app, (total) => setPending("people", total)));
   await refresh();
   const description = app.isMember
@@ -68,6 +78,7 @@ export default async function approve(app) {
     !app.isMember && filter.element,
     list.element,
     pages,
+    unsigned.element,
     footnote(app, rejected),
   );
 }
@@ -98,7 +109,7 @@ async function loadPage(rejected, kind, offset) {
  */
 function statusTabs(inbox, rejected) {
   return tabs("Request status", [
-    { label: "Pending", href: "#/approve", current: !rejected, count: inbox.pending },
+    { label: "Pending", href: "#/approve", current: !rejected, count: inbox.pending + inbox.lockedOut },
     { label: "Rejected", href: "#/approve?rejected=true", current: rejected, count: inbox.rejected },
   ]);
 }

@@ -8,7 +8,7 @@ import { form } from "../../ui/form.js";
 import { count, errorText } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
 import { KINDS, subject } from "./items.js";
-import { ownerChoice } from "./owner.js";
+import { currentOwner, ownerChoice } from "./owner.js";
 
 /** @typedef {import("./types").Decision} Decision */
 /** @typedef {import("./types").InboxItem} InboxItem */
@@ -30,9 +30,7 @@ export const canDecide = (app, item) => (item.auth || item.kind === "device" ? a
  */
 export async function decide(items, decision) {
   const only = items.length === 1 ? items[0] : undefined;
-  const logins = items.filter((item) => item.kind === "login");
-  const label = only ? ownerLabel(only.tags) : "Owner of the new machines";
-  const choice = decision === "approve" && logins.length ? await ownerChoice(label) : undefined;
+  const choice = decision === "approve" ? await chooseOwner(items, only) : undefined;
   if (only && (!choice || choice.users.length === 1)) return notify(await send(only, decision, choice?.users[0]));
   const verb = decision === "approve" ? "Approve" : "Reject";
   const closed = new AbortController();
@@ -49,6 +47,19 @@ export async function decide(items, decision) {
   closed.abort();
   if (typeof result === "string") notify(result);
   if (Array.isArray(result)) await report(items.length, decision, result);
+}
+
+/**
+ * Prepares the question about the owner, if there is one. In a batch, machines that log in again keep their owners.
+ * @param {InboxItem[]} items
+ * @param {InboxItem} [only]
+ */
+async function chooseOwner(items, only) {
+  if (only?.auth && only.kind === "login")
+    return ownerChoice(ownerLabel(only.auth.tags), undefined, await currentOwner(only.auth.authId));
+  return items.some(({ kind, owner }) => kind === "login" && !owner)
+    ? ownerChoice("Owner of the new machines")
+    : undefined;
 }
 
 /** @param {string[]} requestedTags */
@@ -100,7 +111,8 @@ async function sendAll(items, decision, canceled, owner) {
       break;
     }
     try {
-      await send(item, decision, owner);
+      const keepsOwner = decision === "approve" && item.kind === "login" && item.owner;
+      await send(item, decision, keepsOwner && item.auth ? await currentOwner(item.auth.authId) : owner);
     } catch (error) {
       failures.push(`Could not ${decision} ${subject(item)}: ${errorText(error)}`);
       if (error instanceof ApiError && error.isTemporary) {

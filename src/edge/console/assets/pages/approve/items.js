@@ -65,14 +65,15 @@ function requestCell({ kind, auth, route, service, ports }) {
 }
 
 /** @param {InboxItem} item */
-function machineCell({ name, nodeId, os, auth }) {
-  const target = nodeId ? `#/machines/${nodeId}` : `#/approve/${auth?.authId}`;
+function machineCell({ kind, name, nodeId, os, auth }) {
+  const target = kind === "login" ? `#/approve/${auth?.authId}` : `#/machines/${nodeId}`;
   const client = [os && osName(os), auth?.clientVersion && shortVersion(auth.clientVersion)];
   return cell(h("a", { href: target }, name || "Unnamed machine"), client.filter(Boolean).join(" · "));
 }
 
 /** @param {InboxItem} item */
-function ownerCell({ kind, owner, tags }) {
-  if (tags.length) return cell(badges(tags.map((tag) => tagBadge(tag))), kind === "login" && "Requested tags");
-  return owner || h("span", { class: "soft" }, "Not assigned yet");
+function ownerCell({ kind, owner, tags, auth }) {
+  if (!owner && !tags.length) return h("span", { class: "soft" }, "Not assigned yet");
+  const note = kind === "login" && (auth?.tags.length ? "Requested tags" : "Logging in again");
+  return cell(tags.length ? badges(tags.map((tag) => tagBadge(tag))) : owner, note);
 }

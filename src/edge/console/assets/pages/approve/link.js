@@ -10,7 +10,7 @@ import { callout, card, definitions, pageHeader } from "../../ui/layout.js";
 import { osName, shortVersion } from "../machines/labels.js";
 import { joinedText, ownerLabel, register } from "./decide.js";
 import { follow } from "../../core/follow.js";
-import { ownerChoice } from "./owner.js";
+import { currentOwner, ownerChoice } from "./owner.js";
 import { getOptional } from "../account/optional.js";
 import { signInAgain } from "../account/signin.js";
 
@@ -70,7 +70,8 @@ function loadStatus(path) {
  */
 async function requestCard(app, { authId, kind, name, destination, tags }, details, refresh) {
   const isLogin = kind === "login";
-  const choice = isLogin && app.canWrite ? await ownerChoice(ownerLabel(tags)) : undefined;
+  const choice =
+    isLogin && app.canWrite ? await ownerChoice(ownerLabel(tags), undefined, await currentOwner(authId)) : undefined;
   const group = fieldGroup(choice?.fields ?? []);
   const problem = h("p", { class: "problem", role: "alert" });
   const allow = markAsWrite(h("button", { class: "main" }, app.isMember ? "Approve my machine" : "Approve"));

@@ -11,8 +11,9 @@ const NEW_USER = "new";
  * Returns the fields that select a user or name a new one, and a function that returns or creates that user.
  * @param {string} label
  * @param {(values: Values) => boolean} [when]
+ * @param {User} [current] The owner of a machine that logs in again, who is selected initially.
  */
-export async function ownerChoice(label, when = () => true) {
+export async function ownerChoice(label, when = () => true, current = undefined) {
   /** @type {{ users: User[] }} */
   const all = await get("/user");
   const users = all.users.filter((user) => !user.disabled).sort((a, b) => a.name.localeCompare(b.name));
@@ -28,6 +29,8 @@ export async function ownerChoice(label, when = () => true) {
       name: "user",
       label,
       required: true,
+      value: current?.id,
+      hint: current && `This machine belongs to ${current.name}. Choosing another user adds it as a new machine.`,
       options: [...options, { value: NEW_USER, label: "New user…" }],
       when,
     },
@@ -51,4 +54,14 @@ export async function ownerChoice(label, when = () => true) {
     return user;
   };
   return { users, fields, resolve };
+}
+
+/**
+ * Returns the user who already owns the machine of a pending login, if there is one.
+ * @param {string} authId
+ */
+export async function currentOwner(authId) {
+  /** @type {import("./types").AuthStatus} */
+  const { existingNode } = await get(`/auth/status?authId=${authId}`);
+  return existingNode && !existingNode.tags.length ? (existingNode.user ?? undefined) : undefined;
 }

@@ -22,12 +22,14 @@ export interface Inbox {
   counts: Record<string, number>;
   pending: number;
   rejected: number;
+  lockedOut: number;
 }
 
 export interface AuthStatus {
   auth: Pending;
   status: "pending" | "approved" | "rejected";
   node: Machine | null;
+  existingNode?: Machine;
 }
 
 export type Decision = "approve" | "reject";

@@ -26,6 +26,14 @@ export const signingAdvice = () => [
 /** @param {Machine} machine */
 export function signCommand(machine) {
   return [
+    machine.funnelIngress &&
+      help(
+        [
+          h("strong", {}, "Signing this ingress weakens the lock. "),
+          "Anyone who compromises its replica gets a signed machine.",
+        ],
+        "guides/tailnet-lock#what-the-lock-doesnt-protect",
+      ),
     machine.signCommand && copyable(machine.signCommand),
     !machine.lockKey &&
       !machine.wireguard &&
