@@ -87,6 +87,9 @@ funnel:
   # The IP addresses at which the internet reaches this replica. The name server returns them for
   # published nodes. Default: cluster.client_addresses.
   # public_addresses: [203.0.113.10]
+  # The addresses at which the internet reaches the ingresses: REPLICA=IP for one replica, or IP for
+  # all. They override funnel.public_addresses. Default: none.
+  # addresses: ["1=203.0.113.10", "2=203.0.113.20"]
   # The tailscaled program that the replica runs to reach nodes. Default: the first one in PATH,
   # /usr/sbin, /usr/local/bin, /usr/local/sbin or /usr/bin.
   # tailscaled_path: /usr/sbin/tailscaled
@@ -377,6 +380,9 @@ dns:
   #   # The UDP and TCP address on which this replica serves the base domain as an authoritative
   #   # name server, or a list of addresses. Default: none.
   #   listen_addr: 198.51.100.1:53
+  #   # Makes each replica a name server of the base domain on port 53, unless its file sets
+  #   # dns.authoritative.listen_addr.
+  #   automatic: false
   #   # The names in the NS records of the base domain. Default: the host of server_url.
   #   name_servers: [vpn.example.com]
   #   # The CAs that may issue certificates for node names. An empty list allows all.
@@ -528,6 +534,26 @@ tuning:
 #   # The Headscale version whose "-o json" format to use: 0.29 or 0.30. The 0.29 format has
 #   # snake_case field names, and numeric IDs and timestamps.
 #   json_as_of: 0.30
+
+# recordings:
+#   # A directory that contains the recorders' files and that every replica can read. Default: none.
+#   directory: /mnt/recordings
+#   s3:
+#     # The bucket and prefix that the recorders upload to, such as s3://audit/ssh. Default: none.
+#     url: s3://audit/ssh
+#     # The URL of the storage service that has the recordings. Default: Amazon's endpoint for the
+#     # region.
+#     endpoint: https://minio.example.com
+#     # The region of the recordings' bucket.
+#     region: us-east-1
+#     # Whether requests name the recordings' bucket in the path or in the host name (virtual).
+#     addressing_style: auto
+#     # Reads recordings with each replica's IAM role instead of an access key.
+#     use_role: false
+#     # The ID of an access key that can list and read the recordings. Default: none.
+#     access_key_id: viewer
+#     # The secret access key for the recordings' bucket. Default: none.
+#     secret_access_key: a-secret
 
 # trash:
 #   # How long deleted nodes, users and services can be restored. 0 empties and disables the trash.

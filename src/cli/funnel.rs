@@ -22,8 +22,8 @@ enum Command {
     /// Enable Funnel and wait until it is ready
     ///
     /// Each replica starts an ingress, which forwards connections from the internet to the nodes that have the funnel
-    /// attribute in the policy. The command lists any missing requirement with its fix, and fails if an ingress does
-    /// not become ready. Funnel then stays enabled, and the replica keeps retrying.
+    /// attribute in the policy. The flags set up the domain, certificates, addresses and policy without a restart. The
+    /// command lists any missing requirement with its fix, and fails if an ingress does not become ready. Funnel then stays enabled, and the replica keeps retrying.
     Enable(enable::Enable),
     /// Disable Funnel and close all connections from the internet
     ///

@@ -1,5 +1,7 @@
 //! Starts the Funnel ingress, and connects it to the listeners whose ports it shares.
 
+mod name_server;
+
 use super::sockets;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{FunnelListener, LiveConfig};
@@ -31,6 +33,7 @@ pub fn start(
         config: config.clone(),
         proxies: proxies.clone(),
         bind: sockets::bind_tcp,
+        name_server_problem: name_server::start(config, cluster, policies, stop),
     });
     spawn_cancellable(stop, ingress.clone().run());
     let ports = config.borrow().funnel.ports.clone();

@@ -2,6 +2,7 @@
 
 mod benchmark;
 mod limits;
+mod setup;
 mod supervision;
 
 use crate::support::funnel::{DOMAIN, FunnelLan, POLICY, output_of};

@@ -30,10 +30,19 @@ pub struct FunnelLan {
 impl FunnelLan {
     /// Configures the replicas without starting them. `config` continues the `funnel` section, and may add others.
     pub async fn new(config: &str) -> FunnelLan {
+        let name_server = "    listen_addr: 0.0.0.0:53\n    name_servers: [vpn.example.com]\n";
+        Self::with_dns(&format!("{name_server}  base_domain: {DOMAIN}\n"), config).await
+    }
+
+    /// Configures replicas that have the default base domain and no name server.
+    pub async fn without_dns() -> FunnelLan {
+        Self::with_dns("", "").await
+    }
+
+    /// `dns` continues the `dns.authoritative` section.
+    async fn with_dns(dns: &str, config: &str) -> FunnelLan {
         let config = format!(
-            "dns:\n  base_domain: {DOMAIN}\n  authoritative:\n    listen_addr: 0.0.0.0:53\n    \
-             name_servers: [vpn.example.com]\n    resolvers: [\"127.0.0.1:53\"]\n\
-             funnel:\n  tailscaled_path: {}\n{config}",
+            "dns:\n  authoritative:\n    resolvers: [\"127.0.0.1:53\"]\n{dns}funnel:\n  tailscaled_path: {}\n{config}",
             program("tailscaled").display()
         );
         let mut lan = Lan::new(None, &config);

@@ -1,14 +1,19 @@
-//! `funnel enable`, which follows the ingresses until they are ready.
+//! `funnel enable`, which sets up the requirements and follows the ingresses until they are ready.
 
 use super::{FUNNEL, show};
 use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::go_format;
+use crate::cli::impact::Preview;
 use crate::cli::output::Format;
+use crate::cli::table::sanitize;
 use clap::Args;
-use quorumscale_api::types::{FunnelStatus, IngressState};
+use quorumscale_api::settings::SettingList;
+use quorumscale_api::types::{FunnelCheck, FunnelCheckKind, FunnelCheckState, FunnelStatus, IngressState};
 use quorumscale_config::duration;
-use serde_json::json;
+use serde::Deserialize;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -20,20 +25,43 @@ const RETRY_GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub(super) struct Enable {
+    /// Public base domain, such as net.example.com; the replicas become its name servers unless others are configured
+    #[arg(long, value_name = "string", value_parser = go_format::non_blank)]
+    domain: Option<String>,
+    /// Host names of the replicas for the domain's NS records (default: the host of server_url)
+    #[arg(long, value_name = "strings", value_delimiter = ',', value_parser = go_format::non_blank)]
+    name_server: Vec<String>,
+    /// Public addresses behind NAT or a load balancer: REPLICA=IP for one replica, or IP for all
+    #[arg(long, value_name = "strings", value_delimiter = ',', value_parser = go_format::non_blank)]
+    address: Vec<String>,
+    /// Tags, groups or users to give the funnel attribute in the policy
+    #[arg(long, value_name = "strings", value_delimiter = ',', value_parser = go_format::non_blank)]
+    allow: Vec<String>,
     /// Maximum time to wait for the ingresses, or 0 to skip waiting
     #[arg(long, value_name = "duration", default_value = "2m")]
     wait: String,
 }
 
-pub(super) async fn run(context: &mut Context<'_>, Enable { wait }: Enable) -> Result<(), Error> {
-    let wait = duration::prometheus(&wait)
+#[derive(Deserialize)]
+struct Enabled {
+    #[serde(flatten)]
+    status: FunnelStatus,
+    #[serde(default)]
+    notes: Vec<String>,
+}
+
+pub(super) async fn run(context: &mut Context<'_>, args: Enable) -> Result<(), Error> {
+    let wait = &args.wait;
+    let wait = duration::prometheus(wait)
         .map_err(|_| Error::message(format!("invalid --wait {wait:?}: expected a duration such as 5m, or 0")))?;
     let client = context.client()?;
-    let status: FunnelStatus = client.post("enabling Funnel", &format!("{FUNNEL}/enable"), &json!({})).await?;
+    let body = setup(context, &client, &args).await?;
+    let Enabled { status, notes } = client.post("enabling Funnel", &format!("{FUNNEL}/enable"), &body).await?;
+    notes.iter().for_each(|note| context.eprintln(&sanitize(note)));
     if wait.is_zero() {
         return context.show(show::status(context, &status), &status);
     }
-    let status = follow(context, &client, status, wait).await?;
+    let status = follow(context, &client, status, wait, &args).await?;
     context.show(show::status(context, &status), &status)?;
     if !status.enabled {
         return Err(Error::message("Funnel was disabled while this command was waiting"));
@@ -48,12 +76,35 @@ pub(super) async fn run(context: &mut Context<'_>, Enable { wait }: Enable) -> R
     )))
 }
 
+/// Returns the requirements to set up, after a confirmation if the nodes' names change.
+async fn setup(context: &mut Context<'_>, client: &Client, args: &Enable) -> Result<Value, Error> {
+    if args.domain.is_none() && [&args.name_server, &args.address, &args.allow].iter().all(|list| list.is_empty()) {
+        return Ok(json!({}));
+    }
+    // An older server would ignore the fields.
+    let SettingList { settings, .. } = client.get("reading the settings", "/api/v1/settings").await?;
+    let value = |key: &str| settings.iter().find(|setting| setting.key == key).map(|setting| &setting.value);
+    if value("funnel.addresses").is_none() {
+        return Err(Error::message("the server's release cannot set up Funnel's requirements: upgrade all replicas"));
+    }
+    let current = value("dns.base_domain").and_then(Value::as_str).unwrap_or_default();
+    if let Some(domain) = args.domain.as_ref().filter(|new| !new.trim_end_matches('.').eq_ignore_ascii_case(current)) {
+        Preview { dry_run: false }.proceeds(context, "domain".into()).await?;
+        context.require_confirmation(&format!(
+            "Names in {current:?} will stop resolving immediately. Move all nodes and records to {domain:?}?"
+        ))?;
+    }
+    let domain = args.domain.as_deref().unwrap_or_default();
+    Ok(json!({"domain": domain, "nameServers": args.name_server, "addresses": args.address, "allow": args.allow}))
+}
+
 /// Prints each change of an ingress's state, and returns the status once further waiting would not help.
 async fn follow(
     context: &mut Context<'_>,
     client: &Client,
     mut status: FunnelStatus,
     wait: Duration,
+    args: &Enable,
 ) -> Result<FunnelStatus, Error> {
     let started = Instant::now();
     let mut last_progress = started;
@@ -67,7 +118,8 @@ async fn follow(
                 last_progress = Instant::now();
             }
         }
-        if !status.enabled || is_ready(&status) || started.elapsed() >= wait || last_progress.elapsed() >= RETRY_GRACE {
+        let is_done = is_ready(&status) && has_applied(&status, args);
+        if !status.enabled || is_done || started.elapsed() >= wait || last_progress.elapsed() >= RETRY_GRACE {
             return Ok(status);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -78,4 +130,12 @@ async fn follow(
 
 fn is_ready(status: &FunnelStatus) -> bool {
     status.ingresses.iter().all(|ingress| ingress.state == IngressState::Ready)
+}
+
+/// Returns true if the ingresses report the new settings. Those that were already running need a moment.
+fn has_applied(status: &FunnelStatus, args: &Enable) -> bool {
+    let lacks_certificates =
+        |check: &FunnelCheck| check.kind == FunnelCheckKind::Certificates && check.state == FunnelCheckState::Missing;
+    let is_published = |entry: &String| status.addresses.iter().any(|address| entry.ends_with(address));
+    args.address.iter().all(is_published) && !(args.domain.is_some() && status.checks.iter().any(lacks_certificates))
 }

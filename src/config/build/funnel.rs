@@ -1,7 +1,8 @@
-//! Parses the `funnel` section.
+//! Parses the `funnel` section, and the setting that starts the name server for its public names.
 
 use super::limits::number;
 use crate::reader::Reader;
+use crate::tree::Value;
 use crate::{Derp, FunnelConfig, FunnelLimits, FunnelListener, FunnelPort, RelayListener, duration};
 use quorumscale_state::FUNNEL_PORTS;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -18,7 +19,9 @@ pub(super) struct FunnelDefaults<'a> {
 }
 
 pub(super) fn funnel(reader: &mut Reader, defaults: &FunnelDefaults<'_>) -> FunnelConfig {
-    let public_addresses = public_addresses(reader, defaults.client_addresses);
+    default_name_server(reader);
+    let own_addresses = public_addresses(reader, defaults.client_addresses);
+    let public_addresses = assigned_addresses(reader).unwrap_or(own_addresses);
     FunnelConfig {
         ports: ports(reader, defaults, default_ip(defaults.listen_addr.ip(), &public_addresses)),
         public_addresses,
@@ -92,12 +95,53 @@ fn public_addresses(reader: &mut Reader, default: &[IpAddr]) -> Vec<IpAddr> {
     const KEY: &str = "funnel.public_addresses";
     let mut addresses = Vec::new();
     for text in reader.list(KEY) {
-        match text.parse::<IpAddr>().map(|address| address.to_canonical()) {
-            Ok(address) if !address.is_unspecified() && !address.is_multicast() => addresses.push(address),
-            _ => reader.problem(KEY, &text, "must be an IP address at which the internet reaches this replica"),
+        match unicast_address(&text) {
+            Some(address) => addresses.push(address),
+            None => reader.problem(KEY, &text, "must be an IP address at which the internet reaches this replica"),
         }
     }
     if reader.is_set(KEY) { addresses } else { default.to_vec() }
+}
+
+/// Returns this replica's entries in the tailnet-wide list of addresses, if it has any.
+fn assigned_addresses(reader: &mut Reader) -> Option<Vec<IpAddr>> {
+    const KEY: &str = "funnel.addresses";
+    let own_id: Option<u64> = reader.given("cluster.id").map_or(Some(1), |(id, _)| id.display().parse().ok());
+    let mut addresses = Vec::new();
+    for entry in reader.list(KEY) {
+        let (replica, address) = entry.split_once('=').map_or((None, entry.as_str()), |(id, ip)| (Some(id), ip));
+        match (replica.map(str::parse::<u64>).transpose(), unicast_address(address)) {
+            (Ok(Some(_)), _) if reader.is_set("cluster.stateful_set.pod_name") => {
+                reader.problem(KEY, &entry, "cannot name a replica, because the IDs of pods change: list only the IP");
+            }
+            (Ok(replica @ (None | Some(1..))), Some(address)) => {
+                addresses.extend((replica.is_none() || replica == own_id).then_some(address));
+            }
+            _ => reader.problem(KEY, &entry, "must be IP or REPLICA=IP, such as 1=203.0.113.10"),
+        }
+    }
+    (!addresses.is_empty()).then_some(addresses)
+}
+
+fn unicast_address(text: &str) -> Option<IpAddr> {
+    let address = text.parse::<IpAddr>().ok()?.to_canonical();
+    (!address.is_unspecified() && !address.is_multicast()).then_some(address)
+}
+
+/// Supplies the default listen address for `dns.authoritative.automatic`. The `dns` section, which is parsed after this
+/// one, then applies the same rules as for an address in the file.
+fn default_name_server(reader: &mut Reader) {
+    const KEY: &str = "dns.authoritative.automatic";
+    const LISTEN: &str = "dns.authoritative.listen_addr";
+    if !reader.flag(KEY) {
+        return;
+    }
+    let has_value = |key: &&str| reader.given(key).is_some_and(|(value, _)| !value.display().is_empty());
+    match ["dns.rfc2136.server", "dns.challenge_command"].into_iter().find(has_value) {
+        Some(other) => reader.problem(KEY, "true", format!("cannot be combined with {other}: keep only one of them")),
+        None if reader.is_set(LISTEN) => {}
+        None => reader.insert(LISTEN, Value::Text("[::]:53".into())),
+    }
 }
 
 fn idle_timeout(reader: &mut Reader) -> Duration {

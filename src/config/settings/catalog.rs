@@ -28,6 +28,9 @@ pub const SECTIONS: &[Section] = &[
             .replaces("dns.extra_records_path"),
     ] },
     Section { title: "Node certificates", access: Access::Admin, settings: &[
+        Setting::new("dns.authoritative.automatic", Boolean, Value("false"),
+            "Makes each replica a name server of the base domain on port 53, unless its file sets \
+             dns.authoritative.listen_addr."),
         Setting::new("dns.authoritative.name_servers", List, Derived("the host of server_url"),
             "The names in the NS records of the base domain."),
         Setting::new("dns.authoritative.certificate_authorities", List, Value("letsencrypt.org"),
@@ -44,6 +47,11 @@ pub const SECTIONS: &[Section] = &[
             "The algorithm of the TSIG key."),
         Setting::new("dns.rfc2136.propagation_delay", Duration, Value("5s"),
             "How long the secondary name servers need to receive a change."),
+    ] },
+    Section { title: "Funnel", access: Access::Admin, settings: &[
+        Setting::new("funnel.addresses", List, Unset,
+            "The addresses at which the internet reaches the ingresses: REPLICA=IP for one replica, or IP for all. \
+             They override funnel.public_addresses."),
     ] },
     Section { title: "Nodes", access: Access::Features, settings: &[
         Setting::new("devices.approval", Boolean, Value("false"),
@@ -180,6 +188,24 @@ pub const SECTIONS: &[Section] = &[
     Section { title: "ID tokens", access: Access::Admin, settings: &[
         Setting::new("id_tokens.subject", Choice(&["name", "unique_id"]), Value("name"),
             "The subject of a node's ID tokens: its DNS name, or an ID that no other node ever gets."),
+    ] },
+    Section { title: "Session recordings", access: Access::Admin, settings: &[
+        Setting::new("recordings.directory", Directory, Unset,
+            "A directory that contains the recorders' files and that every replica can read."),
+        Setting::new("recordings.s3.url", Text, Unset,
+            "The bucket and prefix that the recorders upload to, such as s3://audit/ssh."),
+        Setting::new("recordings.s3.endpoint", Text, Derived("Amazon's endpoint for the region"),
+            "The URL of the storage service that has the recordings."),
+        Setting::new("recordings.s3.region", Text, Derived("us-east-1"),
+            "The region of the recordings' bucket."),
+        Setting::new("recordings.s3.addressing_style", Choice(&["auto", "path", "virtual"]), Value("auto"),
+            "Whether requests name the recordings' bucket in the path or in the host name (virtual)."),
+        Setting::new("recordings.s3.use_role", Boolean, Value("false"),
+            "Reads recordings with each replica's IAM role instead of an access key."),
+        Setting::new("recordings.s3.access_key_id", Text, Unset,
+            "The ID of an access key that can list and read the recordings."),
+        Setting::new("recordings.s3.secret_access_key", Secret, Unset,
+            "The secret access key for the recordings' bucket."),
     ] },
     Section { title: "Trash", access: Access::Admin, settings: &[
         Setting::new("trash.retention", Expiry, Value("30d"),

@@ -63,3 +63,34 @@ fn rejects_invalid_values() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn tailnet_wide_addresses_override_the_replicas_own() {
+    for (entries, expected) in [
+        ("'1=203.0.113.1', '2=203.0.113.2'", "[203.0.113.1]"),
+        ("'2=203.0.113.2', 203.0.113.9", "[203.0.113.9]"),
+        ("'2=203.0.113.2'", "[192.0.2.1]"),
+    ] {
+        let config = loaded(&format!("funnel: {{public_addresses: [192.0.2.1], addresses: [{entries}]}}"));
+        assert_eq!(format!("{:?}", config.funnel.public_addresses), expected);
+    }
+    for entry in ["0=203.0.113.1", "one=203.0.113.1", "1=", "0.0.0.0"] {
+        let stored = [("funnel.addresses", serde_json::json!([entry]))].into();
+        let problems = loaded("{}").source.resolve(&stored).problems.concat();
+        assert!(problems.contains("must be IP or REPLICA=IP"), "{entry}: {problems}");
+    }
+}
+
+#[test]
+fn automatic_name_server_yields_to_the_file() {
+    let resolve = |dns: &str| {
+        let file =
+            loaded(&format!("server_url: https://vpn.example.com\ndns: {{base_domain: net.example.com, {dns}}}"));
+        file.source.resolve(&[("dns.authoritative.automatic", true.into())].into())
+    };
+    let address = |dns| resolve(dns).config.dns.authoritative.unwrap().listen_addr.to_string();
+    assert_eq!(address(""), "[::]:53");
+    assert_eq!(address("authoritative: {listen_addr: '192.0.2.1:5353'}"), "192.0.2.1:5353");
+    let problems = resolve("challenge_command: /bin/true").problems.concat();
+    assert!(problems.contains("cannot be combined with dns.challenge_command"), "{problems}");
+}

@@ -39,6 +39,8 @@ pub struct Environment {
     pub proxies: Arc<TrustedProxies>,
     /// Opens a listener in the same way as the replica's other listeners.
     pub bind: fn(SocketAddr) -> io::Result<TcpListener>,
+    /// The reason that this replica can't serve the public names, if it is supposed to.
+    pub name_server_problem: tokio::sync::watch::Receiver<Option<String>>,
 }
 
 /// This replica's ingress. Clones refer to the same one.
@@ -64,6 +66,7 @@ impl Ingress {
             tokio::select! {
                 () = self.serve() => {}
                 () = self.wait_until_enabled_is(false) => {}
+                () = self.wait_until_ports_change() => continue,
             }
             self.router.close_withdrawn();
             meters::set_enabled(false);
@@ -94,6 +97,15 @@ impl Ingress {
             report::publish(&self.env, &health),
             self.router.follow_state(),
         );
+    }
+
+    /// Waits until the listeners have to move, which new public addresses can require.
+    async fn wait_until_ports_change(&self) {
+        let mut config = self.env.config.clone();
+        let ports = config.borrow().funnel.ports.clone();
+        if config.wait_for(|config| config.funnel.ports != ports).await.is_err() {
+            std::future::pending().await
+        }
     }
 
     async fn wait_until_enabled_is(&self, enabled: bool) {

@@ -63,7 +63,8 @@ fn build(env: &Environment, parts: &Parts) -> Option<IngressReport> {
     let tailscaled = parts.tailscaled.as_ref()?.as_ref().err().map(ToString::to_string);
     // DNS records don't name a port, so one unavailable port makes the whole ingress unhealthy.
     let ports = parts.ports.values().filter_map(|result| Some(result.as_ref().err()?.to_string()));
-    let problems: Vec<String> = tailscaled.into_iter().chain(ports).collect();
+    let name_server = env.name_server_problem.borrow().clone();
+    let problems: Vec<String> = tailscaled.into_iter().chain(ports).chain(name_server).collect();
     let config = env.config.borrow();
     let dns = &config.dns;
     Some(IngressReport {

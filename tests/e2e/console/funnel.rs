@@ -103,3 +103,40 @@ async fn admin_sets_up_funnel() {
     browser.shows("An admin can enable Funnel", PAGE_TIMEOUT).await;
     assert_eq!(browser.run("return document.querySelectorAll('#funnel-switch').length").await, 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, and needs root"]
+async fn one_dialog_sets_up_the_requirements() {
+    let mut net = FunnelLan::without_dns().await;
+    net.lan.start().await;
+    net.set_policy(1, r#"{"tagOwners": {"tag:web": []}}"#);
+    let tunnel = Tunnel::open(&net).await;
+    let browser = tunnel.sign_in(&net.lan, "admin").await;
+    browser.click("#funnel-switch").await;
+    for (field, value) in [("domain", "net.example.com"), ("nameServers", "vpn.example.com"), ("allow", "tag:wbe")] {
+        browser.fill(&format!("#field-{field}"), value).await;
+    }
+    browser.press("Enable Funnel").await;
+    browser.shows("adding the funnel attribute", TIMEOUT).await;
+    browser.fill("#field-allow", "tag:web").await;
+    capture(&browser, "funnel-setup").await;
+    browser.press("Enable Funnel").await;
+    browser.shows("with an NS record for vpn.example.com", TIMEOUT).await;
+    browser.press("Done").await;
+    browser.shows("3 of 3 ready", TIMEOUT).await;
+    capture(&browser, "funnel-set-up").await;
+
+    // An ingress that joins after tailnet lock was enabled needs a signature.
+    let signer = net.add_node(20, "signer", "tag:web").await;
+    net.lan.cli(1, "lock allow-init signer");
+    signer.lock(&format!("init --confirm {}", signer.lock_key()));
+    net.lan.cli(1, "nodes delete funnel-ingress-2 --force");
+    for page in ["lock", "approve"] {
+        open_page(&browser, &format!("#/{page}")).await;
+        browser.shows("Signing this ingress weakens the lock", TIMEOUT).await;
+        capture(&browser, &format!("{page}-ingress")).await;
+    }
+    assert!(net.lan.cli(1, "lock status").contains("anyone who compromises its replica"));
+    let pending = String::from_utf8(net.lan.run(1, "nodes pending").stderr).expect("text");
+    assert!(pending.contains("need a tailnet lock signature: 1"), "{pending}");
+}

@@ -34,7 +34,7 @@ pub fn all(view: &View, policy: &PolicyView, local: &LocalDns) -> Vec<FunnelChec
 }
 
 fn domain(view: &View) -> Finding {
-    const FIX: &str = r#"Set a subdomain of a domain that you own with "quorumscale dns set-domain"."#;
+    const FIX: &str = r#"Set a subdomain of a domain that you own with "quorumscale funnel enable --domain"."#;
     match view.base_domain() {
         "" => (Missing, format!("The tailnet has no base domain. {FIX}")),
         domain if !is_public(domain) => (Missing, format!("{domain} is not a public domain. {FIX}")),
@@ -42,7 +42,7 @@ fn domain(view: &View) -> Finding {
     }
 }
 
-fn is_public(domain: &str) -> bool {
+pub fn is_public(domain: &str) -> bool {
     domain.rsplit_once('.').is_some_and(|(_, top_level)| !PRIVATE_DOMAINS.contains(&top_level))
 }
 
@@ -54,8 +54,8 @@ fn private_addresses(view: &View) -> Option<Finding> {
     };
     let replicas = name_replicas(&reporting(view, |report| report.addresses.iter().any(is_private)))?;
     let message = format!(
-        "The internet cannot reach the private addresses of {replicas}. Behind NAT or a load balancer, set \
-         funnel.public_addresses."
+        "The internet cannot reach the private addresses of {replicas}. Behind NAT or a load balancer, run \
+         \"quorumscale funnel enable --address REPLICA=IP\"."
     );
     Some((Unverified, message))
 }
@@ -69,8 +69,8 @@ fn certificates(view: &View, local: &LocalDns) -> Finding {
         return (FunnelCheckState::Ok, "Certificates for nodes are configured.".into());
     };
     let message = format!(
-        "Nodes cannot get certificates through {replicas}. Set dns.authoritative.listen_addr, dns.rfc2136.server or \
-         dns.challenge_command on every replica."
+        "Nodes cannot get certificates through {replicas}. Run \"quorumscale funnel enable --domain DOMAIN\", or set \
+         dns.rfc2136.server to use other name servers."
     );
     (Missing, message)
 }
@@ -81,9 +81,10 @@ fn dns(view: &View, local: &LocalDns) -> Finding {
         _ if !is_public(domain) => (Missing, "Set a public base domain first.".into()),
         (Certificates::NameServer, Some(problem)) => (Missing, sentence(problem)),
         (Certificates::NameServer, None) => (FunnelCheckState::Ok, format!("The replicas serve the zone {domain}.")),
-        (Certificates::Nowhere, _) => {
-            (Missing, format!("Set dns.authoritative.listen_addr, and delegate {domain} to the replicas."))
-        }
+        (Certificates::Nowhere, _) => (
+            Missing,
+            format!("Run \"quorumscale funnel enable --domain {domain}\", and delegate {domain} to the replicas."),
+        ),
         (Certificates::Update(_) | Certificates::Command(_), _) => {
             let addresses: Vec<_> = view.funnel_addresses().iter().map(ToString::to_string).collect();
             let target = if addresses.is_empty() { "the replicas".into() } else { addresses.join(", ") };
@@ -93,11 +94,11 @@ fn dns(view: &View, local: &LocalDns) -> Finding {
 }
 
 fn attribute(policy: &PolicyView) -> Finding {
-    const EXAMPLE: &str = r#"{"target": ["tag:web"], "attr": ["funnel"]}"#;
+    const FIX: &str = r#"Run "quorumscale funnel enable --allow TAG", which adds an entry to nodeAttrs in the policy."#;
     if policy.grants_funnel() {
         (FunnelCheckState::Ok, "The policy grants the funnel attribute.".into())
     } else {
-        (Missing, format!("No node may use Funnel. Add an entry to nodeAttrs in the policy, such as {EXAMPLE}."))
+        (Missing, format!("No node may use Funnel. {FIX}"))
     }
 }
 

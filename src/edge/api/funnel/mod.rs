@@ -5,11 +5,14 @@
 //! | `checks` | the tailnet-wide requirements, and the fix for each |
 //! | `ingress` | the state of each replica's ingress |
 //! | `nodes` | the list of public nodes |
+//! | `setup`, `attribute` | the settings and the policy entry that enabling Funnel can add |
 //! | `types` | the JSON objects |
 
+mod attribute;
 mod checks;
 mod ingress;
 mod nodes;
+mod setup;
 pub mod types;
 
 use crate::Options;
@@ -17,12 +20,15 @@ use crate::keys::apikeys::revoked_everywhere;
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
 use crate::types::{Empty, LocalSettings};
 use axum::extract::State;
 use axum::{Extension, Json};
 use checks::LocalDns;
 use quorumscale_state::{Command, FunnelEdit, State as View};
+use schemars::JsonSchema;
+use serde::Serialize;
+use setup::Setup;
 use std::sync::Arc;
 use types::FunnelStatus;
 
@@ -31,11 +37,25 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/funnel", "getFunnel", "Shows whether Funnel is ready, and what is missing", show),
         Operation::post("/funnel/enable", "enableFunnel", "Enables Funnel", enable)
-            .description("The ingresses start in the background. Poll `GET /funnel` until they are ready."),
+            .description(
+                "The optional fields set up the requirements first. If one of them is invalid, nothing is changed. \
+                 The ingresses start in the background. Poll `GET /funnel` until they are ready.",
+            )
+            .errors(&[409]),
         Operation::post("/funnel/disable", "disableFunnel", "Disables Funnel", disable)
             .description("Closes all connections from the internet. Nodes keep their Funnel configuration."),
         Operation::get("/funnel/nodes", "listFunnelNodes", "Lists the nodes that run a Funnel", nodes::list),
     ]
+}
+
+/// The status of Funnel after it was enabled.
+#[derive(JsonSchema, Serialize)]
+struct EnabledFunnel {
+    #[serde(flatten)]
+    status: FunnelStatus,
+    /// Warnings, and the steps that remain outside the cluster, such as DNS records to create.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
 }
 
 async fn show(
@@ -49,13 +69,15 @@ async fn show(
 async fn enable(
     State(options): State<Arc<Options>>,
     local: Option<Extension<LocalSettings>>,
+    author: RequestAuthor,
     ctx: WriteContext,
-    _: OptionalBody<Empty>,
-) -> Result<Json<FunnelStatus>, ApiError> {
+    OptionalBody(setup): OptionalBody<Setup>,
+) -> Result<Json<EnabledFunnel>, ApiError> {
+    let notes = setup.apply(&options, &ctx, author).await?;
     let by = ctx.0.origin.as_ref().map(|origin| origin.by.clone()).unwrap_or_default();
     let written = options.cluster.write_once(ctx.0, Command::EditFunnel { edit: FunnelEdit::Enable { by } }).await;
     written.map_err(|error| ApiError::write("enabling Funnel", error))?;
-    Ok(Json(status(&options, local.as_deref(), &options.cluster.view())))
+    Ok(Json(EnabledFunnel { status: status(&options, local.as_deref(), &options.cluster.view()), notes }))
 }
 
 async fn disable(

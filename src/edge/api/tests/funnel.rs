@@ -115,3 +115,40 @@ async fn lists_distinguish_public_and_blocked_nodes() {
     assert_eq!(get("/funnel/nodes").await["nodes"][1]["state"], "blocked");
     assert_eq!(get("/machines?property=funnel").await["total"], 0);
 }
+
+#[tokio::test]
+async fn setup_is_applied_completely_or_not_at_all() {
+    let world = World::new();
+    world.cluster.write(Command::ReplicaUp(replica(1, 7))).await.unwrap();
+    world.user("alice").await;
+    world.policy().await;
+    let setup = json!({
+        "domain": "net.example.org", "nameServers": ["vpn.example.org"], "addresses": ["1=203.0.113.1"],
+        "allow": ["tag:web"],
+    });
+    let before = world.cluster.view().index();
+    for (field, value, expected) in [
+        ("domain", json!("corp.internal"), "not a public domain"),
+        ("nameServers", json!([]), "must list the replicas' host names"),
+        ("addresses", json!(["7=203.0.113.1"]), "there is no replica 7"),
+        ("addresses", json!(["1=here"]), "must be IP or REPLICA=IP"),
+        ("allow", json!(["tag:wbe"]), "tag:wbe"),
+    ] {
+        let mut invalid = setup.clone();
+        invalid[field] = value;
+        let (status, message) = world.error("POST", "/funnel/enable", invalid).await;
+        assert!(status == 409 && message.contains(expected), "{field}: {status} {message}");
+    }
+    assert_eq!(world.cluster.view().index(), before);
+
+    for _ in 0..2 {
+        let enabled = world.ok("POST", "/funnel/enable", setup.clone()).await;
+        assert_eq!(json!([enabled["enabled"], enabled["checks"][3]["state"]]), json!([true, "ok"]));
+        assert!(enabled["notes"].to_string().contains("net.example.org with an NS record for vpn.example.org"));
+    }
+    let view = world.cluster.view();
+    let config = world.options.settings.config(&view);
+    assert_eq!((view.base_domain(), view.policy_version()), ("net.example.org", 2));
+    assert!(config.dns.authoritative.is_some());
+    assert_eq!(format!("{:?}", config.funnel.public_addresses), "[203.0.113.1]");
+}

@@ -2,13 +2,14 @@
 
 import { request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
-import { markAsWrite, whileBusy } from "../../ui/buttons.js";
+import { markAsWrite, whileBusy, writeButton } from "../../ui/buttons.js";
 import { switchControl } from "../../ui/controls.js";
 import { confirm } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
 import { count, errorText, relativeTime } from "../../ui/format.js";
 import { card, help } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
+import { setUp } from "./setup.js";
 
 /** @typedef {import("./types").Status} Status */
 
@@ -18,23 +19,25 @@ import { notify } from "../../ui/toast.js";
  * @param {() => Promise<void>} reload
  */
 export function funnelSwitch(canWrite, reload) {
-  const summary = h("div");
+  const [summary, finish] = [h("div"), h("span")];
   const control = markAsWrite(switchControl({ id: "funnel-switch", "aria-label": "Enable Funnel" }));
   /**
    * @param {Status} status
    * @param {number} configured The number of machines that run a Funnel, whether or not they are public.
    */
   const update = (status, configured) => {
+    const isIncomplete = status.checks.some(({ kind, state }) => state === "missing" || kind === "addresses");
+    show(finish, status.enabled && isIncomplete && writeButton("Finish setup", () => setUp(status, 0).then(reload)));
     show(summary, describe(status, canWrite));
     control.checked = status.enabled;
     control.onclick = (event) => {
       // The switch moves only after the server has made the change.
       event.preventDefault();
-      const change = () => (status.enabled ? disable(status.published) : enable(configured)).then(reload);
+      const change = () => (status.enabled ? disable(status.published) : setUp(status, configured)).then(reload);
       whileBusy(control, change).catch((error) => notify(errorText(error), true));
     };
   };
-  return { element: card({ class: "funnel-switch" }, summary, canWrite && control), update };
+  return { element: card({ class: "funnel-switch" }, summary, canWrite && [finish, control]), update };
 }
 
 /**
@@ -61,16 +64,6 @@ function health({ ingresses, checks }) {
   if (!states.includes("ready")) return badge("Not ready", "bad");
   if (checks.some(({ state }) => state === "missing")) return badge("Setup incomplete", "warn");
   return states.every((state) => state === "ready") ? badge("Ready", "good") : badge("Degraded", "warn");
-}
-
-/** @param {number} configured */
-async function enable(configured) {
-  const text = [
-    "Each replica starts accepting connections from the internet for the machines that the access policy allows.",
-    configured > 0 && ` Funnel is already configured on ${count(configured, "machine")}, which may become public now.`,
-  ];
-  if (await confirm({ title: "Enable Funnel?", text, action: "Enable Funnel", danger: false }))
-    await request("POST", "/funnel/enable", {});
 }
 
 /** @param {number} published */

@@ -62,6 +62,11 @@ export const LABELS = {
     help: "Records that machines resolve locally.",
     example: "- name: wiki.example.com\n  type: A\n  value: 100.64.0.3",
   },
+  "dns.authoritative.automatic": {
+    label: "Serve the base domain",
+    manual: "guides/certificates#set-it-up",
+    help: "Runs a public name server on port 53 of each replica.",
+  },
   "dns.authoritative.name_servers": {
     label: "Authoritative name servers",
     manual: "guides/certificates#set-it-up",
@@ -89,6 +94,12 @@ export const LABELS = {
     label: "Propagation delay",
     manual: "guides/certificates#use-other-name-servers",
     help: "How long secondary servers need to get a change.",
+  },
+  "funnel.addresses": {
+    label: "Public addresses",
+    manual: "guides/funnel#ports-and-addresses",
+    help: "Needed behind NAT or a load balancer: REPLICA=IP for one replica, or IP for all.",
+    example: "1=203.0.113.10",
   },
   "devices.approval": {
     label: "Device approval",
@@ -261,6 +272,7 @@ export const LABELS = {
     manual: "guides/id-tokens",
     help: "Identifies a machine in its ID tokens by its DNS name, or by an ID that no other machine ever gets.",
   },
+  "metrics.per_node": { label: "Per-machine metrics", manual: "guides/troubleshooting#per-node-metrics" },
   "outbound.allowed_networks": {
     label: "Allowed local networks",
     manual: "guides/webhooks#allowed-addresses",
@@ -279,6 +291,20 @@ export const LABELS = {
   "smtp.username": { label: "SMTP user name", manual: "guides/accounts#email" },
   "smtp.password": { label: "SMTP password", manual: "guides/accounts#email" },
   "smtp.from": { label: "Sender", manual: "guides/accounts#email" },
+  "recordings.directory": { label: "Directory", manual: "guides/session-recording#play-a-recording" },
+  "recordings.s3.url": { label: "S3 bucket", manual: "guides/session-recording#play-a-recording" },
+  "recordings.s3.endpoint": { label: "S3 endpoint", manual: "guides/session-recording#play-a-recording" },
+  "recordings.s3.region": { label: "S3 region", manual: "guides/session-recording#play-a-recording" },
+  "recordings.s3.addressing_style": {
+    label: "S3 addressing style",
+    manual: "guides/session-recording#play-a-recording",
+  },
+  "recordings.s3.use_role": { label: "Use an IAM role", manual: "guides/session-recording#play-a-recording" },
+  "recordings.s3.access_key_id": { label: "S3 access key ID", manual: "guides/session-recording#play-a-recording" },
+  "recordings.s3.secret_access_key": {
+    label: "S3 secret access key",
+    manual: "guides/session-recording#play-a-recording",
+  },
   "trash.retention": { label: "Keep deleted items for", manual: "guides/backups#undo-a-deletion" },
   "trash.max_size_mib": { label: "Size limit (MiB)", manual: "guides/backups#undo-a-deletion" },
   "cluster.backup.continuous": { label: "Continuous archive", manual: "guides/backups#the-continuous-archive" },
