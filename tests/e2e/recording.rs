@@ -243,3 +243,33 @@ async fn minio_outage_and_crash_lose_nothing() {
     eventually("the local copy is deleted", TIMEOUT, || !file.exists()).await;
     assert!(!recorder.output().contains(SECRET_ACCESS_KEY));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MinIO: tests/e2e/run-minio"]
+async fn minio_recordings_are_served_by_every_replica() {
+    const ID: &str = "20260102T150405Z-web-1a2b3c4d";
+    let (cluster, minio) = (Cluster::start(3).await, Minio::start([127, 0, 0, 1].into()).await);
+    let cast = format!("{{\"version\":2,\"srcNodeUser\":\"alice\"}}\n{}", "[1,\"o\",\"hello\"]\n".repeat(50_000));
+    minio.put(&format!("ssh/2026-01-02/{ID}.cast"), cast.as_bytes()).await;
+    let settings = format!(
+        "settings set recordings.s3.url s3://{BUCKET}/ssh recordings.s3.endpoint {} recordings.s3.access_key_id \
+         {ACCESS_KEY_ID} recordings.s3.secret_access_key {SECRET_ACCESS_KEY}",
+        minio.endpoint()
+    );
+    cluster.cli(1, &settings);
+    let authorization = format!("Authorization: Bearer {}", cluster.cli(1, "apikeys create").trim());
+    let get = |replica, suffix: &str| {
+        let url = format!("{}/api/v1/session-recording/recordings{suffix}", cluster.url(replica));
+        let output = Command::new("curl").args(["-sS", "--noproxy", "*", "-H", &authorization, &url]).output();
+        String::from_utf8(output.expect("curl runs").stdout).expect("text")
+    };
+    for replica in 1..=3 {
+        let list = get(replica, "?until=2026-01-02");
+        assert!(list.contains(ID) && list.contains("alice"), "{list}");
+        assert!(get(replica, &format!("/{ID}")) == cast);
+    }
+    assert_eq!(cluster.cli(1, "audit list").matches("playback.start").count(), 3);
+    cluster.cli(1, "settings set recordings.s3.secret_access_key wrong-secret");
+    let error = get(1, "");
+    assert!(error.contains("check the recordings.s3 settings") && !error.contains("wrong-secret"), "{error}");
+}

@@ -5,7 +5,8 @@ use crate::name::{RecordingId, RecordingName};
 use crate::store;
 use crate::upload::Bucket;
 use bytes::Bytes;
-use futures::TryStreamExt;
+use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use jiff::civil::Date;
 use quorumscale_s3::{InvalidS3Location, S3Error, S3Url};
 use std::io;
@@ -38,7 +39,10 @@ impl Archive {
     pub async fn list(&self, day: Date) -> Result<Vec<RecordingName>, ArchiveError> {
         match self {
             Self::Directory(directory) => {
-                store::names(directory, day).map_err(|error| ArchiveError::Io(directory.clone(), error))
+                let path = directory.clone();
+                blocking(move || store::names(&path, day))
+                    .await
+                    .map_err(|error| ArchiveError::Io(directory.clone(), error))
             }
             Self::Bucket(bucket) => {
                 let keys = bucket.client.list(&bucket.prefix, &format!("{day}/")).await?;
@@ -71,26 +75,48 @@ impl Archive {
 
     /// Passes a recording to `consume` in parts, until it returns false.
     pub async fn read(&self, name: &RecordingName, mut consume: impl FnMut(&[u8]) -> bool) -> Result<(), ArchiveError> {
+        let (sender, mut parts) = mpsc::channel(1);
+        let receive = async move { while parts.recv().await.is_some_and(|part: Bytes| consume(&part)) {} };
+        tokio::join!(self.send(name, sender), receive).0
+    }
+
+    /// Returns the parts of a recording, which are read only as fast as they are consumed.
+    pub fn into_stream(self, name: RecordingName) -> BoxStream<'static, Result<Bytes, ArchiveError>> {
+        let (sender, mut parts) = mpsc::channel(1);
+        let failure = async move { self.send(&name, sender).await.err().map(Err) };
+        let failure = failure.into_stream().filter_map(std::future::ready);
+        stream::select(stream::poll_fn(move |cx| parts.poll_recv(cx)).map(Ok), failure).boxed()
+    }
+
+    /// Sends the parts of a recording until the receiver is dropped.
+    async fn send(&self, name: &RecordingName, sender: mpsc::Sender<Bytes>) -> Result<(), ArchiveError> {
         match self {
             Self::Directory(directory) => {
                 let path = directory.join(name.path());
-                read_file(&path, consume).await.map_err(|error| ArchiveError::Io(path, error))
+                send_file(&path, sender).await.map_err(|error| ArchiveError::Io(path, error))
             }
             Self::Bucket(bucket) => {
                 let object: S3Url = format!("{}/{}", bucket.prefix, name.path()).parse()?;
-                let (sender, mut parts) = mpsc::channel::<Bytes>(1);
-                let receive = async move { while parts.recv().await.is_some_and(|part| consume(&part)) {} };
-                Ok(tokio::join!(bucket.client.download(&object, sender, |_| {}), receive).0?)
+                Ok(bucket.client.download(&object, sender, |_| {}).await?)
             }
         }
     }
 }
 
-/// Reads only complete lines, so that an active recording can be played too.
-async fn read_file(path: &Path, mut consume: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
-    let file = std::fs::File::open(path)?;
-    let length = store::end_of_last_line(&file)?;
+/// Sends only complete lines, so that an active recording can be played too.
+async fn send_file(path: &Path, sender: mpsc::Sender<Bytes>) -> io::Result<()> {
+    let file = tokio::fs::File::open(path).await?.into_std().await;
+    let (file, length) = blocking(move || store::end_of_last_line(&file).map(|length| (file, length))).await?;
     let mut parts = ReaderStream::with_capacity(tokio::fs::File::from_std(file).take(length), 64 << 10);
-    while parts.try_next().await?.is_some_and(|part| consume(&part)) {}
+    while let Some(part) = parts.try_next().await? {
+        if sender.send(part).await.is_err() {
+            break;
+        }
+    }
     Ok(())
+}
+
+/// Runs file operations on another thread. A replica may read a network file system, which can hang.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await?
 }

@@ -1,4 +1,9 @@
-//! The status of SSH session recording. The recordings themselves never pass through the cluster.
+//! SSH session recording: its status, and the stored recordings (`playback`) if the replicas can read them (`storage`).
+
+mod playback;
+mod storage;
+#[cfg(test)]
+mod tests;
 
 use super::READS;
 use crate::Options;
@@ -23,7 +28,8 @@ const MAX_FAILURES: usize = 20;
 /// Returns the operations on session recording.
 pub fn operations() -> Vec<Operation> {
     let summary = "Shows the SSH session recorders, the rules that use them, and recent failures";
-    vec![Operation::get("/session-recording", "getSessionRecording", summary, show)]
+    let status = Operation::get("/session-recording", "getSessionRecording", summary, show);
+    std::iter::once(status).chain(playback::operations()).collect()
 }
 
 /// The status of SSH session recording.

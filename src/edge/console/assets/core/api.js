@@ -144,6 +144,27 @@ export async function download(path, body) {
   return response.blob();
 }
 
+/**
+ * Reads a text file up to a size. It is never retried, because the server may audit each request.
+ * @param {string} path
+ * @param {number} limit The number of characters after which to stop.
+ */
+export async function readText(path, limit) {
+  const response = await fetch(`/api/v1${path}`, { cache: "no-store" }).catch(() => {
+    throw new ApiError(0, NO_RESPONSE);
+  });
+  if (!response.ok || !response.body) throw toApiError(response, await response.text());
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let text = "";
+  while (text.length <= limit) {
+    const { done, value } = await reader.read();
+    if (done) return { text, isTruncated: false };
+    text += value;
+  }
+  await reader.cancel();
+  return { text, isTruncated: true };
+}
+
 /** @param {string} path */
 export const get = (path) => request("GET", path);
 

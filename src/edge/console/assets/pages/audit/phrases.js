@@ -148,6 +148,7 @@ export const PHRASES = {
   "oauthclient.create": "{actor} created the OAuth client {subject}",
   "oauthclient.delete": "{actor} deleted the OAuth client {subject}",
   "oauthclient.update": "{actor} edited the OAuth client {subject}",
+  "playback.start": "{actor} opened the SSH recording {subject}",
   "policy.rollback": [
     "{actor} restored an earlier access policy as {subject}",
     [/^to (version \d+)/, "{actor} restored {1} of the access policy as {subject}"],

@@ -1,4 +1,4 @@
-// The status of SSH session recording: the recorders, the rules that use them, and recent failures.
+// SSH session recording: the stored recordings, the recorders, the rules that use them, and recent failures.
 
 import { get } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
@@ -10,6 +10,8 @@ import { count } from "../../ui/format.js";
 import { callout, emptyState, help, manualLink, pageHeader, section } from "../../ui/layout.js";
 import { cell, table } from "../../ui/table.js";
 import { timeline } from "../audit/timeline.js";
+import { playerPage } from "./player.js";
+import { storedRecordings } from "./stored.js";
 
 /** @typedef {import("./types").Recorder} Recorder */
 /** @typedef {import("./types").RecordingRule} RecordingRule */
@@ -28,6 +30,7 @@ const STATES = {
 
 /** @type {import("../../types").Page} */
 export default async function recordingPage(app) {
+  if (app.path[0]) return playerPage(app, app.path[0]);
   const container = h("div");
   /** @type {() => Promise<RecordingStatus>} */
   const load = () => get("/session-recording");
@@ -37,7 +40,7 @@ export default async function recordingPage(app) {
     description: "Record the output of Tailscale SSH sessions on a machine that you run.",
     manual: "guides/session-recording",
   });
-  return h("div", {}, header, container);
+  return h("div", {}, header, app.canWrite && storedRecordings(), container);
 }
 
 /** @param {RecordingStatus} status */
