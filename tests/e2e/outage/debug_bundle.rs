@@ -25,7 +25,7 @@ async fn bundle_has_all_reachable_replicas_and_no_secrets() {
     let mut cluster = Cluster::start_with(4, Settings { config: CONFIG.into(), ..Settings::default() }).await;
     let backup_key = "5e".repeat(32);
     cluster.cli(1, &format!("settings set cluster.backup.key {backup_key} cluster.backup.enabled true"));
-    cluster.cli(1, "settings set dns.nameservers.global https://dns.example.com/hunter2-0123456789abcdefghij");
+    cluster.cli(1, "settings set smtp.password hunter2-stored");
     let api_key = cluster.cli(1, "apikeys create");
 
     let bundle = collect(&cluster, 2);
