@@ -19,7 +19,7 @@ import { setUp } from "./setup.js";
  * @param {() => Promise<void>} reload
  */
 export function funnelSwitch(canWrite, reload) {
-  const [summary, finish] = [h("div"), h("span")];
+  const summary = h("div");
   const control = markAsWrite(switchControl({ id: "funnel-switch", "aria-label": "Enable Funnel" }));
   /**
    * @param {Status} status
@@ -27,8 +27,8 @@ export function funnelSwitch(canWrite, reload) {
    */
   const update = (status, configured) => {
     const isIncomplete = status.checks.some(({ kind, state }) => state === "missing" || kind === "addresses");
-    show(finish, status.enabled && isIncomplete && writeButton("Finish setup", () => setUp(status, 0).then(reload)));
-    show(summary, describe(status, canWrite));
+    const finish = writeButton("Finish setup", () => setUp(status, 0).then(reload), { class: "small funnel-finish" });
+    show(summary, describe(status, canWrite), canWrite && status.enabled && isIncomplete && finish);
     control.checked = status.enabled;
     control.onclick = (event) => {
       // The switch moves only after the server has made the change.
@@ -37,7 +37,7 @@ export function funnelSwitch(canWrite, reload) {
       whileBusy(control, change).catch((error) => notify(errorText(error), true));
     };
   };
-  return { element: card({ class: "funnel-switch" }, summary, canWrite && [finish, control]), update };
+  return { element: card({ class: "funnel-switch" }, summary, canWrite && control), update };
 }
 
 /**
