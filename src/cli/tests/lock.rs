@@ -53,7 +53,7 @@ fn status_counts_omitted_nodes() {
 #[test]
 fn ambiguous_consent_is_not_sent() {
     let fake = server(false);
-    for flags in ["--revoke --node 1", "--node 1 --node 2", "--node=", "laptop"] {
+    for flags in ["--revoke --node 1", "--node 1 --node 2", "--node=", "1 2", "--revoke 1", "--node 1 laptop"] {
         assert_eq!(call(&format!("lock allow-init {flags}")).at(&fake).code, 1, "{flags}");
     }
     assert!(fake.lines().is_empty());
