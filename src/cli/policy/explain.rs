@@ -122,7 +122,10 @@ fn access(report: &AccessExplanation, style: TableStyle) -> String {
     for rule in &report.rules {
         text += &matching_rule(rule);
     }
-    text += &near_misses(&report.near_misses, report.verdict);
+    // If no pair was evaluated, a note has the reason.
+    if report.asked > 0 || !report.near_misses.is_empty() {
+        text += &near_misses(&report.near_misses, report.verdict);
+    }
     text + &notes(&report.notes)
 }
 

@@ -11,6 +11,7 @@ mod display_message;
 mod hostinfo;
 mod key;
 mod mapresponse;
+mod netinfo;
 mod node;
 mod peerchange;
 mod service;
@@ -31,6 +32,7 @@ pub use display_message::{ClientRelease, ClientVersion, DisplayMessage, Severity
 pub use hostinfo::{Hostinfo, PeerHostinfo};
 pub use key::{DiscoKey, KeyParseError, MachineKey, NlKey, NodeKey, PrivateKey};
 pub use mapresponse::{Debug, MapResponse};
+pub use netinfo::NetInfo;
 pub use node::{ExitNodeResolver, Node, ShownHostinfo, WireguardFields};
 pub use peerchange::{KeyExpiry, PeerChange};
 pub use service::ServiceDetails;

@@ -164,6 +164,7 @@ fn explanation_names_condition_and_expiry() {
                 Ok(Explanation::Ssh(found)) => (found.near_misses, found.notes),
                 other => panic!("{other:?}"),
             };
+            let notes = notes.into_iter().filter(|note| note.contains("custom:a"));
             let lines: Vec<_> = misses.into_iter().map(|miss| miss.why).chain(notes).collect();
             assert_eq!(lines, [expected.as_str()], "{question:?}");
         }

@@ -102,6 +102,7 @@ pub use check::Diagnosis;
 pub use compiled_policies::CompiledPolicies;
 pub use diagnostics::Diagnostic;
 pub use diff::{ClassDiff, ViewDiff};
+pub use explain::connection::{Connection, Receiver};
 pub use funnel::{FunnelDenied, FunnelTarget};
 pub use mentions::mentions;
 pub use network_options::NetworkOptions;

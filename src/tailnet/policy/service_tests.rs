@@ -292,7 +292,7 @@ fn explains_access_to_a_service() {
             assert_eq!(found.rules[0].destinations, [rule]);
             let end = &found.pairs[0].destination;
             assert_eq!([&end.node, &end.ip, &end.owner], ["svc:web", WEB_V4, "tag:app"]);
-            assert_eq!(found.notes, ["no host currently serves svc:web; see \"services get svc:web\""]);
+            assert_eq!(found.notes[0], "no host currently serves svc:web; see \"services get svc:web\"");
         }
     }
     for (source, destination, reason) in [

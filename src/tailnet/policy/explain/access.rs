@@ -8,6 +8,7 @@ use super::super::errors::shortened;
 use super::super::parse::host_and_ports;
 use super::super::tailnet::Device;
 use super::client_rules::{FilterPacket, FilterRule, protocol_name};
+use super::obstacles::MissingRoute;
 use super::rule_location::RuleLocations;
 use super::subject::{End, Subject};
 use super::wireguard::{Exception, Exceptions};
@@ -105,14 +106,35 @@ pub(super) fn explain(
         Some(service) => vec![service],
         None => explainer.subjects(&name, &mut notes)?,
     };
-    if destinations.iter().any(|subject| subject.device.is_none()) {
-        notes.push(format!("{name} is unreachable: no node has this address or a route to it"));
+    let mut found = evaluate(explainer, &sources, &destinations, protocol, port)?;
+    if let Some(MissingRoute { destination, reason }) = explainer.missing_route(&destinations) {
+        let how = if found.asked == 0 { "is unreachable" } else { "is not reached through its closest router" };
+        notes.push(format!("{name} {how}: {reason}"));
+        if found.verdict == AccessVerdict::Denied {
+            let routed = evaluate(explainer, &sources, &[destination], protocol, port)?;
+            let why = shortened(format!("the rule matches, but {reason}"));
+            let matching = routed.rules.into_iter().map(|found| NearMiss { rule: found.rule, why: why.clone() });
+            found.near_misses = matching.chain(routed.near_misses).take(MAX_NEAR_MISSES).collect();
+        }
     }
-    let queried = pairs(&sources, &destinations, protocol, port)?;
+    notes.append(&mut found.notes);
+    Ok(AccessExplanation { source: source.into(), destination: name.into(), notes, ..found })
+}
+
+/// Evaluates all pairs of the given ends. The result does not include their names.
+pub(super) fn evaluate(
+    explainer: &Explainer,
+    sources: &[Subject],
+    destinations: &[Subject],
+    protocol: u8,
+    port: u16,
+) -> Result<AccessExplanation, ExplainError> {
+    let mut notes = Vec::new();
+    let queried = pairs(sources, destinations, protocol, port)?;
     if queried.is_empty() && destinations.iter().all(|subject| subject.device.is_some()) {
         notes.push("the query does not match two different nodes; a node can always reach itself".into());
     }
-    let devices = explainer.devices_of(&[&sources, &destinations])?;
+    let devices = explainer.devices_of(&[sources, destinations])?;
     let classes = explainer.apply_full_policy(&devices)?;
     let passing = passing(explainer, &classes, &queried.iter().collect::<Vec<_>>())?;
     let exceptions = Exceptions::new(explainer, &devices);
@@ -130,7 +152,9 @@ pub(super) fn explain(
     let by_rule = select(|outcome| outcome.passes_filter && outcome.is_allowed());
     let rule_matches = matching_rules(explainer, &locations, &classes, &by_rule)?;
     let rule_names = rule_matches.iter().map(|found| found.rule.name.as_str()).collect();
-    notes.extend(explainer.expiry_notes(&rule_names, &sources));
+    notes.extend(explainer.expiry_notes(&rule_names, sources));
+    let ends: Vec<_> = allowed.iter().map(|pair| (pair.source, pair.destination)).collect();
+    notes.extend(explainer.obstacle_notes(&ends, false));
     let mut near: Vec<(u8, NearMiss)> = Vec::new();
     match outcomes.iter().find(|outcome| !outcome.is_allowed()) {
         Some(Outcome { pair, passes_filter: true, exception: Some(exception) }) => {
@@ -154,8 +178,8 @@ pub(super) fn explain(
     };
     let shown = denied.iter().map(|pair| show(pair, false)).chain(allowed.iter().map(|pair| show(pair, true)));
     Ok(AccessExplanation {
-        source: source.into(),
-        destination: name.into(),
+        source: String::new(),
+        destination: String::new(),
         protocol: protocol_name(protocol),
         port,
         verdict: verdict(allowed.len(), allowed.len() + denied.len()),

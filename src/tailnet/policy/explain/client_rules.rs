@@ -10,7 +10,7 @@ use std::net::IpAddr;
 
 /// The protocols that a rule allows by default: TCP, UDP and ICMP.
 const DEFAULT_PROTOCOLS: [u8; 4] = [6, 17, 1, 58];
-/// ICMP has no ports, so clients ignore a rule's ports for it.
+/// Clients accept ICMP between two addresses that any rule connects, whatever its protocol and ports.
 const WITHOUT_PORTS: [u8; 2] = [1, 58];
 
 /// The fields of a packet that a filter examines.
@@ -71,7 +71,7 @@ impl FilterRule {
 
     pub fn has_protocol(&self, protocol: u8) -> bool {
         let known: &[u8] = if self.protocols.is_empty() { &DEFAULT_PROTOCOLS } else { &self.protocols };
-        known.contains(&protocol)
+        known.contains(&protocol) || WITHOUT_PORTS.contains(&protocol)
     }
 
     fn has_port(&self, packet: &FilterPacket) -> bool {

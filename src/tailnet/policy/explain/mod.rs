@@ -8,6 +8,8 @@
 
 mod access;
 mod client_rules;
+pub(crate) mod connection;
+mod obstacles;
 mod posture;
 mod preview;
 mod route;
@@ -137,10 +139,7 @@ pub fn explain_within(
     question: &Question,
     budget: &Budget,
 ) -> Result<Explanation, ExplainError> {
-    let policy = Arc::new(Policy::parse_submitted(text, state)?);
-    let tailnet = Tailnet::of(state, &policy);
-    let users = membership::index(&tailnet.users);
-    let mut explainer = Explainer { text, users, policy, state, tailnet, service: None, budget };
+    let mut explainer = Explainer::new(text, state, budget)?;
     let explanation = match question {
         Question::Access { source, destination, protocol } => {
             access::explain(&mut explainer, source, destination, protocol).map(Explanation::Access)
@@ -173,7 +172,14 @@ struct Explainer<'e> {
 /// Rendering a filter and parsing it again needs this many times its size.
 const FILTER_COPIES: usize = 6;
 
-impl Explainer<'_> {
+impl<'e> Explainer<'e> {
+    fn new(text: &'e str, state: &'e State, budget: &'e Budget) -> Result<Self, PolicyError> {
+        let policy = Arc::new(Policy::parse_submitted(text, state)?);
+        let tailnet = Tailnet::of(state, &policy);
+        let users = membership::index(&tailnet.users);
+        Ok(Self { text, users, policy, state, tailnet, service: None, budget })
+    }
+
     /// Applies the whole policy to some nodes.
     fn apply_full_policy(&self, devices: &[Device]) -> Result<Classes, OverBudget> {
         self.apply(&self.policy, devices)

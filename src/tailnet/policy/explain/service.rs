@@ -87,10 +87,14 @@ impl Explainer<'_> {
             None => self.service_by_domain_name(text),
         };
         Ok(name.map(|name| {
-            let service = self.select_service(name);
-            let ips = ip.map_or(service.ips, |ip| vec![ip]);
-            Subject { ips, device: Some(placeholder_host()), routed: false }
+            let service = self.subject_of_service(name);
+            Subject { ips: ip.map_or(service.ips, |ip| vec![ip]), ..service }
         }))
+    }
+
+    /// Selects a service, and returns it as a destination.
+    pub(super) fn subject_of_service(&mut self, name: ServiceName) -> Subject {
+        Subject { ips: self.select_service(name).ips, device: Some(placeholder_host()), routed: false }
     }
 
     fn service_by_domain_name(&self, text: &str) -> Option<ServiceName> {

@@ -125,6 +125,10 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
     let pairs: Vec<SshPair> = pairs.collect::<Result<_, _>>()?;
     let rule_names = pairs.iter().filter_map(|pair| Some(pair.rule.as_ref()?.name.as_str())).collect();
     notes.extend(explainer.expiry_notes(&rule_names, &sources));
+    let accepted = sessions.iter().filter(|session| session.decision.is_some());
+    notes.extend(
+        explainer.obstacle_notes(&accepted.map(|session| (session.from, session.to)).collect::<Vec<_>>(), true),
+    );
     Ok(SshExplanation {
         source: source.into(),
         user: user.into(),

@@ -34,7 +34,7 @@ pub(super) struct Subject {
 }
 
 impl Subject {
-    fn own(device: &Device) -> Self {
+    pub fn own(device: &Device) -> Self {
         Self { ips: device.ips.clone(), device: Some(device.clone()), routed: false }
     }
 

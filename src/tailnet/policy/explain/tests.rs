@@ -1,3 +1,4 @@
+mod obstacles;
 mod wireguard;
 
 use super::super::CompiledPolicies;
@@ -380,5 +381,16 @@ proptest! {
                 prop_assert_eq!(!explanation.rules.is_empty(), allows, "wrong matching rules: {:?}", &explanation);
             }
         }
+    }
+}
+
+#[test]
+fn icmp_passes_between_addresses_that_any_rule_connects() {
+    let text = document(r#""grants": [{"src": ["alice@"], "dst": ["tag:server"], "ip": ["tcp:22"]}]"#);
+    for (source, verdict) in [("alice@", AccessVerdict::Allowed), ("bob@", AccessVerdict::Denied)] {
+        let question = Question::Access { source: source.into(), destination: "4".into(), protocol: "icmp".into() };
+        assert!(
+            matches!(explain(&text, &world(), &question), Ok(Explanation::Access(found)) if found.verdict == verdict)
+        );
     }
 }

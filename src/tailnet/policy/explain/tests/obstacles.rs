@@ -1,0 +1,60 @@
+//! Queries about connections that a rule allows, but that fail for another reason.
+
+use super::*;
+use quorumscale_state::{Registration, SecretHash};
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+
+const POLICY: &str = r#"{
+  "grants": [{"src": ["alice@"], "dst": ["10.1.0.0/16", "autogroup:internet", "autogroup:self"], "ip": ["22", "80"]}],
+  "ssh": [{"action": "accept", "src": ["alice@"], "dst": ["autogroup:self"], "users": ["root"]}],
+}"#;
+
+/// Adds node 6, which belongs to alice and reports this `Hostinfo`.
+fn with_node(hostinfo: &str) -> State {
+    let (mut state, prefix, hash) = (world(), String::from("extra"), SecretHash::of("extra"));
+    let key = Command::CreatePreAuthKey {
+        prefix: prefix.clone(),
+        hash,
+        owner: quorumscale_state::Owner::User(UserId(1)),
+        reusable: false,
+        ephemeral: false,
+        expiration: None,
+        note: Default::default(),
+        preapproved: false,
+    };
+    run(&mut state, key);
+    let hostinfo = Hostinfo::parse(hostinfo).expect("a valid Hostinfo");
+    let registration = Registration::new(MachineKey([6; 32]), NodeKey([6; 32]), hostinfo, CapVer(142));
+    run(&mut state, Command::RegisterWithKey { prefix, hash, registration });
+    state
+}
+
+#[test]
+fn matching_rule_is_reported_with_the_missing_route() {
+    let state = with_node(r#"{"Hostname": "gw", "RoutableIPs": ["10.1.0.0/24", "0.0.0.0/0", "::/0"]}"#);
+    for (state, destination, why) in [
+        (&state, "10.1.0.9:80", "the rule matches, but the route 10.1.0.0/24 of gw is not approved; run \"nodes"),
+        (&state, "203.0.113.1:80", "the rule matches, but the route 0.0.0.0/0 of gw is not approved"),
+        (&state, "10.1.0.9:81", "source and destination match, but the rule allows port 22, 80, not 81"),
+        (&world(), "10.1.0.9:80", "the rule matches, but no node has this address or a route to it"),
+    ] {
+        let found = access(POLICY, state, "1", destination);
+        assert_eq!(found.verdict, AccessVerdict::Denied);
+        assert!(found.near_misses[0].why.starts_with(why) && found.notes[0].contains("is unreachable"), "{found:?}");
+    }
+}
+
+#[test]
+fn allowed_connections_note_what_the_target_refuses() {
+    for (hostinfo, is_closed) in [(r#""ShieldsUp": true"#, true), (r#""sshHostKeys": ["ssh-ed25519 A"]"#, false)] {
+        let state = with_node(&format!(r#"{{"Hostname": "db", {hostinfo}}}"#));
+        let notes = access(POLICY, &state, "1", "db:80").notes.concat();
+        assert!(notes.contains("\"db\" are offline") && !notes.contains("SSH"), "{notes}");
+        assert_eq!(notes.contains("db blocks incoming connections"), is_closed);
+        assert!(access(POLICY, &state, "1", "db:81").notes.is_empty());
+
+        let question = Question::Ssh { source: "1".into(), destination: "root@db".into() };
+        let Ok(Explanation::Ssh(ssh)) = explain(POLICY, &state, &question) else { panic!("expected an explanation") };
+        assert_eq!(ssh.notes.concat().contains("db does not run Tailscale SSH"), is_closed, "{ssh:?}");
+    }
+}
