@@ -98,6 +98,12 @@ pub(super) enum Command {
     /// Manage nodes
     #[command(visible_alias = "node")]
     Nodes(nodes::Group),
+    /// Find out why a node cannot reach a destination, or why the connection is slow
+    ///
+    /// FROM is a node's name, ID or address. TO is a node, a service or an IP address. Add a port to check that port,
+    /// or a user to check Tailscale SSH. The command checks the name, access, online status, policy, route and client
+    /// settings, and then asks FROM to ping. It reports the first cause and its fix, or the path and the latency.
+    Diagnose(super::diagnose::Diagnose),
     /// Manage services, which have their own name and addresses and fail over between hosts
     #[command(visible_aliases = ["service", "svc"])]
     Services(super::services::Group),
@@ -170,6 +176,7 @@ impl Command {
             Self::Audit(_) => "audit",
             Self::Console(_) => "console",
             Self::Nodes(_) => "nodes",
+            Self::Diagnose(_) => "diagnose",
             Self::Services(_) => "services",
             Self::Funnel(_) => "funnel",
             Self::Trash(_) => "trash",

@@ -28,6 +28,7 @@ mod completion;
 mod console;
 mod context;
 mod debug;
+mod diagnose;
 mod dns;
 mod error;
 mod examples;
@@ -175,6 +176,7 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Audit(group) => audit::run(context, group).await,
         Command::Console(args) => console::run(context, &args).await,
         Command::Nodes(group) => nodes::run(context, group).await,
+        Command::Diagnose(args) => diagnose::run(context, args).await,
         Command::Services(group) => services::run(context, group).await,
         Command::Trash(group) => trash::run(context, group).await,
         Command::Access(group) => {

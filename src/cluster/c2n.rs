@@ -1,7 +1,7 @@
 //! Routes control-to-node (c2n) requests to the replica that holds the node's map stream.
 //!
-//! The requests are a closed set, because a client's c2n handlers also expose its preferences, its network map and, in
-//! some configurations, its whole local API.
+//! The requests are a closed set, because a client's c2n handlers also expose its network map and, in some
+//! configurations, its whole local API.
 
 use crate::Cluster;
 use crate::peer::ConnectionPurpose;
@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use quorumscale_state::{NodeId, ReplicaId};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio_util::task::AbortOnDropHandle;
@@ -33,6 +34,20 @@ pub enum C2nRequest {
     UpdateStatus,
     /// Starts an update of the client. With `force`, it starts even if Tailscale SSH sessions are open.
     StartUpdate { force: bool },
+}
+
+/// Any request to a node's client. [`C2nRequest`] is a released type, so later kinds are added here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeQuery {
+    C2n(C2nRequest),
+    /// Returns the client's preferences, without its private keys.
+    Preferences,
+    /// Returns the client's debug counters in the Prometheus text format.
+    Metrics,
+    /// Pings the peer that an address is routed to, outside the tunnel, which reveals the path.
+    PathPing(IpAddr),
+    /// Pings a peer's client through the WireGuard tunnel. Packet filters don't apply to this ping.
+    TunnelPing(IpAddr),
 }
 
 /// A client's successful response.
@@ -69,7 +84,7 @@ pub enum C2nError {
     ReplicaTooOld(ReplicaId),
 }
 
-type Handler = dyn Fn(NodeId, C2nRequest, Duration) -> BoxFuture<'static, Result<Bytes, C2nError>> + Send + Sync;
+type Handler = dyn Fn(NodeId, NodeQuery, Duration) -> BoxFuture<'static, Result<Bytes, C2nError>> + Send + Sync;
 
 /// Sends requests to the nodes whose streams are on this replica.
 #[derive(Default)]
@@ -78,7 +93,7 @@ pub struct LocalNodes {
 }
 
 impl LocalNodes {
-    async fn ask(&self, node: NodeId, request: C2nRequest, time_limit: Duration) -> Result<Bytes, C2nError> {
+    async fn ask(&self, node: NodeId, request: NodeQuery, time_limit: Duration) -> Result<Bytes, C2nError> {
         let handler = self.handler.lock().unwrap_or_else(PoisonError::into_inner).clone();
         handler.ok_or(C2nError::NotConnected)?(node, request, time_limit).await
     }
@@ -100,6 +115,18 @@ impl Cluster {
         + Sync
         + 'static,
     ) {
+        self.set_query_handler(move |node, query, time_limit| match query {
+            NodeQuery::C2n(request) => handler(node, request, time_limit),
+            _ => Box::pin(std::future::ready(Err(C2nError::Unsupported))),
+        });
+    }
+
+    /// Like [`Cluster::set_c2n_handler`], for all kinds of requests.
+    #[doc(hidden)]
+    pub fn set_query_handler(
+        &self,
+        handler: impl Fn(NodeId, NodeQuery, Duration) -> BoxFuture<'static, Result<Bytes, C2nError>> + Send + Sync + 'static,
+    ) {
         *self.replica.local_nodes.handler.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(handler));
     }
 
@@ -114,9 +141,20 @@ impl Cluster {
         request: C2nRequest,
         time_limit: Duration,
     ) -> Result<C2nResponse, C2nError> {
+        self.query_node(node, NodeQuery::C2n(request), time_limit).await
+    }
+
+    /// Like [`Cluster::ask_node`], for all kinds of requests.
+    #[doc(hidden)]
+    pub async fn query_node(
+        &self,
+        node: NodeId,
+        request: NodeQuery,
+        time_limit: Duration,
+    ) -> Result<C2nResponse, C2nError> {
         let replicas: BTreeSet<ReplicaId> = self.view().sessions_of(node).map(|session| session.replica).collect();
         let mut attempts: FuturesUnordered<_> =
-            replicas.into_iter().map(|replica| self.ask_node_through(replica, node, request, time_limit)).collect();
+            replicas.into_iter().map(|replica| self.query_through(replica, node, request, time_limit)).collect();
         let mut failure = C2nError::NotConnected;
         while let Some(result) = attempts.next().await {
             match result {
@@ -140,6 +178,16 @@ impl Cluster {
         replica: ReplicaId,
         node: NodeId,
         request: C2nRequest,
+        time_limit: Duration,
+    ) -> Result<C2nResponse, C2nError> {
+        self.query_through(replica, node, NodeQuery::C2n(request), time_limit).await
+    }
+
+    async fn query_through(
+        &self,
+        replica: ReplicaId,
+        node: NodeId,
+        request: NodeQuery,
         time_limit: Duration,
     ) -> Result<C2nResponse, C2nError> {
         let body = match replica == self.id() {
@@ -171,29 +219,38 @@ impl Cluster {
     }
 }
 
-fn encode_request(node: NodeId, request: C2nRequest, time_limit: Duration) -> wire::NodeRequest {
+fn encode_request(node: NodeId, request: NodeQuery, time_limit: Duration) -> wire::NodeRequest {
     use node_request::Kind;
-    let kind = match request {
-        C2nRequest::VipServices => Kind::VipServices,
-        C2nRequest::Health => Kind::Health,
-        C2nRequest::UpdateStatus => Kind::UpdateStatus,
-        C2nRequest::StartUpdate { force: false } => Kind::StartUpdate,
-        C2nRequest::StartUpdate { force: true } => Kind::ForceUpdate,
+    let (kind, target) = match request {
+        NodeQuery::C2n(C2nRequest::VipServices) => (Kind::VipServices, None),
+        NodeQuery::C2n(C2nRequest::Health) => (Kind::Health, None),
+        NodeQuery::C2n(C2nRequest::UpdateStatus) => (Kind::UpdateStatus, None),
+        NodeQuery::C2n(C2nRequest::StartUpdate { force: false }) => (Kind::StartUpdate, None),
+        NodeQuery::C2n(C2nRequest::StartUpdate { force: true }) => (Kind::ForceUpdate, None),
+        NodeQuery::Preferences => (Kind::Preferences, None),
+        NodeQuery::Metrics => (Kind::Metrics, None),
+        NodeQuery::PathPing(target) => (Kind::PathPing, Some(target)),
+        NodeQuery::TunnelPing(target) => (Kind::TunnelPing, Some(target)),
     };
     let time_limit_ms = u64::try_from(time_limit.as_millis()).unwrap_or(u64::MAX);
-    wire::NodeRequest { node: node.0, kind: kind.into(), time_limit_ms }
+    let target = target.map(|target| target.to_string()).unwrap_or_default();
+    wire::NodeRequest { node: node.0, kind: kind.into(), time_limit_ms, target }
 }
 
 /// Returns `None` for a kind of request that a later release added.
-fn decode_request(message: &wire::NodeRequest) -> Option<C2nRequest> {
+fn decode_request(message: &wire::NodeRequest) -> Option<NodeQuery> {
     use node_request::Kind;
     Some(match message.kind() {
         Kind::Unspecified => return None,
-        Kind::VipServices => C2nRequest::VipServices,
-        Kind::Health => C2nRequest::Health,
-        Kind::UpdateStatus => C2nRequest::UpdateStatus,
-        Kind::StartUpdate => C2nRequest::StartUpdate { force: false },
-        Kind::ForceUpdate => C2nRequest::StartUpdate { force: true },
+        Kind::VipServices => NodeQuery::C2n(C2nRequest::VipServices),
+        Kind::Health => NodeQuery::C2n(C2nRequest::Health),
+        Kind::UpdateStatus => NodeQuery::C2n(C2nRequest::UpdateStatus),
+        Kind::StartUpdate => NodeQuery::C2n(C2nRequest::StartUpdate { force: false }),
+        Kind::ForceUpdate => NodeQuery::C2n(C2nRequest::StartUpdate { force: true }),
+        Kind::Preferences => NodeQuery::Preferences,
+        Kind::Metrics => NodeQuery::Metrics,
+        Kind::PathPing => NodeQuery::PathPing(message.target.parse().ok()?),
+        Kind::TunnelPing => NodeQuery::TunnelPing(message.target.parse().ok()?),
     })
 }
 
@@ -243,7 +300,10 @@ mod tests {
     #[test]
     fn messages_round_trip() {
         use C2nRequest::*;
-        for request in [VipServices, Health, UpdateStatus, StartUpdate { force: false }, StartUpdate { force: true }] {
+        use NodeQuery::*;
+        let requests = [VipServices, Health, UpdateStatus, StartUpdate { force: false }, StartUpdate { force: true }];
+        let pings = [PathPing([100, 64, 0, 1].into()), TunnelPing("fd7a:115c:a1e0::1".parse().unwrap())];
+        for request in requests.map(C2n).into_iter().chain([Preferences, Metrics]).chain(pings) {
             assert_eq!(decode_request(&encode_request(NodeId(7), request, TIME_LIMIT)), Some(request));
         }
         let errors = [
@@ -263,7 +323,7 @@ mod tests {
 
     #[tokio::test]
     async fn request_from_later_release_is_unimplemented() {
-        let message = wire::NodeRequest { kind: 99, ..encode_request(NodeId(7), C2nRequest::Health, TIME_LIMIT) };
+        let message = wire::NodeRequest { kind: 99, ..encode_request(NodeId(7), NodeQuery::Metrics, TIME_LIMIT) };
         assert_eq!(LocalNodes::default().forwarded(message).await.unwrap_err().code(), Code::Unimplemented);
     }
 }

@@ -57,7 +57,7 @@ mod wire;
 mod write;
 
 pub use backup::{BackupFailure, BackupStatus, LastBackup};
-pub use c2n::{C2nError, C2nRequest, C2nResponse};
+pub use c2n::{C2nError, C2nRequest, C2nResponse, NodeQuery};
 pub use errors::{MembershipError, StartError, Unavailable, WriteError};
 pub use feed::subscription::{FeedEvent, Subscription};
 pub use keys::secret::{SecretError, check_secrets};

@@ -4,6 +4,7 @@ mod approve;
 mod audit;
 mod clones;
 mod components;
+mod diagnose;
 mod funnel;
 mod getting_started;
 mod keys;
@@ -28,10 +29,11 @@ pub const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const VIEWPORTS: [(&str, u32, u32, &str); 3] =
     [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
 
-pub const PAGES: [(&str, &str); 23] = [
+pub const PAGES: [(&str, &str); 24] = [
     ("overview", "#/"),
     ("machines", "#/machines"),
     ("machine", "#/machines/1"),
+    ("diagnose", "#/diagnose"),
     ("services", "#/services"),
     ("trash", "#/trash"),
     ("account", "#/account"),

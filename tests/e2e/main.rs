@@ -22,6 +22,7 @@ mod console;
 mod cut_off;
 mod debug_pages;
 mod device_approval;
+mod diagnose;
 mod disaster_recovery;
 mod dns;
 mod documented;

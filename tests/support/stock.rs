@@ -50,6 +50,12 @@ impl Tailscaled {
         Self::spawn(runner, NO_DEVICE).await
     }
 
+    /// Like [`Tailscaled::start_through`], with a tunnel device.
+    pub async fn start_with_device(mut runner: Command) -> Tailscaled {
+        runner.arg(program("tailscaled"));
+        Self::spawn(runner, "tailscale0").await
+    }
+
     /// Starts the daemon in a host's namespace with this file mounted as `/etc/resolv.conf`.
     pub async fn start_resolving(network: &Network, host: u64, resolv_conf: &str) -> Tailscaled {
         let mut command = network.command(host);
@@ -161,10 +167,15 @@ impl Tailscaled {
 
     /// Fetches the page on port 80 of an address through the tailnet. Returns an empty string after three seconds.
     pub fn fetch(&self, address: &str) -> String {
+        self.fetch_from(address, 80)
+    }
+
+    /// Like [`Tailscaled::fetch`], for any port.
+    pub fn fetch_from(&self, address: &str, port: u16) -> String {
         use std::io::Write;
         let (input, mut request) = std::io::pipe().expect("a pipe");
         request.write_all(b"GET / HTTP/1.0\r\n\r\n").expect("the request fits in the pipe buffer");
-        let nc = self.command(&["nc", address, "80"]);
+        let nc = self.command(&["nc", address, &port.to_string()]);
         let output = Command::new("timeout").arg("3").arg(nc.get_program()).args(nc.get_args()).stdin(input).output();
         String::from_utf8_lossy(&output.expect("tailscale runs").stdout).into()
     }

@@ -15,6 +15,7 @@
 //! | [`people`], [`scim`] | built-in accounts, access requests, offboarding and provisioning |
 //! | `keys` | API keys, auth keys and the signing key of ID tokens |
 //! | `nodes` | nodes, addresses, routes, client health and updates, pending logins and WireGuard peers |
+//! | [`diagnose`] | why a node cannot reach a destination |
 //! | `inbox` | the requests that need approval, and decisions about nodes and routes |
 //! | `lock` | tailnet lock's status, and the consent to enable it |
 //! | `services` | services and their hosts |
@@ -48,6 +49,7 @@ mod audit;
 mod auth;
 mod cluster;
 mod console;
+pub mod diagnose;
 mod funnel;
 pub mod impact;
 mod inbox;
@@ -57,6 +59,7 @@ mod nodes;
 mod openapi;
 pub mod people;
 mod policy;
+mod relays;
 mod rest;
 mod routing;
 pub mod scim;
@@ -157,6 +160,7 @@ fn operations() -> Vec<Operation> {
         group(nodes::machines::operations(), ReadNodes, ManageNodes),
         group(nodes::defaults::operations(), ReadTailnet, ManageNodes),
         admin(nodes::logins::operations()),
+        admin(diagnose::operations()),
         group(policy::operations(), ReadPolicy, ManagePolicy),
         group(policy::history::operations(), ReadPolicy, ManagePolicy),
         group(policy::explain::operations(), ReadPolicy, ReadPolicy),

@@ -12,6 +12,7 @@ use quorumscale_state::{NodeId, SessionId};
 use quorumscale_tailcfg::MachineKey;
 use serde::Serialize;
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -100,7 +101,7 @@ impl Hub {
     }
 }
 
-/// `tailcfg.PingRequest`. Tailscale's Rust client requires all fields but the payload, although it responds only to c2n
+/// `tailcfg.PingRequest`. Tailscale's Rust client requires the first three fields, although it responds only to c2n
 /// requests.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -112,6 +113,8 @@ struct PingRequest<'a> {
     types: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     payload: Option<String>,
+    #[serde(rename = "IP", skip_serializing_if = "Option::is_none")]
+    ip: Option<IpAddr>,
 }
 
 impl PingRequest<'_> {
@@ -130,10 +133,17 @@ impl PingRequest<'_> {
 
 /// Builds a message that asks the client to request `url`.
 pub(super) fn message(url: &str, zstd: bool) -> Bytes {
-    PingRequest { url, is_noise: true, types: "", payload: None }.message(zstd)
+    PingRequest { url, is_noise: true, types: "", payload: None, ip: None }.message(zstd)
 }
 
 /// Builds a message that asks the client to handle an HTTP request, and to post the response to `url`.
 pub(super) fn c2n_message(url: &str, request: &str, zstd: bool) -> Bytes {
-    PingRequest { url, is_noise: true, types: "c2n", payload: Some(BASE64_STANDARD.encode(request)) }.message(zstd)
+    PingRequest { url, is_noise: true, types: "c2n", payload: Some(BASE64_STANDARD.encode(request)), ip: None }
+        .message(zstd)
+}
+
+/// Builds a message that asks the client to ping a peer, and to post the result to `url`. The client posts nothing if
+/// the peer does not respond.
+pub(super) fn peer_message(url: &str, ping_type: &str, target: IpAddr, zstd: bool) -> Bytes {
+    PingRequest { url, is_noise: true, types: ping_type, payload: None, ip: Some(target) }.message(zstd)
 }

@@ -1,6 +1,7 @@
 //! Reports a node's connection details.
 
 use crate::Options;
+use crate::relays::region_name;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{self, ReadState};
 use crate::types::LocalSettings;
@@ -87,11 +88,4 @@ pub async fn show(
         relay: region.map(|region| HomeRelay { region, name: region_name(&view, local.as_deref(), region) }),
         endpoints: node.endpoints.iter().map(|endpoint| endpoint.addr.to_string()).collect(),
     }))
-}
-
-/// Looks up a region's name among the built-in relays, and then in the external DERP map.
-fn region_name(view: &State, local: Option<&LocalSettings>, region: u32) -> String {
-    let own = view.replicas().filter_map(|replica| replica.relay.as_ref()).find(|relay| relay.region_id == region);
-    let external = || Some(local?.derp_map.borrow().regions.get(&region)?.region_name.clone());
-    own.map(|relay| relay.region_name.clone()).or_else(external).unwrap_or_default()
 }

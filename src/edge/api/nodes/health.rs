@@ -2,13 +2,15 @@
 
 use super::node_id;
 use crate::Options;
+use crate::diagnose::UDP_FIX;
 use crate::rest::error_text::scrub;
 use crate::rest::problem::ApiError;
 use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_cluster::{C2nError, C2nRequest};
-use quorumscale_tailcfg::one_line;
+use quorumscale_cluster::{C2nError, C2nRequest, Cluster};
+use quorumscale_state::NodeId;
+use quorumscale_tailcfg::{NetInfo, one_line};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -48,7 +50,7 @@ pub enum NodeHealthStatus {
     Unavailable,
 }
 
-/// A warning that `tailscale status` shows on the node.
+/// A warning that `tailscale status` shows on the node, or `udp-blocked`, which comes from its network check.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HealthWarning {
@@ -95,12 +97,21 @@ pub async fn show(
     ReadState(view): ReadState,
 ) -> Result<Json<NodeHealth>, ApiError> {
     let node = view.node(node_id(&node)?).ok_or_else(|| ApiError::not_found("node not found"))?;
-    let unknown = |status, message: String| NodeHealth { status, message, ..NodeHealth::default() };
     if node.wireguard.is_some() {
         return Ok(Json(unknown(NodeHealthStatus::Unsupported, "a WireGuard peer has no Tailscale client".into())));
     }
-    let response = options.cluster.ask_node(node.id, C2nRequest::Health, TIME_LIMIT).await;
-    Ok(Json(match response.and_then(|response| parse(&response.body)) {
+    let mut health = of_client(&options.cluster, node.id, TIME_LIMIT).await;
+    if health.status == NodeHealthStatus::Reported && NetInfo::of(&node.hostinfo).is_udp_blocked() {
+        let position = health.warnings.partition_point(|warning| warning.severity == WarningSeverity::High);
+        health.warnings.insert(position, udp_blocked());
+    }
+    Ok(Json(health))
+}
+
+/// Returns the warnings that a node's client reports.
+pub(crate) async fn of_client(cluster: &Cluster, node: NodeId, time_limit: Duration) -> NodeHealth {
+    let response = cluster.ask_node(node, C2nRequest::Health, time_limit).await;
+    match response.and_then(|response| parse(&response.body)) {
         Ok(health) => health,
         Err(error @ C2nError::NotConnected) => unknown(NodeHealthStatus::Offline, error.to_string()),
         Err(C2nError::Unsupported) => unknown(
@@ -108,7 +119,23 @@ pub async fn show(
             "the client does not report its health, which requires Tailscale 1.90 or later".into(),
         ),
         Err(error) => unknown(NodeHealthStatus::Unavailable, error.to_string()),
-    }))
+    }
+}
+
+fn unknown(status: NodeHealthStatus, message: String) -> NodeHealth {
+    NodeHealth { status, message, ..NodeHealth::default() }
+}
+
+/// Returns the warning for a client without UDP, which reports that in its network check but not as a problem.
+fn udp_blocked() -> HealthWarning {
+    HealthWarning {
+        code: "udp-blocked".into(),
+        impacts_connectivity: true,
+        severity: WarningSeverity::Medium,
+        since: None,
+        text: format!("The client gets no response over UDP, so its traffic is relayed, which is slower. {UDP_FIX}"),
+        title: "UDP is blocked".into(),
+    }
 }
 
 fn parse(body: &[u8]) -> Result<NodeHealth, C2nError> {
@@ -144,7 +171,7 @@ impl ReportedWarning {
 }
 
 /// Converts text from a node to one line of about `limit` bytes, without control characters or credentials.
-pub(super) fn safe_text(text: &str, limit: usize) -> String {
+pub(crate) fn safe_text(text: &str, limit: usize) -> String {
     // Shortening first bounds the cost of scrubbing, and the extra length keeps a credential near the limit whole.
     let start = &text[..text.floor_char_boundary(4 * limit)];
     let words: Vec<_> = start.split_whitespace().collect();

@@ -7,6 +7,7 @@ mod audit;
 mod callers;
 mod clients;
 mod console;
+mod diagnose;
 mod edges;
 mod federation;
 mod funnel;

@@ -14,7 +14,7 @@ const V1: &Rules = &[
         getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
-        listPendingAuth listInbox isLockEnabled"),
+        listPendingAuth listInbox isLockEnabled diagnose"),
     (Auditor, "", "listAccessRequests listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \

@@ -42,6 +42,13 @@ const ROUTES = [
     load: () => import("../pages/add/add.js"),
   },
   {
+    path: "diagnose",
+    title: "Diagnose",
+    icon: "activity",
+    keywords: "troubleshoot ping connection slow unreachable relayed nat",
+    load: () => import("../pages/diagnose/diagnose.js"),
+  },
+  {
     path: "services",
     title: "Services",
     icon: "service",
@@ -152,7 +159,7 @@ export function preload(path) {
   route?.load().catch(() => {});
 }
 
-const MEMBER_ROUTES = ["machines", "approve", "add", "keys", "account"]
+const MEMBER_ROUTES = ["machines", "approve", "add", "diagnose", "keys", "account"]
   .flatMap((path) => ROUTES.filter((route) => route.path === path))
   .map((route) => ({ ...route, group: undefined, title: route.path === "machines" ? "My machines" : route.title }));
 

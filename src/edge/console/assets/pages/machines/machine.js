@@ -127,6 +127,7 @@ function header(context, machine) {
     back: { label: "Machines", href: lastList.href },
     badges: [status, badges(machineBadges(machine))],
     actions: [
+      linkButton("Diagnose", href("diagnose", { from: machine.givenName }), { icon: "activity" }),
       !isMember && linkButton("History", href("audit", { resource: `node:${machine.id}` }), { icon: "log" }),
       (canWrite || isMember) && writeButton("Rename", handler(context, machine, rename), { icon: "edit" }),
       menu(`Actions for ${machine.givenName}`, menuItems(context, machine, []), { text: "Actions" }),

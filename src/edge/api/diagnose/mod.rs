@@ -1,0 +1,125 @@
+//! Finds out why one node cannot reach a destination, and which path its traffic takes.
+//!
+//! Only `probes` communicates with nodes. The other modules are pure functions of the state and the nodes' responses.
+//!
+//! | Module | Step |
+//! |---|---|
+//! | `question` | Parses the destination |
+//! | `probes` | Asks clients for their settings and warnings, and the source to ping |
+//! | `context` | Decides which nodes the caller may learn about |
+//! | `destination` | Resolves the name, and selects the router or host as the source's client does |
+//! | `checks`, `policy`, `route` | Check access, online status, settings, rules and routes |
+//! | `path` | Interprets the pings |
+//! | `plan` | Runs these steps, and derives the verdict |
+
+mod checks;
+mod context;
+mod destination;
+mod path;
+mod plan;
+mod policy;
+mod probes;
+mod question;
+mod route;
+mod types;
+
+pub(crate) use path::UDP_FIX;
+pub use types::{
+    DiagnosedEnd, DiagnosedPath, Diagnosis, Finding, FindingCode, FindingStatus, HopRole, PathKind, Reachability, Stage,
+};
+
+use crate::Options;
+use crate::auth::{Permission, Principal};
+use crate::policy::READS;
+use crate::relays::region_name;
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::ReadState;
+use crate::types::LocalSettings;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use context::Context;
+use plan::Plan;
+use question::{MAX_NAME, Question};
+use quorumscale_state::{Node, Owner, State as View, UserId};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+
+/// The limit for one replica. Each diagnosis holds a view of the state for up to 15 seconds.
+const MAX_RUNNING: usize = 64;
+
+pub(crate) fn operations() -> Vec<Operation> {
+    vec![
+        Operation::post("/diagnose", "diagnose", "Checks whether a node can reach a destination", diagnose)
+            .description(
+                "Checks the name, access, online status, policy, route and client settings, and then asks the source \
+                 to ping. This changes nothing, and takes up to 15 seconds. Members can diagnose only their own nodes.",
+            )
+            .errors(&[400, 404])
+            .needs(Permission::ReadNodes),
+    ]
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct DiagnosisRequest {
+    /// The name, ID or address of the node that connects.
+    source: String,
+    /// A node, service or IP address with an optional port, such as `db:5432`. `USER@NODE` checks Tailscale SSH.
+    destination: String,
+    /// `tcp` or `udp`. It requires a port, and the default is `tcp`.
+    #[serde(default)]
+    protocol: String,
+}
+
+async fn diagnose(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ReadState(view): ReadState,
+    local: Option<Extension<LocalSettings>>,
+    Body(request): Body<DiagnosisRequest>,
+) -> Result<Json<Diagnosis>, ApiError> {
+    static RUNNING: Semaphore = Semaphore::const_new(MAX_RUNNING);
+    let question = Question::parse(&request.destination, &request.protocol)?;
+    let member = principal.member();
+    let source = find_source(&view, &request.source, member)?;
+    if destination::find_node(&view, &question.host).is_some_and(|node| node.id == source.id) {
+        let name = &source.given_name;
+        return Err(ApiError::bad_request(format!("{name} is both the source and the destination: name another node")));
+    }
+    let _running = RUNNING.try_acquire().map_err(|_| {
+        let text = format!("this replica is already running {MAX_RUNNING} diagnoses; retry later");
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
+    })?;
+
+    let cluster = &options.cluster;
+    let (preferences, source_health) =
+        tokio::join!(probes::preferences(cluster, &source), probes::health(cluster, Some(&source)));
+    let has_magic_dns = local.as_ref().is_none_or(|local| local.dns.borrow().magic_dns);
+    let (policies, now) = (options.policies.clone(), cluster.now());
+    let plan = READS.run(view.clone(), move |view, budget| {
+        let policy = &policies.in_force(view);
+        Plan::new(&Context { view, policy, source, member, now, preferences, has_magic_dns }, &question, budget)
+    });
+    let plan = plan.await?;
+    let (hop_health, pings) = tokio::join!(probes::health(cluster, plan.hop()), probes::ping(cluster, plan.pings()));
+    let relay_name = |region| region_name(&view, local.as_deref(), region);
+    Ok(Json(plan.finish(source_health, hop_health, pings, &relay_name)))
+}
+
+/// Finds the source. For a member, another user's node is no different from one that does not exist.
+fn find_source(view: &View, name: &str, member: Option<UserId>) -> Result<Arc<Node>, ApiError> {
+    if name.is_empty() || name.len() > MAX_NAME {
+        return Err(ApiError::bad_request("the source must be the name, ID or address of a node"));
+    }
+    let node = destination::find_node(view, name).filter(|node| member.is_none_or(|id| node.owner == Owner::User(id)));
+    node.cloned().ok_or_else(|| {
+        ApiError::not_found(match member {
+            Some(_) => format!("none of your nodes has the name, ID or address {name:?}: choose one of your own"),
+            None => format!("no node has the name, ID or address {name:?}. {}", destination::suggestion(view, name)),
+        })
+    })
+}

@@ -1,0 +1,110 @@
+//! Checks the policy. Members learn the decision, but nothing about the rules.
+
+use super::context::Context;
+use super::destination::{Destination, Way};
+use super::question::{Question, Traffic};
+use super::types::{Finding, FindingCode, FindingStatus, Stage};
+use quorumscale_policy::explain::{self, AccessVerdict, ExplainError, Explanation, NearMiss, Place};
+use quorumscale_policy::{Budget, Connection, Receiver};
+use quorumscale_state::Node;
+
+/// The words with which an explanation reports a source that lacks a rule's posture.
+const UNMET_POSTURE: &str = " does not meet ";
+
+pub fn check(context: &Context, question: &Question, destination: &Destination, budget: &Budget) -> Vec<Finding> {
+    let receiver = match &destination.way {
+        Way::Node(node) if node.id == context.source.id => return Vec::new(),
+        Way::Node(node) => Receiver::Node(node),
+        Way::Router { router, route, .. } => Receiver::Router(router, *route),
+        Way::Service { service, .. } => Receiver::Service(&service.name),
+        Way::Nowhere(_) => return Vec::new(),
+    };
+    let unknown = |error: ExplainError| {
+        let reason = if context.member.is_some() { "ask an admin".into() } else { error.to_string() };
+        Stage::Policy.unknown(format!("Could not check the policy: {reason}."))
+    };
+    let packets = packets(context, &question.traffic, destination, receiver, budget).unwrap_or_else(unknown);
+    let session = match (&question.traffic, &destination.way) {
+        (Traffic::Ssh(user), Way::Node(node))
+            if packets.status == FindingStatus::Passed
+                && context.has_access(&context.source)
+                && context.has_access(node) =>
+        {
+            ssh(context, user, node, budget).unwrap_or_else(|error| Some(unknown(error)))
+        }
+        _ => None,
+    };
+    [Some(packets), session].into_iter().flatten().collect()
+}
+
+fn packets(
+    context: &Context,
+    traffic: &Traffic,
+    destination: &Destination,
+    receiver: Receiver,
+    budget: &Budget,
+) -> Result<Finding, ExplainError> {
+    let (protocol, port) = traffic.packets();
+    let connection = Connection { source: &context.source, receiver, address: destination.address, protocol, port };
+    let explanation = connection.explain(context.view, budget)?;
+    let ports = traffic.port().unwrap_or_else(|| "traffic".into());
+    let subject = format!("{ports} from {} to {}", context.source.given_name, destination.name);
+    Ok(match explanation.verdict {
+        AccessVerdict::Allowed => {
+            let rule = explanation.rules.first().map(|found| &found.rule);
+            Stage::Policy.passed(format!("{} allows {subject}.", rule_name(context, rule)))
+        }
+        AccessVerdict::Denied | AccessVerdict::Partly => {
+            denied(context, FindingCode::PolicyDenied, &subject, explanation.near_misses.first())
+        }
+    })
+}
+
+fn ssh(context: &Context, user: &str, node: &Node, budget: &Budget) -> Result<Option<Finding>, ExplainError> {
+    let text = context.view.policy().map_or("", |policy| &policy.text);
+    let question =
+        explain::Question::Ssh { source: context.source.id.to_string(), destination: format!("{user}@{}", node.id) };
+    let Explanation::Ssh(explanation) = explain::explain_within(text, context.view, &question, budget)? else {
+        return Ok(None);
+    };
+    let subject = format!("logging in to {} as {user}", node.given_name);
+    Ok(explanation.pairs.first().map(|pair| {
+        let allows = format!("{} allows {subject}", rule_name(context, pair.rule.as_ref()));
+        match pair.action.as_str() {
+            "accept" => Stage::Policy.passed(format!("{allows}.")),
+            "check" => Stage::Policy.warning(FindingCode::SshCheck, format!("{allows}, after a check in the browser.")),
+            _ => {
+                let finding = denied(context, FindingCode::SshDenied, &subject, explanation.near_misses.first());
+                let command = format!("policy explain ssh {} {user}@{}", context.source.given_name, node.given_name);
+                match explanation.near_misses.is_empty() {
+                    // The reason can also be a missing recorder.
+                    true => finding.with_fix(context.admin_fix("review the SSH rules", &command)),
+                    false => finding,
+                }
+            }
+        }
+    }))
+}
+
+fn rule_name(context: &Context, rule: Option<&Place>) -> String {
+    match rule.filter(|_| context.member.is_none()) {
+        Some(rule) => format!("{} (line {})", rule.name, rule.line),
+        None => "The policy".into(),
+    }
+}
+
+fn denied(context: &Context, code: FindingCode, subject: &str, closest: Option<&NearMiss>) -> Finding {
+    let text = format!("The policy does not allow {subject}.");
+    let Some(NearMiss { rule, why }) = closest.filter(|_| context.member.is_none()) else {
+        let fix = if context.member.is_some() { "Ask an admin for access." } else { "Add a rule to the policy." };
+        return Stage::Policy.failed(code, text).with_fix(fix);
+    };
+    let text = format!("{text} The closest rule is {}: {why}.", rule_name(context, Some(rule)));
+    match why.contains(UNMET_POSTURE) {
+        true => Stage::Policy
+            .failed(FindingCode::PostureNotMet, text)
+            .with_fix(format!("Make {} meet the posture, or change the rule.", context.source.given_name))
+            .at(&context.source),
+        false => Stage::Policy.failed(code, text).with_fix("Extend that rule, or add another."),
+    }
+}

@@ -1,0 +1,41 @@
+//! The Diagnose page.
+
+use super::{PAGE_TIMEOUT, capture, open_page, signed_in};
+use crate::support::{Chromium, Cluster, Tailscaled, eventually};
+
+async fn diagnose(browser: &Chromium, from: &str, to: &str, expected: &str) -> String {
+    browser.fill("#diagnose-from", from).await;
+    browser.fill("#diagnose-to", to).await;
+    browser.click(".diagnose-form button").await;
+    browser.shows(expected, PAGE_TIMEOUT).await;
+    browser.run("return document.querySelector('.diagnose-path')?.innerText ?? ''").await.to_string()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn diagnosis_draws_the_path_and_the_cause() {
+    let cluster = Cluster::start(1).await;
+    let key = cluster.cli(1, &format!("preauthkeys create --reusable --user {}", cluster.create_user(1, "alice")));
+    let laptop = Tailscaled::start_with(&[("TS_DEBUG_ALWAYS_USE_DERP", "1")]).await;
+    let router = Tailscaled::start().await;
+    laptop.join(&cluster.url(1), "laptop", &key, &["--accept-routes"]);
+    router.join(&cluster.url(1), "router", &key, &["--advertise-routes=10.9.0.0/24"]);
+    let browser = signed_in(&cluster, 1, "auditor").await;
+    open_page(&browser, "#/machines/1").await;
+    browser.click("main a[href^='#/diagnose']").await;
+    browser.until("document.querySelector('#diagnose-from')?.value === 'laptop'", PAGE_TIMEOUT).await;
+
+    diagnose(&browser, "<b>laptop", "router", "no node has the name, ID or address \"<b>laptop\"").await;
+    let path = diagnose(&browser, "laptop", "10.9.0.1:80", "laptop cannot reach 10.9.0.1 on TCP port 80").await;
+    assert!(path.contains("Subnet router") && path.contains("Route not approved"), "{path}");
+    capture(&browser, "diagnose-blocked").await;
+
+    cluster.cli(1, "nodes approve-routes -i router -r 10.9.0.0/24");
+    let is_reachable = || cluster.run(1, &["diagnose", "laptop", "10.9.0.1:80", "--exit-code"]).status.success();
+    eventually("the route works", 2 * PAGE_TIMEOUT, is_reachable).await;
+    // The URL holds the question, so a reload repeats it.
+    browser.reload().await;
+    browser.shows("laptop can reach 10.9.0.1 on TCP port 80", PAGE_TIMEOUT).await;
+    browser.shows("ms round trip", PAGE_TIMEOUT).await;
+    browser.shows("Whether router can reach 10.9.0.1", PAGE_TIMEOUT).await;
+    capture(&browser, "diagnose-relayed").await;
+}
