@@ -508,6 +508,11 @@ logtail:
   # restarted.
   enabled: false
 
+metrics:
+  # Serves each node's name, status and traffic at /metrics/nodes on the metrics port, without
+  # authentication.
+  per_node: false
+
 taildrop:
   # Lets clients send files to each other (Taildrop).
   enabled: true

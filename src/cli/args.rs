@@ -104,6 +104,11 @@ pub(super) enum Command {
     /// or a user to check Tailscale SSH. The command checks the name, access, online status, policy, route and client
     /// settings, and then asks FROM to ping. It reports the first cause and its fix, or the path and the latency.
     Diagnose(super::diagnose::Diagnose),
+    /// Show a node's network conditions and traffic, or list the most relayed nodes
+    ///
+    /// NODE is a name, ID or address. The output covers the last 24 hours: UDP, the NAT type, relay latencies, the time
+    /// online, and direct and relayed bytes.
+    Connectivity(super::connectivity::Connectivity),
     /// Manage services, which have their own name and addresses and fail over between hosts
     #[command(visible_aliases = ["service", "svc"])]
     Services(super::services::Group),
@@ -177,6 +182,7 @@ impl Command {
             Self::Console(_) => "console",
             Self::Nodes(_) => "nodes",
             Self::Diagnose(_) => "diagnose",
+            Self::Connectivity(_) => "connectivity",
             Self::Services(_) => "services",
             Self::Funnel(_) => "funnel",
             Self::Trash(_) => "trash",

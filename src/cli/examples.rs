@@ -98,6 +98,8 @@ const EXAMPLES: &[&str] = &[
     "diagnose laptop server:443",
     "diagnose laptop root@server",
     "diagnose laptop 10.0.0.53:53 --proto udp",
+    "connectivity",
+    "connectivity laptop",
     "services create web --ports 443",
     "services create db --ports 5432 --tags tag:db --comment 'Orders database'",
     "services get web",

@@ -25,6 +25,7 @@ mod check;
 mod client;
 mod cluster;
 mod completion;
+mod connectivity;
 mod console;
 mod context;
 mod debug;
@@ -177,6 +178,7 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Console(args) => console::run(context, &args).await,
         Command::Nodes(group) => nodes::run(context, group).await,
         Command::Diagnose(args) => diagnose::run(context, args).await,
+        Command::Connectivity(args) => connectivity::run(context, args).await,
         Command::Services(group) => services::run(context, group).await,
         Command::Trash(group) => trash::run(context, group).await,
         Command::Access(group) => {

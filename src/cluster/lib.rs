@@ -17,6 +17,7 @@
 //! | `health`, `integrity` | Disk and clock problems, and checks that all replicas have the same records |
 //! | `status` | `cluster status` |
 //! | [`activity`] | The recent history of nodes online, write latency and relay traffic |
+//! | [`node_history`] | Each node's traffic and online status over the last day |
 //! | [`backup`], [`recover`] | Backups, and recovery from permanent quorum loss |
 //! | [`first_use`] | Replaces an imported key's slow hash the first time the key is used |
 //! | [`journal`] | Events and audit entries that wait for a quorum |
@@ -38,6 +39,7 @@ pub mod journal;
 mod keys;
 mod membership;
 mod meters;
+pub mod node_history;
 mod options;
 mod peer;
 mod peer_monitor;

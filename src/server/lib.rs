@@ -32,7 +32,7 @@ use quorumscale_cluster::journal::Journal;
 use quorumscale_config::{Config, PolicySource, Tls};
 #[doc(hidden)]
 pub use quorumscale_controllers::leader_tasks;
-use quorumscale_controllers::{delegation_monitor, event_recorder, route_approver, services};
+use quorumscale_controllers::{delegation_monitor, event_recorder, route_approver, services, traffic_sampler};
 use quorumscale_diagnostics::gauges;
 use quorumscale_diagnostics::metrics;
 use quorumscale_netmap::{ClientSettings, Environment, Hub};
@@ -220,6 +220,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         identity::announce(cluster.clone(), identity, settings, live.clone(), names_reserved, stop.clone()),
     );
     spawn_until(&stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
+    spawn_cancellable(&stop, traffic_sampler::run(cluster.clone()));
     services::start(&cluster, &hub, &policies, &stop);
     spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));

@@ -119,6 +119,8 @@ impl Components<'_> {
         let prefixes = live.borrow().prefixes.clone();
         let prefixes = [prefixes.v4.map(Into::into), prefixes.v6.map(Into::into)];
         let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
+        let metrics = metrics::router(recorder, pages, |pages| access.guard(pages))
+            .merge(node_metrics(settings.clone(), cluster.clone()));
         let public =
             quorumscale_web::common(public, quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()))
                 .layer(Extension(quorumscale_web::PublicOrigin::new(server_url.clone(), config.tls.is_some())));
@@ -127,11 +129,17 @@ impl Components<'_> {
             former_url: FormerUrl::new(cluster.clone(), config, public.clone(), acme, server_url),
             public,
             socket: quorumscale_api::router(api).layer(Extension(local)).layer(from_fn(request_id::assign)),
-            metrics: quorumscale_web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts)
+            metrics: quorumscale_web::inside(metrics, hosts)
                 .merge(quorumscale_pages::probes(cluster.clone()))
                 .layer(from_fn(request_id::assign)),
         }
     }
+}
+
+fn node_metrics(settings: TailnetSettings, cluster: Cluster) -> axum::Router {
+    let own = cluster.clone();
+    let is_enabled = Live::new(move || settings.value(&own.view(), "metrics.per_node").unwrap_or_default() == true);
+    quorumscale_diagnostics::node_metrics::router(cluster, is_enabled)
 }
 
 fn id_token_subject(settings: TailnetSettings, cluster: Cluster) -> Live<Subject> {

@@ -2,6 +2,7 @@
 
 mod causes;
 mod paths;
+mod traffic;
 
 use crate::support::lan::{Lan, TIMEOUT, address_of, host_of};
 use crate::support::{Process, Tailscaled};
@@ -9,6 +10,8 @@ use serde_json::Value;
 use std::time::{Duration, Instant};
 
 const PAGE: &str = "it works";
+/// The number of spaces after [`PAGE`], which makes a download stand out from the pings.
+const PADDING: u64 = 100_000;
 
 /// Three replicas, the users alice and bob, and the clients that a test adds.
 struct Tailnet {
@@ -42,8 +45,9 @@ impl Tailnet {
 
     /// Serves [`PAGE`] on port 80 of a host.
     fn serve(&mut self, host: u64) {
-        let script =
-            format!("require('http').createServer((_, response) => response.end('{PAGE}')).listen(80, '0.0.0.0')");
+        let script = format!(
+            "require('http').createServer((_, response) => response.end('{PAGE}' + ' '.repeat({PADDING}))).listen(80, '0.0.0.0')"
+        );
         let log = self.dir.path().join(format!("web{host}.log"));
         self.processes.push(Process::start(self.lan.command(host).args(["node", "-e", &script]), &log));
     }

@@ -190,6 +190,13 @@ impl peer_server::Peer for PeerService {
         Ok(Response::new(wire::SaveBackupResponse {}))
     }
 
+    async fn node_history(
+        &self,
+        request: Request<wire::NodeHistoryRequest>,
+    ) -> Result<Response<wire::NodeHistoryResponse>, Status> {
+        Ok(Response::new(self.replica()?.node_history.page(request.get_ref())))
+    }
+
     async fn ask_node(&self, request: Request<wire::NodeRequest>) -> Result<Response<wire::NodeResponse>, Status> {
         self.replica()?.local_nodes.forwarded(request.into_inner()).await.map(Response::new)
     }

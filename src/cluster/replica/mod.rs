@@ -23,6 +23,7 @@ use crate::keys::rotation::SecretRotation;
 use crate::keys::store::KeyStore;
 use crate::membership::MembershipChanges;
 use crate::membership::autopilot::{Autopilot, DeadReplicaCleanup};
+use crate::node_history::NodeHistory;
 use crate::peer::relay_link::RelayInbox;
 use crate::peer_monitor::{PeerMonitor, Prober, Quorum, QuorumWatch, Reachability};
 use crate::raft::election::Elections;
@@ -90,6 +91,7 @@ pub struct Replica {
     pub backups: Arc<ScheduledBackups>,
 
     pub local_nodes: LocalNodes,
+    pub node_history: NodeHistory,
     pub relay_inbox: RelayInbox,
     /// Canceled when a pod of a StatefulSet has to restart.
     pub restart: CancellationToken,
@@ -165,6 +167,7 @@ impl Replica {
             activity: ActivityHistory::default(),
             autopilot: watch::Sender::new(node.options().autopilot),
             local_nodes: LocalNodes::default(),
+            node_history: NodeHistory::new(node.incarnation()),
             relay_inbox: RelayInbox::default(),
             restart: CancellationToken::new(),
             node,

@@ -179,6 +179,8 @@ pub const SECTIONS: &[Section] = &[
             "How often the relay maps are reloaded."),
         Setting::new("logtail.enabled", Boolean, Value("false"),
             "Lets clients send their logs to Tailscale. A client that has stopped sending them must be restarted."),
+        Setting::new("metrics.per_node", Boolean, Value("false"),
+            "Serves each node's name, status and traffic at /metrics/nodes on the metrics port, without authentication."),
     ] },
     Section { title: "Outbound requests", access: Access::Admin, settings: &[
         Setting::new("outbound.allowed_networks", List, Unset,

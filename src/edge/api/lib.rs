@@ -15,7 +15,7 @@
 //! | [`people`], [`scim`] | built-in accounts, access requests, offboarding and provisioning |
 //! | `keys` | API keys, auth keys and the signing key of ID tokens |
 //! | `nodes` | nodes, addresses, routes, client health and updates, pending logins and WireGuard peers |
-//! | [`diagnose`] | why a node cannot reach a destination |
+//! | [`diagnose`], [`connectivity`] | why a node cannot reach a destination, and how much of its traffic is relayed |
 //! | `inbox` | the requests that need approval, and decisions about nodes and routes |
 //! | `lock` | tailnet lock's status, and the consent to enable it |
 //! | `services` | services and their hosts |
@@ -48,6 +48,7 @@
 mod audit;
 mod auth;
 mod cluster;
+pub mod connectivity;
 mod console;
 pub mod diagnose;
 mod funnel;
@@ -161,6 +162,7 @@ fn operations() -> Vec<Operation> {
         group(nodes::defaults::operations(), ReadTailnet, ManageNodes),
         admin(nodes::logins::operations()),
         admin(diagnose::operations()),
+        admin(connectivity::operations()),
         group(policy::operations(), ReadPolicy, ManagePolicy),
         group(policy::history::operations(), ReadPolicy, ManagePolicy),
         group(policy::explain::operations(), ReadPolicy, ReadPolicy),

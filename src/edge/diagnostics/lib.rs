@@ -4,4 +4,5 @@ pub mod allocator;
 pub mod debug;
 pub mod gauges;
 pub mod metrics;
+pub mod node_metrics;
 pub mod process;

@@ -8,3 +8,4 @@ pub mod leader_tasks;
 pub mod route_approver;
 pub mod router_prober;
 pub mod services;
+pub mod traffic_sampler;

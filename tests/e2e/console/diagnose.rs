@@ -1,4 +1,4 @@
-//! The Diagnose page.
+//! The Diagnose page, and the connectivity of machines.
 
 use super::{PAGE_TIMEOUT, capture, open_page, signed_in};
 use crate::support::{Chromium, Cluster, Tailscaled, eventually};
@@ -38,4 +38,19 @@ async fn diagnosis_draws_the_path_and_the_cause() {
     browser.shows("ms round trip", PAGE_TIMEOUT).await;
     browser.shows("Whether router can reach 10.9.0.1", PAGE_TIMEOUT).await;
     capture(&browser, "diagnose-relayed").await;
+
+    let is_counted = || {
+        laptop.tailscale(&["ping", "--tsmp", "-c=1", "router"]);
+        cluster.json(1, &["connectivity", "laptop"])["node"]["bytes"]["relay"].as_u64() > Some(0)
+    };
+    eventually("relayed traffic is counted", PAGE_TIMEOUT, is_counted).await;
+    open_page(&browser, "#/").await;
+    browser.shows("Most relayed machines", PAGE_TIMEOUT).await;
+    browser.run("document.querySelector('#relayed').scrollIntoView({block: 'center'})").await;
+    capture(&browser, "overview-relayed").await;
+    browser.click("#relayed a[href='#/machines/1']").await;
+    browser.shows("Traffic was last measured", PAGE_TIMEOUT).await;
+    browser.until("document.querySelector('rect[data-kind=relay][height=\"100\"]')", PAGE_TIMEOUT).await;
+    browser.run("document.querySelector('#connectivity').scrollIntoView()").await;
+    capture(&browser, "machine-connectivity").await;
 }

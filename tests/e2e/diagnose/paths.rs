@@ -66,14 +66,20 @@ async fn diagnosed_paths_match_real_connections() {
 
     let direct = takes_path(&net, &laptop, &server, "direct", None).await;
     assert!(direct["path"]["through"].as_str().is_some_and(|endpoint| endpoint.starts_with("192.168.1.21:")));
+    traffic::is_counted(&net, &laptop, &server, "direct").await;
 
     let no_udp = takes_path(&net, &hotel, &server, "relay", Some("udpBlocked")).await;
     assert!(!fix_of(&no_udp, "udpBlocked").contains("peer relay"), "a peer relay needs UDP: {no_udp:#}");
     let health = net.until(1, "nodes get -i hotel", |node| node["health"].is_object()).await;
     assert!(health["health"]["warnings"].to_string().contains("udp-blocked"), "{health:#}");
 
+    let relayed = traffic::is_counted(&net, &hotel, &server, "relay").await;
+    assert_eq!(relayed["node"]["bytes"]["direct"], 0);
+
     takes_path(&net, &office, &server, "relay", Some("noDirectPath")).await;
     peer_relay(&net, &home, &cloud, &laptop).await;
+    traffic::is_counted(&net, &home, &cloud, "peerRelay").await;
+    traffic::conditions_are_reported(&net).await;
 
     net.lan.shell(22, "iptables -w -A OUTPUT -p tcp --dport 8443 -j DROP");
     net.blocks(&hotel, "server", &server.address, "noResponse").await;
@@ -84,8 +90,11 @@ async fn diagnosed_paths_match_real_connections() {
     laptop.daemon.thaw();
     assert_eq!([&frozen["verdict"], &frozen["cause"]["stage"]], ["unknown", "path"], "{frozen:#}");
 
+    traffic::is_listed(&net, 3, &relayed).await;
     net.lan.stop(1).await;
     net.until(3, "diagnose laptop server:80", |result| result["verdict"] == "reachable").await;
+    net.lan.start().await;
+    traffic::is_listed(&net, 1, &relayed).await;
 }
 
 /// Follows the suggestion for two nodes behind hard NATs, as docs/guides/troubleshooting.md describes it.

@@ -23,7 +23,7 @@ mod question;
 mod route;
 mod types;
 
-pub(crate) use path::UDP_FIX;
+pub(crate) use path::{PEER_RELAY_FIX, UDP_FIX};
 pub use types::{
     DiagnosedEnd, DiagnosedPath, Diagnosis, Finding, FindingCode, FindingStatus, HopRole, PathKind, Reachability, Stage,
 };

@@ -14,13 +14,13 @@ const V1: &Rules = &[
         getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
-        listPendingAuth listInbox isLockEnabled diagnose"),
+        listPendingAuth listInbox isLockEnabled diagnose getNodeConnectivity"),
     (Auditor, "", "listAccessRequests listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
         getDebugBundle \
         verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \
-        getLockStatus listReservations listNodeAttributes getNodePeers \
+        getLockStatus listReservations listNodeAttributes getNodePeers listRelayedNodes \
         listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
         explainRoute explainService explainTag previewRules listPolicies getPolicyVersion diffPolicies getPolicy \
         checkPolicy getSessionRecording listServices getService getDns listSettings listUserRoles searchUsers"),

@@ -8,6 +8,7 @@ import { h, show } from "../../ui/dom.js";
 import { emptyState, pageHeader } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
 import { peerConfig } from "../add/wireguard.js";
+import { connectivitySection } from "../connectivity/section.js";
 import { approve, handler, menuItems } from "./actions.js";
 import { postureAttributes } from "./attributes.js";
 import { healthSection } from "./client.js";
@@ -90,6 +91,7 @@ function sections(context, id) {
   const cards = region(details);
   const routes = routeSection(context);
   const health = healthSection(id);
+  const connectivity = connectivitySection(id);
   const wireguard = h("div");
   const posture = region(
     (/** @type {Data} */ { machine, attributes }) => attributes && postureAttributes(context, machine, attributes),
@@ -106,11 +108,22 @@ function sections(context, id) {
     show(wireguard, data.wireguard);
     health.element.hidden = !current.online;
     if (hasChanged && current.online) void health.load();
+    connectivity.element.hidden = Boolean(current.wireguard);
+    if (hasChanged) void connectivity.load();
     if (hasChanged) await peers?.refresh();
   };
   const access = peers && [peers.element, accessForm(name)];
   return {
-    elements: [top.element, cards.element, wireguard, routes.element, health.element, access, posture.element],
+    elements: [
+      top.element,
+      cards.element,
+      wireguard,
+      routes.element,
+      health.element,
+      connectivity.element,
+      access,
+      posture.element,
+    ],
     update,
   };
 }

@@ -8,6 +8,7 @@ import { card, pageHeader } from "../../ui/layout.js";
 import { loadEvents } from "../cluster/events.js";
 import { followStatus, redraw } from "../cluster/follow.js";
 import { hasQuorum, singlePointOfFailure, unknownStatus, verdict, warningList } from "../cluster/status.js";
+import { relayedMachines } from "../connectivity/relayed.js";
 import { activityCharts } from "./activity.js";
 import { tailnetAlerts } from "./alerts.js";
 import { checklist } from "./checklist.js";
@@ -26,9 +27,9 @@ export default async function overview(app) {
     h("div"),
     h("div"),
   ];
-  const [activity, recent, alerts] = [activityCharts(), recentEvents(), tailnetAlerts()];
+  const [activity, recent, alerts, relayed] = [activityCharts(), recentEvents(), tailnetAlerts(), relayedMachines()];
   const columns = h("div", { class: "overview-columns" }, recent.element, card({ title: "Details" }, facts));
-  const body = h("div", {}, picture, warnings, alerts.element, activity.element, columns);
+  const body = h("div", {}, picture, warnings, alerts.element, activity.element, relayed.element, columns);
   /** @type {() => Promise<void>} */
   const reload = () => refresh();
   const load = () => loadEvents(RECENT_EVENTS);
@@ -52,6 +53,7 @@ export default async function overview(app) {
     // These load separately, so that they never delay the status during an outage.
     void activity.refresh();
     if (hasQuorum(status)) void alerts.refresh();
+    if (hasQuorum(status)) void relayed.refresh();
     void recent.refresh(events);
   });
   return h("div", {}, pageHeader({ title: "Overview", actions }), headline, await firstAccount(app), body);

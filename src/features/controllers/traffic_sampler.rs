@@ -1,0 +1,96 @@
+//! Keeps the nodes' histories current: observes who is online, reads the traffic counters of the clients on this
+//! replica, and copies the other replicas' samples.
+
+use futures::StreamExt;
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{NodeId, Time};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const TICK: Duration = Duration::from_secs(10);
+/// How often a client is asked. Each response has about 24 KB, and wakes a phone.
+const INTERVAL: Duration = Duration::from_secs(300);
+/// The delay after a client connects, so that sampling does not add to the load of a failover.
+const FIRST_DELAY: Duration = Duration::from_secs(60);
+/// With more clients than this allows for, each is asked less often.
+const MAX_PER_TICK: usize = 200;
+const CONCURRENT: usize = 16;
+const TIME_LIMIT: Duration = Duration::from_secs(3);
+
+/// Runs until the future is dropped.
+pub async fn run(cluster: Cluster) {
+    let observe = async {
+        loop {
+            cluster.copy_node_history().await;
+            cluster.observe_nodes();
+            tokio::time::sleep(TICK).await;
+        }
+    };
+    // Slow clients must not leave gaps in the online history.
+    tokio::join!(observe, sample(&cluster));
+}
+
+async fn sample(cluster: &Cluster) {
+    let mut schedule = Schedule::default();
+    loop {
+        let due = schedule.take_due(local_clients(cluster), Instant::now());
+        let sample = |node| async move {
+            if is_recent(cluster.last_traffic_sample(node), cluster.now()) {
+                return;
+            }
+            if let Err(error) = cluster.sample_traffic(node, TIME_LIMIT).await {
+                tracing::debug!(%node, %error, "cannot read the node's traffic counters");
+            }
+        };
+        futures::stream::iter(due).for_each_concurrent(CONCURRENT, sample).await;
+        tokio::time::sleep(TICK).await;
+    }
+}
+
+/// Returns true if another replica, or an admin's request, has just sampled the node.
+fn is_recent(sampled: Option<Time>, now: Time) -> bool {
+    sampled.is_some_and(|time| time <= now && now.since(time) < INTERVAL / 2)
+}
+
+/// Returns the nodes on this replica. A client that has never checked its network carries no traffic.
+fn local_clients(cluster: &Cluster) -> Vec<NodeId> {
+    let view = cluster.view();
+    let local = view.sessions().filter(|session| session.replica == cluster.id()).map(|session| session.node);
+    local.filter(|id| view.node(*id).is_some_and(|node| node.hostinfo.net_info.is_some())).collect()
+}
+
+/// When each connected client is asked next.
+#[derive(Default)]
+struct Schedule(BTreeMap<NodeId, Instant>);
+
+impl Schedule {
+    /// Returns the clients that have waited longest, and schedules their next turn.
+    fn take_due(&mut self, connected: Vec<NodeId>, now: Instant) -> Vec<NodeId> {
+        self.0 =
+            connected.into_iter().map(|node| (node, self.0.get(&node).copied().unwrap_or(now + FIRST_DELAY))).collect();
+        let mut due: Vec<_> =
+            self.0.iter().filter(|(_, time)| **time <= now).map(|(node, time)| (*time, *node)).collect();
+        due.sort_unstable();
+        due.truncate(MAX_PER_TICK);
+        self.0.extend(due.iter().map(|(_, node)| (*node, now + INTERVAL)));
+        due.into_iter().map(|(_, node)| node).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_client_gets_a_turn_within_the_rate_limit() {
+        let (mut schedule, start) = (Schedule::default(), Instant::now());
+        let mut take = |elapsed| schedule.take_due((0..250).map(NodeId).collect(), start + elapsed);
+        assert_eq!(take(Duration::ZERO), []);
+        assert_eq!(take(FIRST_DELAY).len(), MAX_PER_TICK);
+        let overdue = take(FIRST_DELAY + INTERVAL);
+        assert_eq!((overdue[0], overdue.len()), (NodeId(200), MAX_PER_TICK));
+        assert_eq!(take(FIRST_DELAY + INTERVAL + TICK).len(), 50);
+        assert_eq!(take(FIRST_DELAY + INTERVAL + 2 * TICK), []);
+    }
+}
