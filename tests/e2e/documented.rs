@@ -9,7 +9,7 @@ mod funnel;
 mod identity;
 mod log_streaming;
 mod markdown;
-mod multi_region;
+mod moved_links;
 mod names;
 mod outages;
 mod page;
@@ -19,6 +19,7 @@ mod settings;
 mod tailnet_lock;
 mod webhooks;
 
+use crate::support::distance::Distance;
 use crate::support::{Cluster, Machine, Network, Provider, Session, Settings, server_key};
 use page::Page;
 use quorumscale::policy::Policy;
@@ -28,7 +29,9 @@ use quorumscale::state::State;
 async fn readme_commands() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("README.md").with(&cluster);
-    // The quick start uses separate servers from the local cluster.
+    page.run_until("sudo quorumscale setup").await;
+
+    // The deployment uses separate servers from the local cluster.
     page.switch_to("first");
     page.fill("setup", &format!("setup --address {}", cluster.address_of(7)));
     page.run_until("sudo quorumscale join").await;
@@ -103,7 +106,8 @@ async fn getting_started() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn running() {
-    let cluster = Cluster::start(3).await;
+    let cluster =
+        Cluster::start_with(3, Settings { distance: Some(Distance::millis(40)), ..Settings::default() }).await;
     let mut page = Page::open("docs/guides/running.md").with(&cluster);
     page.fill("DIRECTORY", "manual");
     page.run_until("quorumscale configtest").await;
@@ -115,6 +119,13 @@ async fn running() {
     page.write("machine/secret", &"5e".repeat(32));
     page.next().await;
     page.at(&cluster, 1);
+
+    // "Span several regions"
+    let preferred = cluster.leader(1).await % 3 + 1;
+    page.fill("ID", &preferred.to_string());
+    page.run_until("quorumscale settings unset").await;
+    page.wait_for_output("quorumscale cluster status", "Round trips between replicas").await;
+    page.wait_for_output(&format!("quorumscale cluster status | grep -o ', leader {preferred},'"), "leader").await;
     page.finish().await;
 }
 
@@ -123,59 +134,50 @@ async fn dns() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("docs/guides/dns.md").with(&cluster);
     page.fill("set-domain", "set-domain --force");
-    cluster.set_policy(1, &page.block("app-connectors"));
     page.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn posture_attributes() {
+async fn managing_nodes() {
     let cluster = Cluster::start(3).await;
-    cluster.create_user(1, "alice");
-    let mut page = Page::open("docs/guides/posture-attributes.md").with(&cluster);
-    join(&mut page, &cluster).await;
-    cluster.set_policy(1, &page.block("attrConfig"));
-    cluster.set_policy(1, &page.block("srcPostureAttrs"));
-    let key = cluster.cli(1, "preauthkeys create --tags tag:prod");
-    page.run_extra(&format!("tailscale up --login-server {} --authkey {key}", cluster.url(1))).await;
-    page.run_until("quorumscale policy explain").await;
-    let explanation = page.next().await;
-    assert!(explanation.contains("ALLOWED") && explanation.contains("expires at"), "{explanation}");
-    page.finish().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn client_updates() {
-    let cluster = Cluster::start(3).await;
-    cluster.create_user(1, "alice");
-    let mut page = Page::open("docs/guides/client-updates.md").with(&cluster);
-    join(&mut page, &cluster).await;
-    page.finish().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn node_guides() {
-    let cluster = Cluster::start(3).await;
-    cluster.create_user(1, "alice");
-    for path in [
-        "docs/guides/device-approval.md",
-        "docs/guides/approvals.md",
-        "docs/guides/keys.md",
-        "docs/guides/addresses.md",
-        "docs/guides/client-messages.md",
-        "docs/guides/groups-and-roles.md",
-    ] {
-        let mut page = Page::open(path).with(&cluster);
-        join(&mut page, &cluster).await;
-        page.finish().await;
-        cluster.cli(1, "settings unset devices.approval");
+    for name in ["alice", "bob"] {
+        cluster.create_user(1, name);
     }
+    let mut page = Page::open("docs/guides/machines.md").with(&cluster);
+    join(&mut page, &cluster).await;
+    let key = cluster.cli(1, "preauthkeys create --user alice");
+    // A second node is registered only now, because the page's updates cover all nodes.
+    page.run_until("quorumscale nodes expire").await;
+    super::policy::join(&cluster, &Machine::new("laptop"), &key).await;
+    page.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wireguard_peers() {
+async fn approvals() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
-    let page = Page::open("docs/guides/wireguard.md").with(&cluster);
+    let mut page = Page::open("docs/guides/approvals.md").with(&cluster);
+    join(&mut page, &cluster).await;
+    page.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn routing() {
+    let cluster = Cluster::start(3).await;
+    cluster.create_user(1, "alice");
+    let mut page = Page::open("docs/guides/routing.md").with(&cluster);
+    let (router, laptop) = (0, 1);
+    join(&mut page, &cluster).await;
+    cluster.cli(1, "nodes rename -i 1 router");
+    page.run_until("sudo tailscale set --accept-routes").await;
+    join(&mut page, &cluster).await;
+    page.next().await;
+    page.use_client(router);
+    page.run_until("sudo tailscale set --exit-node router").await;
+    page.use_client(laptop);
+    page.run_until("quorumscale nodes add-wireguard").await;
+
+    cluster.set_policy(1, &page.block("app-connectors"));
     page.write("peers.yaml", &page.block("- name: se-malmo-1"));
     write_wireguard_files(&page, "se-got-1.conf");
     page.finish().await;
@@ -232,29 +234,19 @@ async fn operations() {
     let fourth = cluster.start_spare().await;
     page.fill("192.0.2.4:7946", &cluster.peer_address(fourth));
 
-    // "The quorum is lost"
-    page.run_until("quorumscale cluster recover").await;
-    cluster.kill(2);
-    cluster.kill(fourth);
-    cluster.stop(1).await;
-    page.next().await;
-    cluster.start_replica(1);
-    cluster.healthy().await;
-
     // "Replicas differ"
-    let fifth = cluster.start_spare().await;
-    cluster.add(1, fifth).await;
-    cluster.promote(1, fifth).await;
-    page.fill("ID", &fifth.to_string());
+    page.fill("ID", &fourth.to_string());
 
-    // "The secret"
+    // "Rotate the cluster secret"
     page.run_until("quorumscale cluster rotate-secret").await;
-    cluster.kill(fifth);
-    std::fs::copy(page.dir().join("secret.new"), cluster.replica_dir(1).join("secret.new")).expect("a copy");
-    cluster.reconfigure(1, "secret_path: secret\n", "secret_path: secret.new\n  previous_secret_path: secret\n");
-    cluster.stop(1).await;
-    cluster.start_replica(1);
-    cluster.healthy().await;
+    cluster.kill(fourth);
+    for id in [1, 2] {
+        std::fs::copy(page.dir().join("secret.new"), cluster.replica_dir(id).join("secret.new")).expect("a copy");
+        cluster.reconfigure(id, "secret_path: secret\n", "secret_path: secret.new\n  previous_secret_path: secret\n");
+        cluster.stop(id).await;
+        cluster.start_replica(id);
+        cluster.healthy().await;
+    }
     page.finish().await;
 }
 
@@ -316,21 +308,20 @@ async fn policy_guide() {
     }
     let server = machines(&cluster, "1").await;
     page.fill("100.64.0.7", cluster.nodes(1)[0]["ipAddresses"][0].as_str().expect("an address"));
-    page.run_until("qs auth approve").await;
+    page.run_until("quorumscale auth approve").await;
     page.fill("KEY", &ssh_session(&cluster, 1, &server).await);
     page.next().await;
     page.fill("KEY", &ssh_session(&cluster, 2, &server).await);
-    page.finish().await;
-}
+    page.next().await;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn policy_services_guide() {
-    let cluster = Cluster::start(3).await;
-    let page = Page::open("docs/guides/policy-services.md").with(&cluster);
-    cluster.create_user(1, "alice");
-    cluster.set_policy(1, &page.block("tagOwners"));
-    let key = cluster.ok(1, &["preauthkeys", "create", "--tags", "tag:web-host"]);
-    super::policy::join(&cluster, &Machine::new("server"), &key).await;
+    // "Grant temporary access"
+    cluster.set_policy(1, &Page::open("docs/reference/policy.md").block("attrConfig"));
+    cluster.set_policy(1, &page.block("srcPostureAttrs"));
+    let key = cluster.cli(1, "preauthkeys create --tags tag:prod");
+    super::policy::join(&cluster, &Machine::new("production"), &key).await;
+    page.run_until("quorumscale policy explain").await;
+    let explanation = page.next().await;
+    assert!(explanation.contains("ALLOWED") && explanation.contains("expires at"), "{explanation}");
     page.finish().await;
 }
 
@@ -374,42 +365,15 @@ async fn ssh_session(cluster: &Cluster, from: u64, server: &Machine) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn oidc_login_guide() {
     let provider = Provider::start().await;
-    let example = Page::open("docs/guides/groups-and-roles.md").block("roles:");
+    let example = Page::open("docs/guides/oidc.md").block("roles:");
     let roles = &example[example.find("  scope:").expect("a scope")..];
     let cluster = Cluster::start_with(3, Settings { config: provider.config(roles), ..Settings::default() }).await;
     cluster.create_user(1, "alice");
     let mut page = Page::open("docs/guides/oidc.md").with(&cluster);
-    page.fill("https://headscale.example.com", &cluster.url(1));
     join(&mut page, &cluster).await;
     page.skip_mention("tailscale up").await;
     page.run_until("tailscale up").await;
     page.skip_mention("tailscale up").await;
-    page.finish().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn clients() {
-    let cluster = Cluster::start(3).await;
-    cluster.create_user(1, "alice");
-    let mut page = Page::open("docs/guides/clients.md").with(&cluster);
-    page.fill("https://hs.example.com", &cluster.url(1));
-    // The Linux machine logs in interactively and is approved by an administrator. It acts as the router.
-    page.next().await;
-    page.run_extra("quorumscale auth register --user alice --auth-id KEY").await;
-    page.skip_mention("tailscale logout").await;
-    page.run_until("sudo tailscale set --accept-routes").await;
-    join(&mut page, &cluster).await;
-    page.next().await;
-    let (router, laptop) = (0, 1);
-    page.use_client(router);
-    page.run_until("sudo tailscale set --exit-node router").await;
-    page.use_client(laptop);
-    page.run_until("tailscale status").await;
-    // The page removed the laptop, so register a new node.
-    join(&mut page, &cluster).await;
-    page.next().await;
-    page.skip_mention("quorumscale policy explain").await;
-    page.fill("NAME", "router");
     page.finish().await;
 }
 
@@ -422,12 +386,6 @@ async fn performance_page() {
     page.run_until("quorumscale debug swarm").await;
     page.skip_mention("quorumscale debug swarm").await;
     page.finish().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn console_guide() {
-    let cluster = Cluster::start(3).await;
-    Page::open("docs/guides/console.md").with(&cluster).finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -459,16 +417,13 @@ fn add_gateway(cluster: &Cluster, routes: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn command_line_guide() {
-    let cluster = Cluster::start(1).await;
+async fn console_and_command_line() {
+    let cluster = Cluster::start(3).await;
     for name in ["alice", "bob"] {
         cluster.create_user(1, name);
     }
-    add_gateway(&cluster, "10.1.0.0/16,10.2.0.0/16");
-    cluster.cli(1, "nodes approve-routes -i gateway -r 10.1.0.0/16");
-    let mut page = Page::open("docs/guides/command-line.md");
-    page.at(&cluster, 1);
-    page.finish().await;
+    add_gateway(&cluster, "10.1.0.0/16");
+    Page::open("docs/guides/console.md").with(&cluster).finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -547,12 +502,18 @@ async fn command_reference() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn accounts_and_scim() {
+async fn onboarding_and_offboarding() {
     let cluster = Cluster::start(3).await;
-    cluster.create_user(1, "robert");
-    for name in ["docs/guides/accounts.md", "docs/guides/scim.md"] {
-        Page::open(name).with(&cluster).finish().await;
+    for name in ["alice", "robert"] {
+        cluster.create_user(1, name);
     }
+    Page::open("docs/guides/accounts.md").with(&cluster).finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upgrading() {
+    let cluster = Cluster::start(3).await;
+    Page::open("docs/guides/upgrading.md").with(&cluster).finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -575,16 +536,18 @@ async fn pages_without_manual_steps() {
 
 #[test]
 fn example_policies_are_valid() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/policy-examples.md"))
-        .expect("a page");
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/policy.md")).expect("a page");
     let blocks = markdown::code(&page).into_iter().filter_map(|code| match code {
-        markdown::Code::Block { line, text } => Some((line, text)),
-        markdown::Code::Span { .. } => None,
+        // The last example has tests that need users, so `policy_guide` applies it instead.
+        markdown::Code::Block { line, text } if text.starts_with('{') && !text.contains("postures") => {
+            Some((line, text))
+        }
+        _ => None,
     });
     let mut seen = 0;
     for (line, text) in blocks {
         if let Err(error) = Policy::check_first(&text, &State::default()) {
-            panic!("docs/guides/policy-examples.md:{line}: {error}");
+            panic!("docs/guides/policy.md:{line}: {error}");
         }
         seen += 1;
     }
@@ -598,7 +561,6 @@ fn every_page_with_commands_has_a_reader() {
         include_str!("documented/client_access.rs"),
         include_str!("documented/log_streaming.rs"),
         include_str!("documented/identity.rs"),
-        include_str!("documented/multi_region.rs"),
         include_str!("documented/outages.rs"),
         include_str!("documented/funnel.rs"),
         include_str!("documented/recording.rs"),

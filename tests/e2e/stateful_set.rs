@@ -1,5 +1,5 @@
 //! Server processes that share one configuration, as the pods of a StatefulSet do. The commands for recovery are taken
-//! from docs/guides/stateful-set.md.
+//! from docs/guides/kubernetes.md.
 
 use crate::support::{Loopback, Process, Replica, eventually};
 use serde_json::Value;
@@ -10,7 +10,7 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
-const GUIDE: &str = include_str!("../../docs/guides/stateful-set.md");
+const GUIDE: &str = include_str!("../../docs/guides/kubernetes.md");
 const BACKUP_KEY: &str = "/run/secrets/cluster/backup-key";
 
 struct Pods {

@@ -10,6 +10,7 @@ mod files;
 mod manual;
 mod markdown;
 mod mixed_releases;
+mod moved;
 #[cfg(test)]
 mod tests;
 

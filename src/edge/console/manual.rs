@@ -2,6 +2,7 @@
 
 use crate::files::File;
 use crate::markdown::{Page, escape};
+use crate::moved;
 use std::fmt::Write;
 use std::sync::LazyLock;
 
@@ -27,16 +28,23 @@ fn render() -> Vec<File> {
                 let _ = writeln!(headings, "{}#{}\t{}\t{title}", page.url, section.id, section.title);
             }
         }
-        let html = LAYOUT
-            .replace("{title}", &escape(title))
-            .replace("{version}", env!("CARGO_PKG_VERSION"))
-            .replace("{pages}", &navigation(&index, &page))
-            .replace("{outline}", &outline(&page))
-            .replace("{content}", &page.html);
-        files.push(generated(page.url.trim_start_matches("/console/"), html));
+        files.push(with_layout(&index, &page, title));
+    }
+    for (url, html) in moved::removed_pages() {
+        files.push(with_layout(&index, &Page { url, html, sections: Vec::new() }, "Moved"));
     }
     files.push(generated("manual/headings.txt", headings));
     files
+}
+
+fn with_layout(index: &Page, page: &Page, title: &str) -> File {
+    let html = LAYOUT
+        .replace("{title}", &escape(title))
+        .replace("{version}", env!("CARGO_PKG_VERSION"))
+        .replace("{pages}", &navigation(index, page))
+        .replace("{outline}", &outline(page))
+        .replace("{content}", &format!("{}{}", page.html, moved::section_links(&page.url)));
+    generated(page.url.trim_start_matches("/console/"), html)
 }
 
 fn generated(name: &str, text: String) -> File {

@@ -1,4 +1,4 @@
-//! The guides to federated identities and ID tokens.
+//! Runs the commands in the guide to CI jobs and workloads.
 
 use super::page::Page;
 use crate::support::Cluster;
@@ -19,10 +19,4 @@ async fn ci_guide() {
     page.fill("CLIENT_ID", identity["id"].as_str().expect("an ID"));
     page.fill("TOKEN", &issuer.workload_token(&claims));
     page.finish().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn id_token_guide() {
-    let cluster = Cluster::start(3).await;
-    Page::open("docs/guides/id-tokens.md").with(&cluster).finish().await;
 }

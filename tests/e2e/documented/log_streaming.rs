@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/guides/log-streaming.md`.
+//! Runs the commands of `docs/guides/audit-log.md`.
 
 use super::page::Page;
 use crate::log_stream::Collector;
@@ -19,7 +19,7 @@ pub async fn redirect_streams(page: &mut Page, cluster: &Cluster) -> Collector {
 #[tokio::test(flavor = "multi_thread")]
 async fn log_streaming() {
     let cluster = Cluster::start(3).await;
-    let mut page = Page::open("docs/guides/log-streaming.md").with(&cluster);
+    let mut page = Page::open("docs/guides/audit-log.md").with(&cluster);
     let _collector = redirect_streams(&mut page, &cluster).await;
     page.finish().await;
 }

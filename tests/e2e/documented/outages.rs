@@ -15,5 +15,16 @@ async fn outages() {
     cluster.start_replica(2);
     cluster.start_replica(3);
     page.wait_for_output("quorumscale cluster events", "The quorum was restored").await;
+
+    // "Recover from a survivor"
+    page.next().await;
+    cluster.kill(2);
+    cluster.kill(3);
+    page.fill("FILE", "survivor.snapshot");
+    page.run_until("quorumscale cluster recover").await;
+    cluster.stop(1).await;
+    page.next().await;
+    cluster.start_replica(1);
+    cluster.healthy().await;
     page.finish().await;
 }
