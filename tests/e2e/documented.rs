@@ -468,8 +468,9 @@ async fn command_reference() {
     add_gateway(&cluster, "10.0.0.0/8,0.0.0.0/0");
     // The ingresses need network namespaces, so the test of the Funnel guide runs this command instead.
     page.run_until("quorumscale funnel enable").await;
-    page.skip_mention("quorumscale funnel enable").await;
-    page.skip_mention("quorumscale funnel enable --wait 0").await;
+    while page.peek().starts_with("quorumscale funnel enable") {
+        page.skip_mention(&page.peek()).await;
+    }
     page.run_until("quorumscale access list").await;
     cluster.set_policy(1, super::people::POLICY);
     page.fill("42", &super::people::Person::invite(&cluster, "erin").await.request_access(&cluster, "1h").await);

@@ -179,6 +179,11 @@ impl Page {
         }
     }
 
+    /// Returns the next command without running it.
+    pub fn peek(&self) -> String {
+        self.remaining.front().unwrap_or_else(|| panic!("{} has no more commands", self.name)).text.clone()
+    }
+
     /// Runs the remaining commands.
     pub async fn finish(mut self) {
         while !self.remaining.is_empty() {
