@@ -375,7 +375,7 @@ dns:
   # A JSON or YAML file of DNS records, as an alternative to dns.extra_records. It is reloaded when it
   # changes. Default: none.
   # extra_records_path: extra-records.json
-  # Certificates for node names (docs/guides/certificates.md). Configure this on every replica.
+  # Certificates for node names (docs/guides/dns.md). Configure this on every replica.
   # authoritative:
   #   # The UDP and TCP address on which this replica serves the base domain as an authoritative
   #   # name server, or a list of addresses. Default: none.

@@ -45,7 +45,7 @@ tests:
           - exp_labels: { severity: critical, job: quorumscale, instance: "a:9090" }
             exp_annotations:
               summary: "The replica at a:9090 cannot reach a quorum and is not serving clients."
-              action: "Start or reconnect the missing replicas. See \"The quorum is lost\" in docs/guides/operations.md."
+              action: "Start or reconnect the missing replicas. See \"The quorum is lost\" in docs/guides/outages.md."
       - eval_time: 2m
         alertname: QuorumscaleNoLeader
         exp_alerts:
@@ -147,14 +147,14 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: "The audit log cannot be streamed to its destination."
-              action: "\"audit stream status\" shows the error. See docs/guides/log-streaming.md."
+              action: "\"audit stream status\" shows the error. See docs/guides/audit-log.md."
       - eval_time: 25m
         alertname: QuorumscaleLogStreamLostEntries
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: "Audit log entries were evicted before they were streamed."
-              action: "See \"Delivery guarantees\" in docs/guides/log-streaming.md."
+              action: "See \"Delivery guarantees\" in docs/guides/audit-log.md."
       - { eval_time: 90m, alertname: QuorumscaleLogStreamLostEntries, exp_alerts: [] }
 
   - name: backups stop
@@ -188,7 +188,7 @@ tests:
           - exp_labels: { severity: warning, provider: oidc }
             exp_annotations:
               summary: "Identity provider oidc refused many users at once. They keep their access."
-              action: "Check the provider and the oidc settings: \"Refresh\" in docs/guides/groups-and-roles.md."
+              action: "Check the provider and the oidc settings: \"Refresh\" in docs/guides/oidc.md."
       - { eval_time: 40m, alertname: QuorumscaleUsersNotRefreshed, exp_alerts: [] }
       - eval_time: 70m
         alertname: QuorumscaleUsersNotRefreshed

@@ -1,5 +1,5 @@
 # Prometheus alerting rules. They assume that the job that scrapes the replicas is named
-# "quorumscale". docs/guides/running.md describes each alert.
+# "quorumscale". See docs/guides/monitoring.md.
 groups:
   - name: quorumscale
     rules:
@@ -17,7 +17,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The replica at {{ $labels.instance }} cannot reach a quorum and is not serving clients."
-          action: "Start or reconnect the missing replicas. See \"The quorum is lost\" in docs/guides/operations.md."
+          action: "Start or reconnect the missing replicas. See \"The quorum is lost\" in docs/guides/outages.md."
 
       - alert: QuorumscaleNoLeader
         # The fallback makes this alert fire when all replicas are down and the metric is absent.
@@ -124,7 +124,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The audit log cannot be streamed to its destination."
-          action: "\"audit stream status\" shows the error. See docs/guides/log-streaming.md."
+          action: "\"audit stream status\" shows the error. See docs/guides/audit-log.md."
 
       - alert: QuorumscaleLogStreamLostEntries
         expr: >-
@@ -135,7 +135,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Audit log entries were evicted before they were streamed."
-          action: "See \"Delivery guarantees\" in docs/guides/log-streaming.md."
+          action: "See \"Delivery guarantees\" in docs/guides/audit-log.md."
 
       - alert: QuorumscaleSinglePointOfFailure
         # A single replica is a single point of failure by choice.
@@ -164,7 +164,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Identity provider {{ $labels.provider }} refused many users at once. They keep their access."
-          action: "Check the provider and the oidc settings: \"Refresh\" in docs/guides/groups-and-roles.md."
+          action: "Check the provider and the oidc settings: \"Refresh\" in docs/guides/oidc.md."
 
       - alert: QuorumscaleUsersNotRefreshed
         expr: max by (provider) (quorumscale_oidc_users_stale{job="quorumscale"}) > 0

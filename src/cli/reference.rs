@@ -22,7 +22,7 @@ set `cli.json_as_of: 0.29`.
 Commands exit with 0 on success and 1 on any error, and print errors to standard error. Commands that ask for confirmation
 skip the prompt if you pass `--force`. In the flag tables, `int` and `uint` are integers. A `strings` flag takes a
 comma-separated list and can be repeated. A `stringArray` flag takes one value and can be repeated. A `node` or `user` flag
-takes [an ID, a name or an address](../guides/command-line.md#select-a-node-or-a-user).
+takes [an ID, a name or an address](../guides/console.md#select-a-node-or-a-user).
 ";
 
 #[derive(Debug, Args)]

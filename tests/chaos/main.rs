@@ -14,6 +14,60 @@
 //!   dropping packets.
 //!
 //! The seed determines the operations and their order. Process scheduling and the network remain nondeterministic.
+//!
+//! # Load, faults and checks
+//!
+//! When run as root, the test has its own network, mount and PID namespaces, so no process, link, firewall rule or
+//! mount outlives the test, even after SIGKILL. The next run removes the previous run's directory and any disk that was
+//! left frozen. Each replica gets its own network namespace, ext4 disk image and clock (libfaketime). If one of these
+//! features is unavailable, the test prints which faults it skips.
+//!
+//! The load on each replica consists of:
+//!
+//! - Three clients that create users and keys through the API, register nodes, and race for single-use keys. When a
+//!   replica doesn't respond, the clients retry on the next replica with the same `Idempotency-Key`. A quarter of the
+//!   operations are never retried.
+//! - One client that shares objects with the other replicas' clients. It creates, deletes and reads four users, sets
+//!   and reads the policy, renames nodes, and expires keys while nodes register with them.
+//! - Six nodes that hold map streams open, reconnect as the Go client does, and monitor each other's online status. If
+//!   `tests/clients/build` has built the stock clients, these nodes include two tsnet nodes and a `tailscaled`. A stock
+//!   client also restarts during the faults.
+//!
+//! Eight more stock clients with TUN devices exchange five flows of traffic: between a direct pair, a relayed pair and
+//! a pair without UDP, and to a subnet and a service that two routers provide. Each flow sends a request every 0.1 s.
+//! These clients share the replicas' network, so network faults affect them too.
+//!
+//! Faults are injected in random order, 1.5 s apart:
+//!
+//! | Target | Faults |
+//! |---|---|
+//! | Processes | SIGKILL and SIGSTOP of the leader or a follower, a rolling restart, SIGKILL or SIGTERM of all replicas, loss of a majority |
+//! | Network | One-way and two-way partitions, a blocked port, a partial partition, a flapping follower, slow and lossy links |
+//! | Disks and clocks | A slow disk, a full disk, a clock that jumps by up to five minutes |
+//! | Membership | A leadership transfer; adding, promoting and removing a member, including while the leader is killed or packets are lost |
+//!
+//! At the end, the test compares every response with the data on each replica, repeats some acknowledged requests,
+//! checks that a final change reaches every stream, and runs `cluster verify`. It checks each shared object's history
+//! for linearizability (Wing and Gong's search with Lowe's memoization), allowing an unanswered operation to take
+//! effect at any later time or never. Before the run, the checkers must reject a set of known invalid histories.
+//!
+//! The test fails if:
+//!
+//! - a write was lost, applied twice, or refused and applied anyway;
+//! - the replicas differ, or a history is not linearizable;
+//! - a replica that was not affected by a fault dropped a stream;
+//! - a peer saw a node as offline while that node was connected or within its grace period;
+//! - a replica sent an impossible response, or took more than 15 s to refuse a request;
+//! - a flow has not recovered, or the verdict is wrong;
+//! - no fault took effect, or nothing was written.
+//!
+//! In the test's report, "traffic gap" is the longest time that any flow went without a response. "Write gap" is the
+//! longest time without an acknowledged write between a fault and recovery, including the clients' own pauses of up to
+//! 0.15 s. An asterisk marks faults that deliberately break the quorum. "Moved" is the number of streams that
+//! reconnected, "away" is the longest time that a stream took to reconnect, and "offline" is the number of nodes that
+//! were wrongly shown as offline.
+//!
+//! ### Drills
 
 #[path = "../support/mod.rs"]
 #[allow(dead_code, unused_imports)]

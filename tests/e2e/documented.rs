@@ -512,6 +512,13 @@ async fn onboarding_and_offboarding() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn troubleshooting() {
+    let cluster = Cluster::start(3).await;
+    machines(&cluster, &cluster.create_user(1, "alice")).await;
+    Page::open("docs/guides/troubleshooting.md").with(&cluster).finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn upgrading() {
     let cluster = Cluster::start(3).await;
     Page::open("docs/guides/upgrading.md").with(&cluster).finish().await;

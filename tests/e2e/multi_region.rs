@@ -1,5 +1,5 @@
 //! Replicas in different regions, as real processes behind delaying proxies. The simulation asserts on durations
-//! (`src/testing/simulation/world/regions.rs`); the benchmarks here measure them for docs/guides/multi-region.md.
+//! (`src/testing/simulation/world/regions.rs`); the benchmarks here measure them for docs/concepts/performance.md.
 
 mod benchmark;
 

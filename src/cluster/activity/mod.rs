@@ -2,6 +2,14 @@
 //!
 //! Each replica reports running totals in its status, and records the whole cluster's activity from the statuses that
 //! it polls anyway. The history is kept in memory, and a replica that was away copies the missing part from its peers.
+//!
+//! # Values
+//!
+//! | Chart | Value for each interval |
+//! |---|---|
+//! | Machines online | The average number of nodes online |
+//! | Write latency | The average duration of successful writes on all replicas, including forwarding to the leader. An idle cluster has no writes. |
+//! | Relay traffic | The bytes per second that the built-in relays delivered. Direct connections and external relays are not included. |
 
 mod counters;
 mod history;

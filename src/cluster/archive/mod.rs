@@ -6,6 +6,16 @@
 //! rather than commands, so they don't depend on the Raft log, and an outage of any length needs only bounded memory.
 //!
 //! `writer` appends to a `chain` in `storage`, and `recovery` finds the best data for a restore.
+//!
+//! # Rotation and verification
+//!
+//! The archive starts again with a full copy after each backup interval, 2,000 files or 256 MiB, and when its writer
+//! restarts or changes. It covers `keep` intervals, which is a week by default, but holds at most ten times `keep` full
+//! copies. A directory needs twice `cluster.disk_reserve` of free space.
+//!
+//! Every hour, or more often with a shorter interval, the writer restores its latest copy and changes in memory and
+//! compares the state hash. If a file is missing or damaged, it reports a failed backup and saves a new full copy.
+//! `cluster status` shows the latest recoverable time and the last verification.
 
 mod chain;
 mod progress;

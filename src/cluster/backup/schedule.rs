@@ -2,6 +2,18 @@
 //!
 //! The schedule is not replicated. Each replica configured for backups reports the newest backup it can read in its
 //! status. Backups on a lost replica therefore stop counting, and another replica saves a new one.
+//!
+//! # Rules
+//!
+//! When a backup is due, the leader asks one replica to save it, preferably a healthy follower. The first backup is
+//! saved immediately. If you add a destination later, it is used starting with the next scheduled backup. Each backup
+//! is read back and verified before older ones are deleted. Backups are named `quorumscale-CLUSTER-TIME.snapshot`, and
+//! a cluster deletes only its own backups. If you change the key, keep the old key so that you can still restore
+//! earlier backups.
+//!
+//! Each replica lists the bucket every five minutes, or more often if the backup interval is short, and downloads each
+//! new backup once to verify it. An upload needs temporary space for one backup in `data_dir`. Backups in S3 have a
+//! size limit, and transfers slower than 32 KiB/s time out.
 
 use super::directory::SavedBackup;
 use crate::backup::ScheduledBackups;

@@ -1,4 +1,11 @@
 //! Returns cluster time to real time after most clocks were ahead. `state/apply/clock.rs` applies the correction.
+//!
+//! # Thresholds
+//!
+//! Expiries are only undone for a jump of at least 11 minutes that is corrected within a week. If the clocks are more
+//! than 11 minutes behind cluster time without such a jump, they are probably wrong. Cluster time then stands still,
+//! and the status reports `clock-off`. After an hour, cluster time follows the clocks, and everything that had expired
+//! stays expired.
 
 use super::clock_skew::PeerClocks;
 use crate::RequestContext;

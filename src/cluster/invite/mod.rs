@@ -10,6 +10,15 @@
 //!    state, so a new leader can continue.
 //!
 //! Without an invitation, the port accepts connections only from replicas that have the secret.
+//!
+//! # Security
+//!
+//! A server that joins by invitation has no certificate yet. While an invitation exists, and for a day after it
+//! expires, the peer port accepts join requests that carry the invitation's key (128 random bits, stored as a hash).
+//! The joining server verifies the cluster with the public key in its invitation token, and receives the cluster secret
+//! over that connection. Accepting an invitation is a replicated write, so each invitation can be accepted only once.
+//! The audit log records it as `invitation.accept`. The same server can retry the join request for five minutes, but
+//! not after its replica has started or been removed.
 
 mod admission;
 mod applicant;

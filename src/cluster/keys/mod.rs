@@ -3,6 +3,24 @@
 //!
 //! A random *data key* encrypts the private keys, and the shared secret encrypts the data key. So
 //! when the shared secret changes, only the data key has to be encrypted again.
+//!
+//! # Secrets at rest
+//!
+//! - API keys, auth keys, OAuth client secrets and sessions are 256 random bits. Only a BLAKE2s hash is stored, and it
+//!   is compared in constant time. A slow hash would add no security, and would let a flood of requests exhaust the
+//!   CPU.
+//! - An OAuth token is not stored. It contains its client, scopes and expiry, and a message authentication code that
+//!   only replicas can compute (HKDF-SHA256 under the data key).
+//! - A retry with an `Idempotency-Key` returns the same secret only to the same principal, and only within a day. The
+//!   server does not store the secret, but derives it again for the retry.
+//! - The server's private keys and refresh tokens are encrypted under a random *data key*, on disk, in snapshots and
+//!   between replicas. The data key is encrypted under the cluster secret.
+//! - Webhook URLs are encrypted under the data key. Their signing secrets are derived from it, and are not stored.
+//! - A backup file is encrypted under a passphrase (Argon2id) or a key file. While a backup is being transferred
+//!   through the API, it is protected only by TLS or by the admin socket.
+//! - Secrets are redacted in logs and debug output.
+//! - Files have mode 0600 and directories 0700, regardless of the umask. The server tightens the permissions of an
+//!   existing `data_dir`. `unix_socket_permission` controls access to the socket.
 
 pub mod new_identity;
 pub mod rotation;

@@ -1,5 +1,13 @@
 //! Autopilot: the leader removes replicas that have been dead for a long time, if the configuration
 //! enables it. The configuration keys have the names that Consul and Vault use.
+//!
+//! # Rules
+//!
+//! The leader then removes replicas that have been unreachable for longer than
+//! `cluster.autopilot.dead_server_last_contact_threshold` (24 hours by default), one at a time. The timer restarts
+//! whenever a new leader is elected or these settings change. A voter is removed only if at least
+//! `cluster.autopilot.min_quorum` voters (three or more) remain and a majority of them respond, so a three-replica
+//! cluster first needs a fourth voter.
 
 use crate::membership::{MembershipChange, MembershipChanges};
 use crate::raft::node::RaftNode;

@@ -107,7 +107,7 @@ impl Checker {
             return ErrorCode::OtherCluster.refuse(format!(
                 "replica {} belongs to cluster {ours}, replica {source} to cluster {theirs}: correct the address. If \
                  it is already correct, two clusters exist: keep both data directories, because the older one may \
-                 hold the only copy of the data (see \"Two clusters exist\" in docs/guides/operations.md)",
+                 hold the only copy of the data (see \"Two clusters exist\" in docs/guides/outages.md)",
                 self.own
             ));
         }

@@ -1,4 +1,15 @@
 //! Moves leadership to the preferred leader, or else to a replica that is much closer to a quorum.
+//!
+//! # Rules
+//!
+//! A write is committed when a majority has stored it, so the best leader is the replica that is closest to a majority.
+//! If two replicas are close together and one is far away, one of the two nearby replicas automatically becomes the
+//! leader. Leadership is transferred if five consecutive measurements show that the transfer would reduce the commit
+//! time by at least a third and by at least 10 ms.
+//!
+//! A replica takes over leadership only after it has been up to date, connected to the other voters and free of
+//! problems for ten seconds, and a leader starts at most one such transfer per minute. A manual
+//! `cluster transfer-leader` is reverted after ten seconds if these rules favor another replica.
 
 use crate::peer_monitor::ProbeResults;
 use crate::raft::leader_transfer::Handover;

@@ -1,6 +1,26 @@
 //! Derives the timeouts from the configuration and the measured round-trip times.
 //!
 //! The timeouts only affect availability. No guarantee depends on them, because reads do not rely on a lease.
+//!
+//! # Adaptive timeouts
+//!
+//! openraft sets its timeouts once at startup and also uses them as response deadlines, so values that suit a LAN fail
+//! between regions. We therefore configure openraft only with upper limits. Each replica measures the round-trip time
+//! to its peers and schedules heartbeats and elections itself.
+//!
+//! | Timeout | Default | With an RTT of 160 ms |
+//! |---|---|---|
+//! | Heartbeat interval | 200 ms | 200 ms |
+//! | A follower without a leader requests votes | 750 to 900 ms + 2 RTT | 1.1 to 1.2 s |
+//! | A leader without a quorum stops accepting requests | 900 ms + 4 RTT | 1.5 s |
+//! | A replica reports that the quorum is lost | 5 s + 4 RTT | 5.6 s |
+//! | A replica responds to a status request | 1 s + 3 RTT | 1.5 s |
+//! | Leadership transfer | 3 s + 8 RTT | 4.3 s |
+//!
+//! If you set `cluster.election_timeout_min` or `cluster.election_timeout_max`, the replica uses those values
+//! regardless of the round-trip time. A follower then requests votes after the maximum timeout plus a random time
+//! between the minimum and the maximum. If you set only `cluster.heartbeat_interval`, the default election timeouts
+//! scale with it, and the allowance for the round-trip time is still added.
 
 use crate::Options;
 use crate::peer::round_trips::Estimate;

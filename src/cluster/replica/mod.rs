@@ -1,4 +1,15 @@
 //! A running replica: creates the components, connects them, and stops them.
+//!
+//! # Leaving the cluster
+//!
+//! A replica that shuts down first announces that it is *leaving* and transfers leadership. The replica moves to the
+//! end of dial plans and refuses new connections before the protocol upgrade, so a client's first connection attempt
+//! goes to another replica. The leaving replica then closes its streams and their connections gradually, and exits
+//! within five seconds. Every write that the replica acknowledged is already on disk.
+//!
+//! A removed replica learns of its removal from the leader or, if it was down, from the first member that it contacts.
+//! The removed replica disconnects its clients, fails `/readyz`, reports the removal in `cluster status`, and records
+//! the removal in its data directory.
 
 pub mod bootstrap;
 pub mod initial_state;

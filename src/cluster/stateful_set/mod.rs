@@ -23,6 +23,24 @@
 //!    if a majority of the remaining voters respond.
 //! 5. **A pod gives up only data that the cluster no longer counts on**: its replica was removed or replaced, its
 //!    cluster was replaced by a recovered one, or the store has neither a vote nor a log entry.
+//!
+//! # Operation
+//!
+//! A replica ID belongs to a volume, not to a pod. Pods 0, 1 and 2 start as replicas 1, 2 and 3. Each time a pod joins
+//! with an empty volume, its ID increases by 10, so pod 2 becomes replica 13 and then replica 23. The pod keeps its
+//! name, its peer address and its relay region. If you set `cluster.preferred_leader`, update it after that pod has
+//! rejoined.
+//!
+//! - **Growing.** Each new pod joins like a pod that lost its volume. If the pod still has a volume from an earlier
+//!   time, it first moves that data to `previous-replica` in `data_dir`. You can delete that directory.
+//! - **Shrinking.** Before Kubernetes stops any pod, a hook runs `cluster resize`. The leader hands over its role if
+//!   necessary, and removes the departing replicas one at a time. If a removal would lose the quorum, the hook fails
+//!   and Helm stops the upgrade. Pods that have already left then rejoin.
+//!
+//! If the hook doesn't run, as with `--no-hooks` or `helm template`, Kubernetes stops the pods first. The leader
+//! removes their replicas once the kubelet has updated the file with the number. Until then, the remaining pods must
+//! all be running and must be a majority, as in a change from five replicas to three. Without the hook, a change from
+//! three replicas to one loses the quorum until you change the number back.
 
 mod client;
 mod join;

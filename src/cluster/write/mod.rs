@@ -1,4 +1,26 @@
 //! Writes commands to the log through the current leader, and applies each at most once.
+//!
+//! # The write path
+//!
+//! 1. An edge (a request handler) parses a request into a `Command` and calls `Cluster::write`. This is the only way to
+//!    change replicated state.
+//! 2. The replica gives the command a deadline and an ID, which consists of a random number that identifies the process
+//!    and a sequence number. A follower forwards the command to the leader.
+//! 3. The leader adds a timestamp and appends the command to the log. The command is committed when a majority of the
+//!    replicas have written it to disk. Many commands share one disk sync.
+//! 4. Every replica applies the command to its `State`, gets the same `Outcome`, writes the records and the applied
+//!    index in one batch, and publishes the new view.
+//! 5. The replica that received the request responds after it has applied the command itself, so callers read their own
+//!    writes.
+//!
+//! If a response is lost, the replica retries with the same ID. The state keeps each outcome until that replica
+//! acknowledges it, so no command is applied twice.
+//!
+//! A caller that may retry through another replica sends an `Idempotency-Key`. The state keeps the outcomes of the last
+//! 10,000 such requests for a day, separately for each principal. When the request creates an auth key or API key, the
+//! new key's secret is derived from its random prefix, the `Idempotency-Key` and the cluster's data key. A retry finds
+//! the prefix in the stored outcome and returns the same key, while a later request gets an unrelated key. Refusals are
+//! not stored, so an earlier, unanswered attempt may still take effect after a retry was refused.
 
 pub mod attempt;
 pub mod compat;

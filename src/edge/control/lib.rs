@@ -5,6 +5,24 @@
 //! connection (`connection`) to register and to receive its network map (`machine`).
 //!
 //! This crate parses and authenticates requests. Changes go to [`Cluster`] as commands, and maps come from [`Hub`].
+//!
+//! # Limits
+//!
+//! | Resource | Limit |
+//! |---|---|
+//! | HTTP connections per listener | 40,000 |
+//! | Noise connections per replica | 100,000 |
+//! | Clients per relay | 20,000 |
+//! | TLS handshake | 15 seconds |
+//! | Request headers | 15 seconds; 16 KiB |
+//! | Request body | 30 seconds; 1 MiB (4 KiB for `/verify`, 9 MiB for JSON that contains a policy, 16 MiB for a WireGuard server list, 30 MiB for an import) |
+//! | Time from the Noise upgrade to the first HTTP/2 bytes | 10 seconds |
+//! | Timeout for a client that stops reading | 60 seconds |
+//! | Timeout for a client that stops responding to pings | 110 seconds |
+//! | Concurrent requests per Noise connection | 250, with 4 MiB of incomplete request bodies in total |
+//! | Stream resets per Noise connection | The number of completed streams plus 1,000 |
+//! | HTTP/2 header block | 64 KiB |
+//! | Unsent output per Noise connection | Reading pauses at 96 KiB |
 
 #![forbid(unsafe_code)]
 

@@ -9,6 +9,19 @@
 //! affect Raft.
 //!
 //! Routing only reads this replica's view of the state, so it continues without a quorum.
+//!
+//! # Trade-offs and failures
+//!
+//! The cost of the stock client is that operators install `tailscaled`, and that traffic crosses one more local socket.
+//! We rejected two alternatives. The `tailscale` crate (0.6.1) has unfinished direct connections, doesn't support
+//! private relays and adds about 500 packages. A Go program built on `tsnet` would be a second binary and language to
+//! release.
+//!
+//! | Failure | Effect |
+//! |---|---|
+//! | A replica stops or crashes | Its connections close, and visitors reconnect to another address. DNS omits a stopped replica immediately, and a crashed one once the cluster marks it as down. |
+//! | `tailscaled` crashes or hangs | Its connections close, and the replica restarts it. |
+//! | A replica loses the quorum | It keeps forwarding connections under the last policy that it received, and its name server returns only its own addresses. An ingress needs a quorum to start. |
 
 mod connections;
 mod hello;

@@ -1,4 +1,16 @@
 //! The ingress's metrics. No label names a node or a client, so their number is fixed.
+//!
+//! # Labels
+//!
+//! | Metric | Meaning |
+//! |---|---|
+//! | `quorumscale_funnel_enabled`, `quorumscale_funnel_ready` | 1 if Funnel is enabled, and 1 if this replica's ingress is ready |
+//! | `quorumscale_funnel_open_connections` | Open connections from the internet |
+//! | `quorumscale_funnel_connections_total` | Connections by `result`: `forwarded`, `bad_hello` (not valid TLS), `unknown_name`, `unreachable`, `denied`, or one of the limits `address_limit`, `node_limit` and `total_limit` |
+//! | `quorumscale_funnel_closed_total` | Connections that the ingress closed, by `reason`: `withdrawn` (the node is no longer public), `idle`, or `evicted` to make room for another visitor |
+//! | `quorumscale_funnel_bytes_total` | Traffic by `direction`: `in` from visitors, or `out` |
+//! | `quorumscale_funnel_dial_seconds` | The time to connect to a node |
+//! | `quorumscale_funnel_tailscaled_restarts_total` | Restarts of `tailscaled` |
 
 use metrics::{Counter, counter, gauge, histogram};
 use std::time::Duration;

@@ -4,6 +4,19 @@
 //! rebinding, as in CVE-2022-41924). Pages, metrics and debug endpoints are therefore only served for known hosts.
 //! Requests from Tailscale clients are not checked, because a client that fails over to another replica still sends the
 //! original host.
+//!
+//! # Rules
+//!
+//! - **DNS rebinding** (CVE-2022-41924, CVE-2022-41925). Pages, metrics and debug endpoints respond only to requests
+//!   for the cluster's names and addresses, loopback addresses, the hosts in `trusted_hosts`, and names that cannot be
+//!   registered (single labels, `.svc`, `.local` and `.internal`). The client protocol, health checks, the relay and
+//!   the API accept any host name, because a client that moves to another replica keeps its original host name.
+//! - **Cross-site requests.** A write that is authenticated by a cookie must come from the server's own origin (the
+//!   same scheme, host and port), and `GET` requests change nothing. A third-party web UI needs an API key, and must be
+//!   served from the server's host or from a host in `trusted_hosts`.
+//! - **Injection.** Pages cannot be embedded in frames, and they load only their own scripts and styles. Text from
+//!   clients and users is escaped in pages and in the terminal.
+//! - **Debug pages** contain no secrets. They are served only to trusted addresses or requests with a debug key.
 
 use super::error::error_page;
 use super::origin::Origin;

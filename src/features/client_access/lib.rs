@@ -5,6 +5,25 @@
 //! the address's lifetime in the kernel (`host`) to at most `LEASE` after the read began. A process that dies,
 //! hangs or loses its quorum therefore loses the address without doing anything. No read that begins after a
 //! reassignment can confirm the old lease, so the successor only has to wait for `TAKEOVER_DELAY`.
+//!
+//! # Failover
+//!
+//! The holder is not necessarily the leader, because the leader may be on another subnet or lack the required Linux
+//! capabilities.
+//!
+//! When the holder has not responded for one second, the leader picks a successor. The successor waits three more
+//! seconds and probes for the address before it takes over. The address stays where it is when the former holder
+//! returns or the leader changes.
+//!
+//! A replica resets its connections when it releases the address. A frozen replica cannot reset them, so its clients
+//! wait until a TCP keepalive detects the failure. Tunnels between clients are not affected.
+//!
+//! Two cases take longer:
+//!
+//! - If a firewall blocks only the holder's connections to the leader, the address expires as usual, but moves only
+//!   when the holder reports the fault, which takes at least five seconds.
+//! - A paused virtual machine also pauses its kernel. When the virtual machine resumes, it can keep the address for up
+//!   to two seconds.
 
 mod assigner;
 mod holder;

@@ -1,6 +1,15 @@
 //! Decides whether clients depend on a single replica.
 //!
 //! A client that restarts knows only the URL that it logged in with, so that URL must survive the loss of any replica.
+//!
+//! # Cases
+//!
+//! - `server_url` is the address of one replica, or another single address that is not the virtual IP.
+//! - The replicas have different values of `server_url`.
+//! - The name in `server_url` resolves to only some of the replicas. Each replica resolves the name every 30 seconds
+//!   and ignores failed lookups. Behind NAT, the check passes if the name has at least as many addresses as there are
+//!   replicas.
+//! - Clients use the virtual IP, and fewer than two replicas can hold it.
 
 use quorumscale_config::ServerUrl;
 use quorumscale_state::ReplicaId;

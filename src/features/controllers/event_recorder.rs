@@ -3,6 +3,16 @@
 //! Once a second, the leader compares the cluster's status with the recorded history. If there is no quorum, every
 //! surviving replica does this instead. Changes are added to the [`Journal`] and copied to the replicated state as soon
 //! as it is writable. Nothing is written while the cluster's status is unchanged.
+//!
+//! # Design
+//!
+//! The history is sorted by event time and drops duplicates, so several replicas can report the same outage.
+//!
+//! Without a quorum, each survivor keeps its observations in `journal.json` in its `data_dir` and marks them "not
+//! replicated yet". When the quorum is restored, the reports of all survivors are merged into one set of events. A
+//! replica that is cut off from the others cannot distinguish the partition from a cluster-wide outage. If the other
+//! replicas kept their quorum, the isolated replica discards its report, and the history shows only that this replica
+//! was down.
 
 mod observer;
 #[cfg(test)]

@@ -4,6 +4,23 @@
 //! proposes a [`Command::Tick`] when a deadline passes. The leader also monitors the replicas. It marks a replica as
 //! away once it has been unresponsive for the offline grace period, and closes a lost replica's sessions after its
 //! clients have had time to reconnect. These observations aren't replicated, so a new leader restarts all timers.
+//!
+//! # Design
+//!
+//! The leader proposes expiries and other scheduled changes, so each expiry happens once and a new leader picks up
+//! where the previous leader stopped. Key expiry and login deadlines use cluster time, which follows the median of the
+//! replicas' clocks and only moves back through a correction. The inactivity of ephemeral nodes is measured with a
+//! clock in the state that stops while there is no leader: the leader writes at least every 5 s while a node is
+//! inactive, so a gap of more than 10 s between commands means that there was no leader. Inactivity is tracked only
+//! after a node's first map request, and a node that never requests a map is kept for a day.
+//!
+//! The leader also handles lost replicas:
+//!
+//! | The replica | The leader |
+//! |---|---|
+//! | Has exited (its port refuses connections, or a new process has announced itself) | Closes the replica's sessions after the offline grace period. Tens of thousands of clients take longer than that to reconnect, so the leader waits up to 130 s as long as at least 16 clients reconnect in each half of the grace period |
+//! | Doesn't respond | Marks the replica as *away* after the grace period, which moves primary routes to other routers and puts the replica last in dial plans. Keeps the replica's sessions for 130 s, because the clients' watchdog times out after 120 s |
+//! | Responds again | Clears the *away* mark. The replica reopens any closed session whose stream is still connected |
 
 #[cfg(test)]
 mod tests;

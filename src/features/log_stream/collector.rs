@@ -1,4 +1,10 @@
 //! Sends batches to an HTTP collector that accepts Splunk's event format.
+//!
+//! # Requests
+//!
+//! Each request is a `POST` with one JSON object per line:
+//! `{"time": SECONDS, "event": ENTRY, "fields": {"recorded": TIME}}`. The token is the password for Basic
+//! authentication. If the collector refuses that, the server switches to `Authorization: Splunk TOKEN`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

@@ -10,6 +10,26 @@
 //! | `collector`, `bucket` | Send a batch to each kind of destination |
 //! | `sender` | The leader's loop: when to send, and when to retry |
 //! | `monitor` | Metrics, and the warnings in `cluster status` |
+//!
+//! # Design
+//!
+//! The state machine counts each eviction of an entry after the position, so the count survives any failure.
+//! Tailscale's S3 object names have a resolution of one second, so the leader reserves each name in the state before it
+//! uploads. Otherwise, a delayed upload could replace a later one.
+//!
+//! | Event | Result |
+//! |---|---|
+//! | The stream is created | It starts with the entry for its own creation. To copy older entries, query the log. |
+//! | The destination is unavailable | Entries wait in the audit log. The leader retries indefinitely, after a delay that doubles from 1 to 60 seconds. |
+//! | Entries are evicted before they are sent | They are lost, and counted as evicted. The destination receives an entry with the action `logstream.evicted` whose `error` has their number. |
+//! | The leader fails | The next leader resumes at the position, and may repeat one batch. |
+//! | The quorum is lost | Streaming pauses. |
+//! | The destination is replaced | Pending entries go to the new destination. |
+//! | A backup is restored | Streaming resumes at the position in the backup. Later entries may reuse the IDs of entries that were created after the backup. |
+//!
+//! Entries are sent when the oldest has waited for the upload period, or as soon as 500 are pending. A request has at
+//! most 500 entries and about 512 KiB before compression, and times out after 20 seconds (up to 36 seconds for a large
+//! upload to S3).
 
 #![forbid(unsafe_code)]
 

@@ -3,6 +3,22 @@
 //!
 //! A request is a ping that carries an HTTP request. The client posts the HTTP response to the ping's URL. A request
 //! to ping a peer travels in the same way, but its result is plain JSON.
+//!
+//! # Routing
+//!
+//! The server asks clients for their services and health, and tells them to update, with c2n requests in their streams.
+//! A replica looks up the node's sessions and forwards the request to the replica that holds the stream
+//! (`src/cluster/c2n.rs`). A node that has just moved has sessions on two replicas, so a read goes to both and the
+//! first response wins. A request to start an update goes only to the replica that responded to the preceding check. A
+//! request that times out in the mailbox is never sent.
+//!
+//! | Request | Response |
+//! |---|---|
+//! | `GET /api/v1/node/{nodeId}/health` | The node's `warnings`. If `status` is not `reported`, `message` explains why they are unknown. |
+//! | `GET /api/v1/node/{nodeId}/client_update` | Whether the client is `ready` or `updating`, or else why it cannot be updated. |
+//! | `POST /api/v1/node/{nodeId}/client_update` | 200 once the update is running, 409 if the node is offline or declines, or 424 if its updater does not start. `{"force": true}` closes SSH sessions. |
+//! | `POST /api/v2/device/{id}/update-client` | The same, but with 404 instead of 409 and 424, as in Headscale. |
+//! | `GET /api/v2/device/{id}/update-status` | `updating` from the start of an update until the node reports another version, for up to 10 minutes. Otherwise, `not-updating`. |
 
 use super::{Hub, Inner, lock, ping};
 use bytes::Bytes;

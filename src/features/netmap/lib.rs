@@ -15,6 +15,45 @@
 //! | `full_map_limiter`, `round_gate` | Limits the full maps in flight, and lets updates go first |
 //! | `propagation_timer`, `meters` | Records metrics |
 //! | `derpmap`, `dialplan` | Builds the relay map and the list of addresses that clients dial |
+//!
+//! # Design
+//!
+//! A client holds one map stream to one replica. For each applied batch, `netmap` adds the changed nodes to the mailbox
+//! of every stream that can see those nodes. A mailbox is a set rather than a queue, so a slow client gets only the
+//! latest state when it reads again. A stream renders its message from the current state, which is never older than the
+//! changes in its mailbox.
+//!
+//! Updates are sent in rounds (`src/features/netmap/update_scheduler.rs`), so that all affected streams share the
+//! rendering work. Streams are woken 64 at a time, and other tasks run between Noise handshakes
+//! (`src/edge/control/admission.rs`), so requests don't wait for a round or a burst of connections to finish.
+//!
+//! Different nodes' full maps have most of their content in common. The peers that a class of nodes can see are cached
+//! as a list of blocks (`src/features/netmap/render/peer_list.rs`), and only changed blocks are rendered again. Each
+//! block is compressed once and copied into every map (`src/features/netmap/splice.rs`), as are the long address lists
+//! in packet filters. Each stream then only has to encrypt its map. A node that sees a small part of the tailnet gets a
+//! *sparse* map, built directly from the classes that it sees. The cost of a sparse map doesn't depend on the rest of
+//! the tailnet, and sparse maps are never queued.
+//!
+//! Nodes that may use the same services share one catalog, which holds the services' attributes and DNS records
+//! (`src/features/netmap/render/service_catalog.rs`). Each stream stores one byte per service for its chosen host. A
+//! full map splits the shared blocks at each host, so only the chosen hosts are rendered for the individual client. A
+//! change to a service wakes only its users and hosts (`src/features/netmap/service_audience.rs`).
+//!
+//! In a *reconnect storm*, thousands of clients connect at once, and each connection is a change that all the others
+//! must receive (`src/features/netmap/reconnect_storm.rs`). A full map rendered at that time would be outdated
+//! immediately. A client therefore gets its session immediately, but receives its full map only after the other clients
+//! have connected, or after one millisecond per node in the tailnet. Until then, the client receives keep-alives and
+//! uses its previous map. Only a few full maps are in flight at a time (`src/features/netmap/full_map_limiter.rs`): the
+//! next map is sent when a client acknowledges the HTTP/2 ping that follows its map, or after a timeout. During a
+//! storm, rounds are further apart, and the changes that clients report are added to the mailboxes once per round. A
+//! change that may revoke access skips that pause (`src/features/netmap/priority.rs`), or waits up to 500 ms if it
+//! follows another such change. Handshakes and queued full maps wait until a round is over. A reconnecting client still
+//! learns of the revocation only from its full map, because the protocol cannot resume a stream.
+//!
+//! Each stream is a *session* in the replicated state, so all replicas agree on which nodes are online. A replica
+//! batches a few milliseconds of session changes into one command. A node is online while it has a session on any
+//! replica. A session closes only after the offline grace period, whether the stream was disconnected or the whole
+//! replica was lost, so a client that reconnects in time never appears offline.
 
 #![forbid(unsafe_code)]
 

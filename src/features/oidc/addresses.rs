@@ -2,6 +2,14 @@
 //!
 //! A policy matches an address against users' names as well as their email addresses. A login therefore stores a name
 //! that looks like an address only if the provider vouches for it, and gives each address to at most one user.
+//!
+//! # User names that look like addresses
+//!
+//! | `trust_usernames` | A user name that looks like an address |
+//! |---|---|
+//! | `true` | Is treated as that email address. Use this value only if users cannot change their names, as with Entra ID's UPN. |
+//! | `false` | Is never treated as an email address. The leader renames users who have such a name, for example to `user-7`. |
+//! | Not set | Is treated as an email address only if an earlier release or an import stored the name, and only until the provider reports another name or a user logs in with that verified address. The leader logs a warning if there are such users. |
 
 use super::access_rules::lists_address;
 use super::identity::is_from;

@@ -1,4 +1,23 @@
 //! Periodically revalidates users with their refresh tokens. Runs on the leader.
+//!
+//! # Outcomes
+//!
+//! | Provider response | Result |
+//! |---|---|
+//! | The user's claims | The user's groups and role are updated. If a claim is missing, its stored value is kept. |
+//! | Claims that violate `allowed_groups`, `allowed_users` or `allowed_domains` | The user is disabled. |
+//! | `invalid_grant` | The user is disabled, or gets a grace period. |
+//! | `invalid_grant` for many users at once | The users keep their access, and the cluster reports a warning. |
+//! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries every minute. |
+//!
+//! A provider returns the same error for a disabled account as for a token that expired or was already used. A user
+//! whose refresh is refused therefore keeps their access for `oidc.refresh_grace_period` (24 hours) if any of the
+//! following has happened since their last login or successful refresh:
+//!
+//! - A refresh failed. A response that contained a rotated token may have been lost.
+//! - The leader changed or restarted, or the cluster was restored from a backup.
+//! - `oidc.client_id` changed.
+//! - The refresh is more than 10 minutes overdue.
 
 use super::claims::Claims;
 use super::provider::ProviderError;

@@ -2,6 +2,18 @@
 //!
 //! A provider returns the same error for a disabled account as for a token that expired during an outage, or whose
 //! replacement was lost in a leader failure. A user is disabled immediately only if no such explanation applies.
+//!
+//! # Mass refusals
+//!
+//! Before the leader acts on a refusal, it refreshes other users ahead of schedule, until it has checked ten users. If
+//! the provider refuses at least three users, and refuses more users than it confirms, the cause is probably an outage
+//! or a configuration mistake. In that case, all refused users get a grace period, and `cluster status` shows a
+//! warning. Grace periods do not expire while the warning is shown.
+//!
+//! After you fix the cause, the leader's next retry confirms the users whose tokens are still valid. The other users
+//! have to log in again. The warning clears when fewer than three refused users remain, or when at least as many users
+//! have been confirmed since the mass refusal began as are still refused. If the refusals were intended, run
+//! `users disable` for each user.
 
 use quorumscale_state::{GracePeriod, RefreshToken, Time};
 use std::time::Duration;

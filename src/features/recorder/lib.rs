@@ -13,6 +13,32 @@
 //! | `store`, `name` | Keep recordings in a directory, and recover them after a crash |
 //! | `upload` | Moves finished recordings to S3 |
 //! | `archive` | Lists and reads stored recordings |
+//!
+//! # Design
+//!
+//! The recorder is a separate process on a tagged node, so session contents pass through the replicas only for
+//! playback. It identifies callers through its `tailscaled`, syncs data to disk before acknowledging it, and spools
+//! recordings for S3. Recording adds no replicated state: the recorders' addresses are derived from the policy and the
+//! nodes' tags. Failures that clients report become audit log entries, which wait in the journal while there is no
+//! quorum.
+//!
+//! | State | File | Meaning |
+//! |---|---|---|
+//! | `active` | `DAY/ID.active.cast` | The session is still being recorded. You can play what has arrived so far |
+//! | `complete` | `DAY/ID.cast` | The session ended normally |
+//! | `partial` | `DAY/ID.partial.cast` | The recording broke off, for example because the recorder crashed or reached a limit |
+//!
+//! The recorder syncs output to its disk every second, and acknowledges only what it has synced. If its machine
+//! disappears, the destination notices within 30 seconds, and the output of that period is lost.
+//!
+//! If only the recorder's process crashes, a session with little output can also continue for up to 30 seconds. Closing
+//! a session doesn't necessarily stop the commands that it started. The recording is listed as `active` until the
+//! recorder restarts.
+//!
+//! For redundancy, run several recorders. A destination tries them in the order of the rule's tags, and newer nodes
+//! first within a tag. Each unreachable recorder delays a session by up to 10 seconds, and the destination gives up
+//! after 30, so delete recorders that you have retired. A running session never moves to another recorder, which means
+//! that restarting a recorder closes its enforced sessions.
 
 #![forbid(unsafe_code)]
 

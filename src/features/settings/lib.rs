@@ -3,6 +3,34 @@
 //! [`quorumscale_config::settings`] defines the settings. The `change` module validates a change against the resulting
 //! configuration and writes it as a single command. On every replica, the `follow` module then rebuilds the
 //! configuration and publishes it as a [`LiveConfig`](quorumscale_config::LiveConfig).
+//!
+//! # Design
+//!
+//! `src/config/settings/catalog.rs` defines every tailnet-wide setting once. The state stores their values without
+//! interpreting them, and secrets are encrypted with the data key. Each replica merges these values into its own
+//! configuration and runs the configuration file parser on the result, so the file and the API share one set of rules.
+//! A change is validated the same way before it is written, and the command records the version of the settings that it
+//! was validated against. The result is published as a `LiveConfig`. Request handlers read the current value, and
+//! background tasks restart when the settings that they use change.
+//!
+//! Commands depend on a few settings and must have the same outcome on every replica. Address ranges, the base domain,
+//! the default key expiry and the ephemeral timeout are therefore always in the state, starting with the values in the
+//! first replica's configuration file. Until `devices.approval` is stored in the cluster, each replica's record
+//! contains the value from its configuration file, and approval is required if any replica enables it.
+//!
+//! Each replica also reports the tailnet-wide values in its configuration file, with a keyed fingerprint in place of
+//! secrets and long values. `cluster status` compares these reports.
+//!
+//! | Key in the file | Setting in the cluster |
+//! |---|---|
+//! | `dns.extra_records_path` | `dns.extra_records` |
+//! | `derp.paths` | `derp.map` |
+//! | `oidc.client_secret_path` | `oidc.client_secret` |
+//! | `cluster.backup.key_path` | `cluster.backup.key` |
+//! | `console.admins`, `console.viewers` | `oidc.roles.admin`, `oidc.roles.auditor` |
+//!
+//! A replica that joins by invitation gets the settings from the cluster. A tailnet-wide key is copied to the new
+//! replica's configuration file only if the key has not been imported, or if the file would be invalid without it.
 
 #![forbid(unsafe_code)]
 

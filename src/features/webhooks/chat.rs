@@ -2,6 +2,12 @@
 //!
 //! The four services have different markup, but all show text between backticks literally. Text from users is therefore
 //! quoted in backticks, after replacing the characters that end the quote or that a service interprets inside it.
+//!
+//! # Format
+//!
+//! Each event is one line of text. Events that are waiting are combined into one message, and at most one message is
+//! sent per second. Names are shown as inline code with markup characters replaced, so a user can't add formatting,
+//! links or mentions through a name.
 
 use crate::message;
 use quorumscale_state::QueuedEvent;

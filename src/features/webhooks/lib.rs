@@ -11,6 +11,31 @@
 //! | `conditions`, `outage` | the alerts for lasting conditions, and for a lost quorum |
 //! | [`secrets`] | the encrypted URL, the signing secret and the signature |
 //! | `meters` | Prometheus metrics |
+//!
+//! # Design
+//!
+//! After each command, the state machine compares the nodes, users and policy that the command wrote with their
+//! previous versions, and appends the resulting events to the queue of each subscribed webhook
+//! (`src/tailnet/state/apply/webhook_events.rs`). The audit log is not the source, because it evicts entries and
+//! doesn't record expiries. The leader confirms its leadership, sends the oldest events, and then writes the result,
+//! which advances the queue or schedules a retry. Requests to URLs that admins supply go through `src/util/outbound`,
+//! which resolves the host once and connects only to permitted addresses.
+//!
+//! | Situation | Result |
+//! |---|---|
+//! | Status 413 (too large) | The retry has a single event, without `oldPolicy` and `newPolicy` |
+//! | A `Retry-After` header | Nothing is sent until then, not even by `webhooks test`. The limit is 10 minutes |
+//! | More than 10,000 events are waiting | The oldest event is dropped. If a node or a member caused the new event about a node, that event is dropped instead |
+//! | 5,000 events about one owner's nodes are waiting | Further events that nodes or members cause about them are dropped |
+//! | The webhook is deleted | Waiting events are discarded, and `webhookDeleted` is attempted up to five times |
+//!
+//! An ongoing condition is reported once, two to four seconds after it begins, and again only if it ends and recurs. A
+//! router or service host that disconnects counts as healthy until it is marked offline.
+//!
+//! Nothing can be queued without a quorum, so the surviving replica with the lowest ID sends `quorumLost` directly and
+//! retries until the outage ends. That request is not listed under the webhook's deliveries. An isolated replica cannot
+//! distinguish a partition from an outage and also sends `quorumLost`, while the others send `replicaDown` and later
+//! `replicaBack`. If no replica is running, no alert is sent, so monitor the health checks too.
 
 #![forbid(unsafe_code)]
 

@@ -3,6 +3,19 @@
 //!
 //! Headscale does not validate maps, so working installations have maps with mistakes. These are repaired or left out,
 //! and reported. Node names may repeat: they are made unique when the map is sent to clients.
+//!
+//! # Mistakes
+//!
+//! In a relay map that is loaded from a file or URL, a mistake affects only the relay node or region that contains it.
+//! The server logs each mistake, and `configtest` also reports mistakes in files. The `derp.map` setting rejects a map
+//! with any of these mistakes, so fix them before you run `settings import`.
+//!
+//! | Mistake | Result |
+//! |---|---|
+//! | `regionid` differs from the region's key | The region's key is used as its ID. |
+//! | Invalid `ipv4`, `ipv6` or `stunport` | The invalid address is not used. An invalid port disables STUN for the relay node. |
+//! | Missing `hostname`, or invalid `derpport` | The relay node is ignored. |
+//! | A region has no usable nodes | The region is removed. If no region is left, the last valid map from that file or URL stays in effect. |
 
 use crate::{DerpNode, DerpRegion};
 use serde::Deserialize;

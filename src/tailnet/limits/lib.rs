@@ -12,6 +12,27 @@
 //!
 //! These limits don't apply to authenticated nodes and admins, whose requests go through a [`RequestLimiter`]. A reserve
 //! of file descriptors is protected from all clients ([`accept_client`]).
+//!
+//! # Defaults
+//!
+//! | Resource | Default limit | When exceeded |
+//! |---|---|---|
+//! | Noise and TLS handshakes in progress | 512; 128 per address | Handshakes are queued fairly by address |
+//! | Unauthenticated connections per listener | 16,384, or a quarter of the open file limit if that is lower | The oldest connection from the busiest address is closed |
+//! | Noise connections that don't belong to a registered node | 16,384, or half of the open file limit if that is lower | Same as above |
+//! | Relay handshakes in progress | 1,024 | Same as above |
+//! | Handshakes in progress on the peer port | 256 | Same as above |
+//! | Invalid auth keys | 60 per minute | 429 with `Retry-After` |
+//! | Invalid API keys, client secrets and tokens, including tokens for federated identities | 60 per minute | 429 with `Retry-After` |
+//! | Requests to the leader to look up unknown nodes and logins | 600 per minute for each request type (registration, map, SSH check, DNS record and ID token) | 429 with `Retry-After` |
+//! | Pending logins | 10,000; 64 per address | 429 with `Retry-After`; existing logins are never evicted |
+//! | Identity provider callbacks | 64 per minute (`limits.pending_logins_per_address`) | An error page shows when to retry |
+//!
+//! Known nodes, known logins and valid keys are exempt, with two exceptions: an imported key can be rate-limited before
+//! its first use, and a key that another replica has just created can be rate-limited for a second.
+//!
+//! A registered client identifies itself in the first message of its handshake. Such handshakes have a separate limit
+//! (512; 8 per machine key), so a thousand nodes behind one address can reconnect after an outage.
 
 #![forbid(unsafe_code)]
 

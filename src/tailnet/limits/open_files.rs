@@ -2,6 +2,14 @@
 //!
 //! A replica exits if its store cannot open a file. Without a reserve, the clients of a failed replica could exhaust
 //! the descriptors of the others, turning one failure into a loss of quorum.
+//!
+//! # The reserve
+//!
+//! Each connection uses a file descriptor, and the unit sets `LimitNOFILE=` to 1,048,576. If you use a lower limit,
+//! leave room for the clients of a failed replica. The last 640 descriptors (at most a quarter of the limit) are
+//! reserved for storage, replication and the admin socket. When only the reserved descriptors remain, the server closes
+//! new connections, including those for metrics, and logs `refusing connections`. `prlimit --pid PID --nofile=N` raises
+//! the limit without a restart.
 
 use rustix::process::{Resource, getrlimit};
 use std::io;

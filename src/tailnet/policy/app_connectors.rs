@@ -1,4 +1,11 @@
 //! App connectors: nodes that resolve certain domains for their peers and route to the resulting addresses.
+//!
+//! # Rules
+//!
+//! A node can use a connector if any rule allows it to send traffic to the connector or through the connector, such as
+//! a rule for `autogroup:internet` on `tcp:443`. The rule doesn't need to allow DNS traffic. An app can also list fixed
+//! prefixes in `routes`. The policy is rejected if an app has an undefined tag, an invalid domain, or a route that is
+//! not a prefix. `presetAppID` has no effect, so list the app's domains instead.
 
 use super::program::RuleEffect;
 use super::{Policy, PolicyView};

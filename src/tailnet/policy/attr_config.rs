@@ -1,4 +1,19 @@
 //! `attrConfig`: the types of custom posture attributes, and which of them nodes may set themselves.
+//!
+//! # Attributes that nodes set
+//!
+//! | Field | Meaning |
+//! |---|---|
+//! | `type` | `string`, `number` or `bool`. New values and conditions of another type are rejected. Existing values are kept |
+//! | `allowSetByNode` | Allows every node to set, replace and delete its own value. The default is false |
+//! | `broadcastToPeers` | Ignored with a warning |
+//!
+//! Tailscale's client has only an experimental interface for this: a `PATCH` request to `alpha-set-device-attrs` in its
+//! local API, with a body such as `{"custom:build": 7}`. A value of `null` deletes the attribute.
+//!
+//! Anyone who controls a node can choose these values, so don't let them decide access to anything sensitive. If you
+//! remove `allowSetByNode`, postures ignore the values that nodes have already set. The CLI and the console mark these
+//! values as ignored, and API v2 omits them.
 
 use super::view::PolicyView;
 use quorumscale_state::{PostureAttribute, PostureName, PostureUpdate, PostureValue};

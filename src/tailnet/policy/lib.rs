@@ -26,6 +26,32 @@
 //!
 //! Two limits protect a replica from expensive input: `parse` limits the expanded size of a new policy, and a
 //! [`Budget`] limits the work of each check, comparison and explanation. Neither applies to loading a stored policy.
+//!
+//! # Design
+//!
+//! The state stores the policy's text, and each replica compiles it once for all of its streams. Nodes that match the
+//! same selectors (owner, tag, address or route) form a *class*, and the policy treats all nodes in a class
+//! identically. Peer visibility, packet filters and SSH rules are computed per class. A node that joins a class only
+//! adds its addresses to the rules that have the class as a source. New tags, routes, user names and classes are
+//! handled without looking at other nodes. When the policy changes, classes whose nodes are still grouped together keep
+//! their IDs and share their data with the previous policy (`src/tailnet/policy/classes/reclassify.rs`).
+//!
+//! A service is matched against the same selectors as a node (`src/tailnet/policy/services.rs`), but its hosts don't
+//! get those selectors, so a rule for a service never opens a host's own addresses. A host's class records only the
+//! sources that may use its services, which makes the host their peer. The rules for the services' addresses are
+//! rendered for each host. A failover doesn't change the evaluated policy, and other changes to a service reclassify
+//! only its hosts.
+//!
+//! `policy::ViewDiff` also works per class. It computes which peers appeared or disappeared between two states, and
+//! which nodes' rules changed. Only the affected streams are woken. A new policy wakes all streams, starting with those
+//! whose peers or packet filters differ. Each message reflects a single policy: if a stream reads a state whose rules
+//! are newer than the changes in its mailbox, the stream checks all of its peers again. Tests compare the class-based
+//! evaluation with a simple node-by-node implementation (`src/tailnet/policy/reference`) on random policies and
+//! changes.
+//!
+//! Policy decisions about a write, such as whether a user may apply a tag, are made on the replica that proposes the
+//! write. The command records the policy version that the decision was based on. If the policy has changed by the time
+//! the command is applied, the command is refused as stale and the replica evaluates the new policy.
 
 #![forbid(unsafe_code)]
 

@@ -3,6 +3,30 @@
 //! A service is matched against the same selectors as a node, so its tags and addresses work as destinations. Its hosts
 //! don't get these selectors, because a rule for a service must not open the hosts' own addresses. Their class only
 //! records which source sets they serve ([`Hosting`]), which makes them peers of those sources.
+//!
+//! # Grants
+//!
+//! No autogroup matches a service. A service cannot be a source, an SSH destination, a target in `nodeAttrs` or a
+//! member of an ipset, and a grant with `via` doesn't apply to services. Postures work as they do for any other
+//! destination.
+//!
+//! Access to a service is separate from access to its hosts. A rule for `tag:web-host` doesn't give access to
+//! `svc:web`, unless the service has that tag too.
+//!
+//! A node that can use a service is a peer of all its approved hosts, including those that are draining or on standby.
+//! A node without network access to a service receives neither its name nor its addresses.
+//!
+//! A grant with `app` gives its sources capabilities at the service's addresses. The sources also need network access,
+//! from `ip` in the same grant or from another rule. In Tailscale 1.102, `tailscale serve` forwards only the
+//! capabilities that a source has at the host's own address. To receive them in its HTTP header, add a grant for the
+//! hosts' tag that has `app` but no `ip`.
+//!
+//! Each key of `services` in `autoApprovers` is a service's name or a tag of services. Its value lists the tags of the
+//! nodes that are approved when they advertise such a service, or `autogroup:tagged` for all tagged nodes. Users and
+//! groups have no effect, because only tagged nodes can host a service.
+//!
+//! In `tests`, write a service as `svc:NAME:PORT`. A tag in a test stands only for the nodes that have it. A service
+//! that doesn't exist yet has no tags, so grant it by name if a test expects access to it.
 
 use super::bit_set::BitSet;
 use super::program::{CompiledRule, Destination, DestinationMatch, Hosting, Program, RuleEffect};

@@ -1,4 +1,24 @@
 //! Given names: the DNS labels of nodes (docs/contributing/protocol.md, "Node names").
+//!
+//! # Reserved names
+//!
+//! | Name | Example |
+//! |---|---|
+//! | The name of a record in the cluster, or in any replica's `dns.extra_records` or `dns.extra_records_path` | `wiki` |
+//! | The target of a CNAME record | `web`, if `www` is a CNAME for that name |
+//! | The parent domain of a record's name or a CNAME's target, because a wildcard certificate for the parent would cover that name | `dev`, if `git.dev.BASE_DOMAIN` has a record |
+//! | Names that software looks up automatically | `wpad`, `isatap`, `autoconfig`, `autodiscover`, `localhost` |
+//!
+//! You cannot rename a node to a reserved name or give a reserved name to a WireGuard peer. If a client's host name is
+//! reserved, its node name gets a suffix, as in `localhost-1`. There are two exceptions for the target of a CNAME
+//! record: an admin can assign it with `nodes rename`, and a node gets it automatically if its last holder had the same
+//! user or a tag in common. A reinstalled server therefore keeps its aliases if you delete the old node first.
+//!
+//! When a tagged node is deleted or renamed, a personal node can get its name only from an admin. The cluster remembers
+//! the last 10,000 such names, and forgets those of ephemeral nodes first.
+//!
+//! An existing node keeps its name even if the name becomes reserved. If the name has a record or is one that software
+//! looks up automatically, the node cannot get a certificate until you rename the node.
 
 use imbl::OrdMap;
 

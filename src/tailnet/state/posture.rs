@@ -1,4 +1,26 @@
 //! Custom posture attributes: named values on a node that the policy's postures can test.
+//!
+//! # Lifetime and limits
+//!
+//! The leader deletes an attribute within a second of its expiry, and the affected nodes receive new rules. If the
+//! leader fails, its successor deletes the attribute. The audit log records the expiry time when the attribute is set,
+//! and gets no second entry when the attribute expires.
+//!
+//! | Event | Custom attributes |
+//! |---|---|
+//! | The node logs in again with the same user or tags, or its key expires | Kept |
+//! | An admin changes the node's tags | Kept |
+//! | A login changes the node's user or tags, or an admin assigns it to a user | Deleted, because they were granted to the previous owner |
+//! | The node is deleted | Deleted. If the machine registers again, it starts without attributes |
+//!
+//! | Resource | Limit |
+//! |---|---|
+//! | Name | 128 characters, including `custom:`; letters, digits, underscores and colons. Names are case-sensitive |
+//! | Value | `true` or `false`, an integer within ±(2^53 − 1), or a string of up to 128 printable ASCII characters |
+//! | Comment | 200 characters |
+//! | Custom attributes per node | 64 |
+//! | Changes in one API v2 batch | 5,000. A batch has one audit log entry |
+//! | Requests from a node | 20 per minute on each replica, then 429 with `Retry-After` |
 
 use super::{NodeId, State, Time};
 use quorumscale_tailcfg::NodeKey;

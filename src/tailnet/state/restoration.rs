@@ -1,4 +1,17 @@
 //! Prepares a state that was restored from a backup, and tracks the clients that the backup doesn't include.
+//!
+//! # Effects
+//!
+//! - **Repeat the revocations** that the restored data lacks. The audit log and `cluster events` show the restore and
+//!   the time of its data.
+//! - **Clients that logged in after that time** are asked to log in again. For 30 days, `quorumscale nodes stranded`
+//!   and the console list up to 1,000 of them.
+//! - **New IDs and addresses skip ahead** by at least 100,000, so that a new node doesn't get those of a lost one. In a
+//!   smaller range or `ipPool`, allocation continues in the middle of the longest run of free addresses. Addresses that
+//!   were assigned manually or at random are not known, so reserve any that matter.
+//! - **Old replicas step aside** when the restored cluster answers at their virtual IP or server URL, or has held that
+//!   virtual IP. They keep their data, and `cluster status` on them shows the next step. Pods of a StatefulSet and
+//!   releases before 0.4.0 don't do this, so stop them yourself.
 
 use crate::addresses::to_bits;
 use crate::apply::{Edited, Transaction, audit};

@@ -1,4 +1,18 @@
 //! The join, connect, idle, flap and leave phases.
+//!
+//! # Phases
+//!
+//! | Phase | Action | Measurement |
+//! |---|---|---|
+//! | join | All nodes register, `--concurrency` at a time. | Throughput and latency |
+//! | connect | All nodes open their map streams. | Time until a node receives its first map and all its peers, and the number of bytes received |
+//! | idle | With `--idle 60s`, the nodes stay connected. | CPU usage, and memory usage per node |
+//! | fanout | One node at a time changes its endpoint or relay, or comes online. | Time until the change reaches each peer, compared with sending the same data over plain TCP |
+//! | flap | One node at a time disconnects for 0.2 s. | Time until the node receives its next map |
+//! | policy | With `--policy fleet`, the tool changes the rules for one site, and then for all sites. | Time until the affected nodes have the new packet filter |
+//! | storm | `--storm CMD` runs a command while all nodes are connected. | Time until writes, streams and updates recover. With a reusable key, also the time to revoke an extra node. |
+//! | restart | `--restart CMD` runs a command while no nodes are connected. | Time until all servers are healthy, and their memory usage |
+//! | leave | All nodes log out. | |
 
 use super::quantiles::Quantiles;
 use super::report::{Connect, Flap, Idle, Join, Leave};

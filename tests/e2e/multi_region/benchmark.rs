@@ -1,4 +1,12 @@
-//! Measures the figures in docs/guides/multi-region.md.
+//! Measures the figures in docs/concepts/performance.md.
+//!
+//! # Method
+//!
+//! Three replicas run on one machine, with a TCP proxy in front of each peer port that delays traffic in both
+//! directions. Reads and writes are REST requests with an API key (listing and creating users), and a registration is a
+//! Noise handshake and a login with an auth key. Client traffic is not delayed. Each figure is the median of 15
+//! requests. Failover is the time from a SIGKILL of the leader until a surviving replica completes a write, measured
+//! nine times.
 
 use super::{start, status};
 use crate::support::distance::Distance;

@@ -1,4 +1,12 @@
 //! Audits operations on the cluster itself.
+//!
+//! # Order
+//!
+//! Operations on replicas, the cluster secret and backups are recorded before they start, and don't start if the entry
+//! cannot be written. Two operations are exceptions because they must work with a full disk or without a quorum:
+//! `cluster transfer-leader` is recorded afterward, and a backup with `--stale` is recorded in the server log instead.
+//! The audit log omits clients' status reports, automatic route approvals and automatic expiries. Anyone with root
+//! access to a replica can tamper with the audit log.
 
 use super::admin_action;
 use crate::Options;

@@ -13,6 +13,24 @@
 //! | `limiter` | rate-limits invalid credentials |
 //! | `request_limits` | limits the rate and concurrency of each principal's requests |
 //! | `key_usage` | records when API keys were last used |
+//!
+//! # Revocation
+//!
+//! The API attaches the caller's credential to each audited command (`src/cluster/write/credential.rs`), and the state
+//! machine checks it when it applies the command. Rules that span commands follow the records that were written
+//! (`run_with_effects`), so a new command cannot skip them.
+//!
+//! A revocation also deletes the sessions that it invalidates, so restoring the role later does not make those sessions
+//! valid again. Uploads, downloads and event streams recheck their credential while they run
+//! (`src/edge/api/auth/lease.rs`). Map streams and relay connections react to changes in their node's access.
+//!
+//! After you revoke a user, API key, OAuth client or session, no replica accepts the credential once the command has
+//! returned. If a replica is unreachable, the command waits 1.25 seconds, after which that replica must consult a
+//! quorum before it accepts any credential. Uploads, backup downloads and event streams that use the credential stop
+//! within half a second. Without a quorum, only the admin socket and the outage sessions created through it work.
+//!
+//! An OAuth token cannot update or delete a client with a scope or tag that the token could not grant. Without the
+//! scope `policy_file`, it also cannot give a node an address that the policy refers to.
 
 mod authenticator;
 mod caller;

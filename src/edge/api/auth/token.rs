@@ -4,6 +4,10 @@
 //! replicas can compute. Every replica can therefore verify it immediately, and tokens need no writes and take up no
 //! space in the replicated state. A token is evaluated against its OAuth client or federated identity on each use, so
 //! it loses whatever scopes and tags the client loses, and deleting the client revokes it.
+//!
+//! # Federated identities
+//!
+//! A federated identity's tokens also contain the version of its trust rules, so changing a rule revokes them.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;

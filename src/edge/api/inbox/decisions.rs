@@ -1,4 +1,13 @@
 //! Rejects nodes, and approves or rejects individual routes.
+//!
+//! # Rejected routes
+//!
+//! Rejected devices, routes and service hosts move to the **Rejected** tab, where you can still approve them. Logging
+//! in again, advertising the route again, a pre-approved key and `autoApprovers` don't undo a rejection. The tab lists
+//! a route or a host only while the node advertises it. `autoApprovers` also skips the node's subnet routes that
+//! overlap a rejected one.
+//!
+//! If a node has more than 1,000 rejected routes, the cluster forgets those that it no longer advertises.
 
 use crate::auth::Permission;
 use crate::nodes::{NodeAnswer, node_id, routes, write};

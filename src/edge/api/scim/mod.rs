@@ -1,4 +1,14 @@
 //! Provisioning through SCIM, and the operations that connect its clients.
+//!
+//! # Matching and compatibility
+//!
+//! Names never link users. If a `userName` is taken or invalid, the new user gets a name such as `scim-42`, and you can
+//! merge the two. A token sees only the users and groups that it provisioned.
+//!
+//! The tests replay the request sequences of Entra ID, Okta, Authentik and Pocket ID, but don't run those providers.
+//! Filters support `eq` and `and`. Bulk requests, sorting, ETags and nested groups are not supported. Members that are
+//! not provisioned users are left out of the group, with a warning in the log. A `password` is discarded, and other
+//! attributes are returned as sent.
 
 pub(crate) mod endpoint;
 mod resources;

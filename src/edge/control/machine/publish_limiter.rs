@@ -1,4 +1,10 @@
 //! Limits how many ACME challenges this replica publishes at once. Each one may start a process or a DNS update.
+//!
+//! # Limits
+//!
+//! Each replica runs at most eight programs or dynamic updates at a time, and at most one for each node. A node can
+//! have three more requests waiting, each for up to a minute, and at most 1,024 nodes can have requests in progress.
+//! Further requests fail with status 429.
 
 use quorumscale_state::NodeId;
 use std::collections::HashMap;

@@ -2,6 +2,17 @@
 //!
 //! The clients of one region end up on different relays when some of them fall back. Each relay therefore opens a link
 //! to every other one, receives the keys that are connected there, and sends it the packets for those keys.
+//!
+//! # Failover
+//!
+//! Each replica's relay has its own region, which lists the other replicas' relays as fallbacks. A client whose relay
+//! refuses connections uses the next one immediately. Relays forward packets to each other over the peer port, so two
+//! clients don't have to choose the same relay. If the link between two relays fails, their packets go through a third.
+//!
+//! A host that loses power or hangs doesn't refuse connections, and clients would wait for it for two minutes. When no
+//! replica has had a response from it for three seconds, the leader removes its relay from the relay map, which makes
+//! clients reconnect. For that map to arrive, a client must not have its control connection on the same host. If a
+//! client keeps using one replica for both, its control connection is therefore moved to another replica.
 
 mod incoming;
 mod outgoing;

@@ -2,6 +2,23 @@
 //!
 //! Pages are plain text, or JSON in Headscale's format if the request accepts `application/json`. The pages that
 //! describe the process use the same paths as in Go programs: `vars`, `gc`, `pprof` and `statsviz`.
+//!
+//! # Pages
+//!
+//! | Page | Contents |
+//! |---|---|
+//! | `overview`, `config`, `policy`, `policy-manager`, `filter`, `ssh`, `nodestore`, `registration-cache`, `routes`, `derp` | As in Headscale, without secrets and login links |
+//! | `batcher` | This replica's client streams |
+//! | `mapresponses?node=ID` | The full network map that the node would receive now |
+//! | `ping?node=ID` | Whether the client responds on its stream. If the client is connected to another replica, the page names that replica. |
+//! | `statsviz` | Live graphs of memory, CPU, clients, write latency and relay traffic. Start here if a replica is slow. |
+//! | `vars`, `varz` | The data behind the graphs as JSON, and the same text as `/metrics`, respectively |
+//! | `pprof/profile?seconds=30` | A CPU profile of 1 to 120 seconds for `go tool pprof`. Only one profile can run at a time. |
+//! | `pprof/cmdline` | The server's command line |
+//! | `gc` | Returns free memory to the operating system |
+//!
+//! The first CPU profile allocates about 170 MiB. `gc` releases about 70 MiB of that memory, and the rest stays
+//! allocated until the next restart. Go's other profiles, such as `heap`, are not available.
 
 mod access;
 mod derp;

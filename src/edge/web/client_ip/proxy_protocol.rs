@@ -2,6 +2,12 @@
 //!
 //! Only the addresses in `trusted_proxies` may use it. The header is detected automatically, because neither TLS nor
 //! HTTP starts with its signature. HTTP proxies and TCP load balancers can therefore share a listener.
+//!
+//! # Listeners
+//!
+//! The PROXY header is optional on connections from `trusted_proxies`, so you can mix both kinds of proxy. It is
+//! accepted on `listen_addr`, `tls_letsencrypt_listen` and `derp.server.listen_addr`, but not on `metrics_listen_addr`.
+//! If an address outside `trusted_proxies` sends the header, the server closes the connection and logs the address.
 
 use super::TrustedProxies;
 use proxy_header::{ParseConfig, ProxyHeader};

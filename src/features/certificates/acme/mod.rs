@@ -4,6 +4,20 @@
 //! replicas serve the same certificate. The order and its failures are stored in the replicated state, so the backoff
 //! (`schedule`) survives leader changes and restarts. The certificate is renewed when the CA recommends it
 //! (`renewal_info`).
+//!
+//! # Design
+//!
+//! The account key, the order, the challenge and the certificate are replicated, with private keys encrypted by the
+//! data key. The leader stores the result of each step before it sends the next request to the CA, so a new leader
+//! continues the same order. Failures and the time of the next attempt are stored too, because CAs rate-limit failed
+//! attempts. The CA's suggested renewal time is not stored, so each new leader fetches it again. Every replica answers
+//! challenges and serves the certificate from its own view. Certificates are stored per CA and host name, so replicas
+//! that are reconfigured one at a time don't replace each other's orders.
+//!
+//! If an order fails, `cluster status` and the leader's log show the CA's error. CAs limit failed attempts, so the
+//! cluster retries after 1, 10 and 100 minutes and then daily, or more often when the certificate is about to expire.
+//! `systemctl reload quorumscale` retries immediately. Until the first certificate is issued, `listen_addr` accepts no
+//! connections, but the admin socket works.
 
 mod certificate_cache;
 mod challenge;

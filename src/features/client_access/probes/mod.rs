@@ -3,6 +3,20 @@
 //! Every replica connects to the others' client ports and relays as a client would (`endpoint`), and reports its
 //! findings in its status (`observer`). The leader combines the reports (`decision`) and writes the result to the
 //! state, from which the virtual IP, the dial plans and the relay map are derived.
+//!
+//! # Results
+//!
+//! Every two seconds, each replica connects to the others' client ports and relays at the addresses that clients use,
+//! including the virtual IP. A replica without `cluster.client_addresses` is probed at its peer address if it listens
+//! on all addresses, and otherwise only its relay is probed. Probes don't verify certificates.
+//!
+//! | Result | Response |
+//! |---|---|
+//! | A client port fails three consecutive probes from every other replica | The replica loses the virtual IP and is left out of the addresses that clients dial. The status is `DEGRADED`. |
+//! | A relay fails in the same way | The relay is removed from the relay map. The status is `DEGRADED`. |
+//! | A replica accepts connections but responds late | It is probably busy, so it is withdrawn only after 15 probes. |
+//! | Two consecutive probes from any replica succeed | The client port or relay is restored. |
+//! | Every replica fails its probes, as behind NAT without hairpinning | The status shows a warning, and nothing is withdrawn. |
 
 mod decision;
 pub(crate) mod endpoint;

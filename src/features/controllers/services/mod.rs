@@ -1,4 +1,12 @@
 //! The background tasks of Tailscale Services.
+//!
+//! # Design
+//!
+//! A node's `Hostinfo` contains only a hash of the services that it advertises. When that hash differs from the stored
+//! one, the replica that has the node's stream requests the list from the node and writes it to the state
+//! (`src/features/controllers/services/collector.rs`). The leader applies `autoApprovers.services`
+//! (`src/features/controllers/services/approver.rs`). Hosts are probed like subnet routers, and the command that
+//! changes a host's health also moves its clients, so a host fails over as quickly as a router does.
 
 mod approver;
 mod collector;

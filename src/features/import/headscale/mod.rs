@@ -7,6 +7,22 @@
 //! | `row.rs` | parses column values |
 //! | `users.rs`, `keys.rs`, `nodes.rs` | convert rows to records |
 //! | `files.rs` | the Noise key and the policy |
+//!
+//! # Imported data
+//!
+//! | Data | Details |
+//! |---|---|
+//! | Users | IDs, names, email addresses and OpenID Connect identities |
+//! | Nodes | IDs, keys, names, addresses, expiry, tags, routes and route approvals |
+//! | Auth keys, API keys and OAuth clients | Existing secrets stay valid, and are rehashed on first use. API keys from 0.30 keep their IDs. |
+//! | Policy | The active policy, which is first validated against the imported users and nodes |
+//! | Noise private key | Clients recognize the cluster as the same server. Relay keys are not imported. |
+//! | Settings | `prefixes`, `dns.base_domain`, `node.expiry` and `node.ephemeral.inactivity_timeout` |
+//!
+//! The import skips deleted users and nodes, keys without an owner, and OAuth access tokens. It renames nodes whose
+//! names are not valid in DNS. The import lists everything that it will skip or rename before it makes any changes. A
+//! conflict, such as two nodes with the same address, stops the import, and the error names the Headscale command that
+//! resolves the conflict.
 
 mod database;
 mod files;

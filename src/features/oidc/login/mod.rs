@@ -1,4 +1,36 @@
 //! The steps of a login.
+//!
+//! # Design and checks
+//!
+//! Nothing is written to the state while a user is logging in at the identity provider. The login's ID and deadline are
+//! encrypted in the `state` parameter. The nonce, PKCE verifier and cookie are derived from the data key and the random
+//! value that was used to encrypt the parameter, so any replica can handle the callback. The callback writes the user
+//! (`PutProviderUser`, keyed by issuer and subject). When the user confirms the login, the replica writes
+//! `ApproveLogin`. The node waits for that command on whichever replica it is connected to. Token signatures are
+//! verified with `ring`, which TLS already needs; the JWT crates either leave keys and cryptography to the caller or
+//! add a second cryptography library.
+//!
+//! Any replica can handle any step of a login. The login's context is carried in the `state` parameter, encrypted with
+//! a key derived from the cluster secret. If provider discovery fails, a replica retries at least every ten seconds and
+//! shows instructions for manual registration in the meantime. Registered nodes keep working while the provider is
+//! down.
+//!
+//! The server checks the following:
+//!
+//! - **State.** The `state` parameter must have been issued by this cluster, to this browser, within the last 15
+//!   minutes (`tuning.register_cache_expiration`), and can be used only once. Each attempt has its own cookie, so
+//!   several tabs can log in at the same time. An `iss` parameter (RFC 9207) must match the issuer.
+//! - **Signature.** The token must be signed with one of the provider's keys, using an algorithm that the provider
+//!   advertises: RS256/384/512, PS256/384/512, ES256/384 or EdDSA. `none` and shared secrets are never accepted. An
+//!   unknown key triggers a key reload, at most every ten seconds.
+//! - **Claims.** The issuer, audience, expiry and nonce must be valid, and UserInfo is used only if its subject
+//!   matches. If UserInfo is temporarily unavailable, or if the token has no email address and the server cannot fetch
+//!   UserInfo, the login fails and can be retried.
+//! - **Confirmation.** The user sees the node's details and confirms on a page that is protected against cross-site
+//!   requests. Following someone else's login link is therefore not enough to register that person's node.
+//! - **Sizes.** A subject can be up to 255 bytes. A user name or email address over 254 bytes, or a picture URL over
+//!   2,048 bytes, is dropped, and a display name is truncated to 254 characters. The server logs each value that it
+//!   drops or truncates. During a login, each provider response must arrive within 10 seconds and fit in 1 MiB.
 
 mod reload;
 mod test_login;

@@ -2,6 +2,16 @@
 //!
 //! All replicas share one signing key, which is encrypted in the state and created on first use. Nodes request tokens
 //! in `control/machine/id_token.rs`, and admins replace the key in `api/keys/id_tokens.rs`.
+//!
+//! # Issuer and signing key
+//!
+//! The issuer URL is the same on all replicas. It is the `server_url` setting if the cluster stores that setting.
+//! Otherwise, it is the `server_url` of the replica that created the signing key, and it changes only when you rotate
+//! the key. Before you configure a service, store a `server_url` that reaches any healthy replica.
+//!
+//! The cluster creates its signing key on first use. The key is encrypted in the replicated state and included in
+//! backups. It uses RS256, which is the only algorithm that Microsoft Entra ID supports. A replica whose CPU lacks
+//! modern cryptographic instructions creates an ES256 key instead; to get an RS256 key, rotate it on another replica.
 
 mod well_known;
 

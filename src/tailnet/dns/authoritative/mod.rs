@@ -3,6 +3,17 @@
 //! Each replica answers from its own copy of the state, so one replica is enough. The zone has SOA, NS and CAA records,
 //! the TXT records of the challenges, and the records that administrators made public.
 //! A node's name is public only if the node uses Funnel, and then resolves to the ingresses.
+//!
+//! # Protection
+//!
+//! - The server is authoritative only for `dns.base_domain`, and never performs recursive lookups. Each source network
+//!   is limited to 600 UDP responses per minute. Above that limit, every second query gets a truncated response that is
+//!   no larger than the query, so the port cannot be used for amplification attacks.
+//! - A node with access can publish ACME challenges only for its own name: up to 8 at a time, each for an hour.
+//! - A node cannot get a certificate for the name of a DNS record, or for a name that other software trusts, such as
+//!   `wpad`.
+//! - The zone is not signed, so an attacker between a CA and the replicas could get a certificate for a node's name.
+//!   Let's Encrypt validates from several networks, and the default CAA record allows no other CA.
 
 mod answer;
 mod serve;

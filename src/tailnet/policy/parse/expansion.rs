@@ -2,6 +2,18 @@
 //!
 //! A short policy can describe very large packet filters, because a filter lists every address of an ipset with every
 //! port. Parsing shares such lists, and counts the entries that compiling and rendering them would create.
+//!
+//! # Entries
+//!
+//! | Element | Entries |
+//! |---|---|
+//! | Destination | 1 for each protocol, 1 for each port or port range, and 2 for each protocol and `via` tag |
+//! | Source | 2, or 8 with a posture. Rules with the same `src` and postures count once |
+//! | ipset in a rule | As above, for each of its prefixes. Duplicates in the same list are not counted |
+//! | ipset definition | 1 for each range, and 8 for each prefix if a rule uses the ipset |
+//! | Posture | 1 for each value that it compares, in each rule that uses it |
+//! | `app` in a grant | 2 for each destination, and 1 more for each 64 bytes of capabilities |
+//! | Test | 1 for each assertion; in `sshTests`, 1 more for each assertion and destination |
 
 use super::super::alias::Alias;
 use super::super::ipset::IpSet;

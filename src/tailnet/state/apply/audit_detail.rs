@@ -1,4 +1,10 @@
 //! Compares the records before and after a command. The results are stored, so existing fields must keep their form.
+//!
+//! # Size
+//!
+//! The log keeps 16 MiB of `changes` and of text beyond 200 characters. Above that size, the oldest entries of the
+//! actor who uses the most space are shortened. The text of entries by members and nodes is always limited to 200
+//! characters.
 
 use super::super::audit_detail::AuditDetail;
 use super::super::table::{

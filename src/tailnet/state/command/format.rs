@@ -2,6 +2,22 @@
 //!
 //! The matches in this file have no wildcard arms, so a new variant of [`Command`], or of any enum listed here, does
 //! not compile until it is assigned a format.
+//!
+//! # History
+//!
+//! | Format | Release | Commands and fields |
+//! |---|---|---|
+//! | 1 | 0.1.0 | All commands that are not listed below |
+//! | 2 | 0.1.0 | `SetStanding`, `PutPolicy`, `StartSshCheck`, `DecideSshCheck` |
+//! | 3 | 0.1.0 | `UseApiKeys`, `Note`, `AdoptKey`; the actor of a write; roles of API keys |
+//! | 4 | 0.1.0 | `StartBoundedLogin`, `PutProviderUser`; `ApproveLogin` with an expiry from the identity provider |
+//! | 5 | 0.1.0 | `Import`, `AdvanceCertificate` |
+//! | 6 | 0.1.0 | `Probed` |
+//! | 7 | 0.1.0 | `CreateOauthClient`, `DeleteOauthClient`, `RevokePreAuthKey`; creators and descriptions of keys; `Import` and `AdoptKey` with any of these; registrations that renew an expiry; clients that request an ephemeral node |
+//! | 8 | 0.2.0 | `AdvanceInvitation`, `StartConsoleSession`, `EndConsoleSession`, `PutAcmeChallenge`; registrations that apply all of their key's options; tags with characters other than lowercase letters, digits and dashes; `PutProviderUser` with a name that a local user has; `Import` with SHA-256 hashes |
+//! | 9 | 0.2.0 | `EditDns`, `SetNodeApproval`, `SetNodeAddresses`, `ReserveAddresses`, `ReleaseAddresses`, `PutWireguardPeers`, `SetUserAccess`; pre-approved keys; `ReplicaUp` with device approval |
+//! | 10 | 0.3.0 | `SetUserDisabled`, `DeleteUserWithNodes`, `EnableNodeExpiry`, `ResetNodeName`, `SetNodeOwner`, `RejectNode`, `DecideRoutes`; the use count of new reusable auth keys; the issuer of a console session; API keys of a user or with the network admin role; `EditDns` with the names of configured records, and one row for each DNS record; grace periods of refresh tokens; the stricter access rules; retries of a login with a single-use key; `EditSettings`, `ReportFileSettings`, `EditClientAccess`, `EditFunnel`, `EditWebhooks`, `EditLogStream`, `RecordEvents`, `EditServices`, `EditPostureAttributes`, `RecordClientUpdate`; `UpdateOauthClient`, `EditFederatedIdentity`, `PutIdTokenKey`; `AssignReplicaId`; `EditLock`, and lock keys and signatures in registrations |
+//! | 11 | 0.4.0 | `CorrectClock`, `SetWithdrawal`, `ReportConditions`, `FlagDuplicate`, `RecordLoginUrl`, `PermitTakeover`, `ReportProviders`, `AsCaller`, `WithOwnedTags`, `RecordPublicAddresses`, `Edit`; the trash; implied exit routes; audit details; the rules for key owners, removed tags, former names and webhook queues; the rules for logins on tagged machines; subscriptions to alerts; records of clock jumps and former URLs; the delays that webhook receivers request; the rule that a transfer clears posture attributes |
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 
 use super::{ClientReport, Command, Expiry};

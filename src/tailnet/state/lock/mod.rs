@@ -5,6 +5,17 @@
 //!
 //! Initialization takes several commands, so that no single one grows with the tailnet. Signatures are stored and sent
 //! to peers in batches, where they have no effect until [`LockEdit::FinishInit`] stores the log.
+//!
+//! # Design
+//!
+//! Key IDs are public keys, so signatures can be verified without any state. The replica that receives a request does
+//! so before it writes (`src/edge/control/machine/tka`). The state machine then checks the rest on every replica: the
+//! admin's consent, each entry's parent, and whether the signers are trusted (`src/tailnet/state/lock/check.rs`). The
+//! log is a tree that keeps its losing branches, and `src/protocols/tka` selects the active chain with the same rules
+//! as the client.
+//!
+//! Signatures have their own table, so endpoint updates don't rewrite them. They are indexed by signer, so counting the
+//! locked-out nodes needs no scan.
 
 mod check;
 mod edit;

@@ -7,6 +7,12 @@
 //! fails, only its slots are reassigned. When a host joins, the existing tables stay as they are, and a new table is
 //! added for the clients that come online from then on. Each table and its clients form a *cohort*. The only state per
 //! client is the log index at which it came online, which survives a move to another replica.
+//!
+//! # The number of tables
+//!
+//! A table is dropped when its clients have gone offline or when it equals the previous table. A service has at most 16
+//! tables. At that limit, a host that joins only receives the clients of hosts that fail, until an admin rebalances the
+//! service, which replaces all tables with one.
 
 use super::{HostHealth, Service, ServiceName};
 use crate::addresses::mix;

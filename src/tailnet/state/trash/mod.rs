@@ -2,6 +2,14 @@
 //!
 //! A deletion removes the records as it always has, so nothing else has to know about the trash. `retention` keeps
 //! copies of them, and `edit` restores or purges those.
+//!
+//! # Rules
+//!
+//! A user is restored with the nodes that were deleted with them. Nodes that one caller deletes less than two seconds
+//! apart, as a script does, form one deletion. To restore all of them, pass its number to `trash restore`.
+//!
+//! The settings `trash.retention` and `trash.max_size_mib` limit the trash. When it is full, the caller who has deleted
+//! the most loses their oldest items.
 
 mod edit;
 mod retention;

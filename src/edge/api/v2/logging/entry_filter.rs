@@ -1,4 +1,12 @@
 //! The query of `GET /tailnet/{tailnet}/logging/configuration`.
+//!
+//! # Parameters
+//!
+//! | Parameter | Matches |
+//! |---|---|
+//! | `actor` | The actor's `id`, or `~` followed by part of its name |
+//! | `target` | Part of the target's `id` or `name` |
+//! | `event` | The target's type, the action and the property, such as `USER.CREATE` or `NODE.UPDATE.ACL_TAGS` |
 
 use crate::openapi::{Describe, Draft};
 use crate::rest::problem::ApiError;

@@ -1,4 +1,25 @@
 //! Reads the server lists that Mullvad and gluetun publish. Unknown fields are ignored, because both add fields often.
+//!
+//! # Sources and defaults
+//!
+//! | Source | Files |
+//! |---|---|
+//! | Mullvad | The responses of `https://api.mullvad.net` at `/app/v1/relays`, `/www/relays/all`, and `/public/relays/wireguard/v1` and `v2` |
+//! | gluetun | The server list for one provider, such as `mullvad.json`, or the `servers.json` of older releases with `--provider` |
+//!
+//! - `--country` takes a name or a two-letter code, and `--city` takes a name or Mullvad's city code. To select several
+//!   locations, repeat a flag or separate its values with commas. Case and accents don't matter, and a value that
+//!   matches no server is an error.
+//! - Each server becomes a jailed exit node whose name is the server's host name. If you pass a `NAME` argument, it is
+//!   added as a prefix.
+//! - Mullvad's servers get `--dns 10.64.0.1`. For other providers, set the flag yourself.
+//! - The port is 51820, except for AirVPN (1637), IVPN (58237) and Windscribe (1194). Use `--port` to choose a
+//!   different port.
+//! - Inactive servers are skipped. WireGuard identifies a peer by its key, so if several servers share a key, only one
+//!   of them is added. AirVPN and FastestVPN each use one key for all of their servers, so use `--country` or `--city`
+//!   to choose a server.
+//! - Importing a newer list with `--replace` updates the existing peers, but doesn't delete peers that are no longer in
+//!   the list.
 
 use super::countries;
 use crate::rest::error_text::is_wireguard_key;

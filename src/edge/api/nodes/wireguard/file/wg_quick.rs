@@ -1,5 +1,18 @@
 //! Reads the file that a client of the peer would pass to wg-quick: `[Interface]` describes our side, and each
 //! `[Peer]` becomes a node.
+//!
+//! # Fields
+//!
+//! | In the file | Result |
+//! |---|---|
+//! | `[Peer]` | Becomes one node, named after the `NAME` argument or the file. If the file has several sections, each node's name ends with the section's number. A section without an `Endpoint` is skipped. |
+//! | `Endpoint` | Sets `--endpoint`. If the value is a host name, the CLI resolves it once. In the console, you must replace the host name with an IP address. |
+//! | `AllowedIPs` | Sets `--routes`. A list that covers most of the internet, such as `0.0.0.0/1, 128.0.0.0/1` or the one from "Exclude private IPs", makes the peer an exit node. |
+//! | `Address` | Sets `--masquerade-address` to the first address of each IP family. |
+//! | `DNS` | Sets `--dns` if the peer is an exit node. Search domains are not used. |
+//! | `PrivateKey` | Not used. Register the clients' keys instead. |
+//! | `PresharedKey` | Not supported. Tailscale clients cannot connect to a peer that requires them to use a preshared key. |
+//! | `MTU`, `PostUp` and the other wg-quick settings | Not used. The command lists them in a note. |
 
 use super::{FilePeer, PeerFile, REGISTER_KEYS};
 use crate::nodes::wireguard::description::MAX_ADDRESSES;

@@ -15,7 +15,7 @@ import { getOptional } from "./optional.js";
 /** @typedef {import("../../types").App} App */
 /** @typedef {import("./types").AccessRequests} AccessRequests */
 
-const MANUAL = "guides/groups-and-roles#access-requests";
+const MANUAL = "guides/accounts#access-requests";
 const RELOAD_INTERVAL = 1000;
 const DURATIONS = Object.entries({
   "15 minutes": 900,

@@ -35,7 +35,7 @@ export default async function add(app) {
     pageHeader({
       title: "Add a machine",
       description: "Connect a computer, server or phone with the Tailscale client.",
-      manual: "guides/clients#connect-a-client",
+      manual: "guides/adding-nodes#connect-a-client",
     }),
     h(
       "div",
@@ -47,7 +47,7 @@ export default async function add(app) {
       card({
         title: "Plain WireGuard",
         description: "Connect a router or a VPN provider that doesn't run Tailscale.",
-        manual: "guides/wireguard",
+        manual: "guides/routing#wireguard-peers",
         actions: [
           writeButton("Add a WireGuard peer", addPeer, { icon: "plus" }),
           writeButton("Add peers from a file", addPeersFromFile, { icon: "upload" }),
@@ -76,7 +76,7 @@ function authKeyOption(app, onChange) {
     "div",
     { class: "add-key" },
     h("h3", {}, "Auth key"),
-    help("Add a server without logging in.", "guides/keys"),
+    help("Add a server without logging in.", "guides/adding-nodes#use-an-auth-key"),
     h("div", { class: "actions" }, create, remove),
   );
   return { element, current: () => key };

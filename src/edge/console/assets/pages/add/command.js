@@ -29,7 +29,7 @@ export const OPTIONS = [
     label: "Exit node",
     type: "switch",
     hint: "Offer to route other machines' internet traffic.",
-    manual: "guides/clients#exit-nodes",
+    manual: "guides/routing#exit-nodes",
     when: hasCommand,
   },
   {
@@ -37,7 +37,7 @@ export const OPTIONS = [
     label: "Tailscale SSH",
     type: "switch",
     hint: "Accept the SSH connections that the policy allows.",
-    manual: "guides/policy#syntax",
+    manual: "reference/policy#syntax",
     when: isLinux,
   },
   // The other systems accept routes by default.
@@ -46,14 +46,14 @@ export const OPTIONS = [
     label: "Use subnet routes",
     type: "switch",
     hint: "Reach the networks behind subnet routers.",
-    manual: "guides/clients#subnet-routers",
+    manual: "guides/routing#subnet-routers",
     when: isLinux,
   },
   {
     name: "subnets",
     label: "Advertise subnet routes",
     hint: "Share local networks, such as 192.168.1.0/24.",
-    manual: "guides/clients#subnet-routers",
+    manual: "guides/routing#subnet-routers",
     when: hasCommand,
   },
 ];

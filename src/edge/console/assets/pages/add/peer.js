@@ -52,7 +52,7 @@ export async function addPeer() {
       label: "Exit node",
       type: "switch",
       hint: "Machines can send their internet traffic through the peer.",
-      manual: "guides/wireguard#use-a-vpn-provider-as-an-exit-node",
+      manual: "guides/routing#use-a-vpn-provider-as-an-exit-node",
     },
     { ...DNS, when },
     { name: "countryCode", label: "Country code", hint: "Two letters, such as SE.", when },

@@ -26,7 +26,7 @@ export async function addPeersFromFile() {
       label: "File",
       type: "file",
       hint: "A wg-quick file, or a server list of Mullvad or gluetun. Private keys never leave your browser.",
-      manual: "guides/wireguard#add-peers-from-a-file",
+      manual: "guides/routing#add-peers-from-a-file",
       required: true,
     },
     { name: "name", label: "Name", hint: "Defaults to the file's name. For a server list, this is a prefix." },

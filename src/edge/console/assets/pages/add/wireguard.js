@@ -21,7 +21,7 @@ export async function peerConfig(id) {
   const description =
     "Add these clients to the peer's configuration, or register their public keys with the VPN provider, without a preshared key. A client's key changes each time it logs in.";
   return card(
-    { title: "WireGuard configuration", description, manual: "guides/wireguard" },
+    { title: "WireGuard configuration", description, manual: "guides/routing#wireguard-peers" },
     h("p", {}, "The peer's public key is ", copyValue(publicKey, "Copy the public key")),
     copyable(config),
   );

@@ -88,7 +88,7 @@ async function requestCard(app, { authId, kind, name, destination, tags }, detai
   });
   const title = isLogin ? `Add ${name || "this machine"} to the tailnet?` : `Allow SSH from ${name} to ${destination}?`;
   const description = "Approve only a request that you started or expect.";
-  return card({ title, description, manual: "guides/approvals#approve-a-login-from-its-link" }, details, controls);
+  return card({ title, description, manual: "guides/approvals" }, details, controls);
 }
 
 /**

@@ -27,7 +27,7 @@ export async function logStream(app) {
     icon: "upload",
     title: "Log streaming is off",
     text: "Old entries are evicted from the log. To keep them, stream the log to a collector or to S3.",
-    manual: "guides/log-streaming",
+    manual: "guides/audit-log#stream-the-log",
     actions: app.canWrite && writeButton("Start streaming", edit, { class: "main" }),
   });
   const actions = app.canWrite && [
@@ -35,7 +35,10 @@ export async function logStream(app) {
     writeButton("Stop streaming", () => stopStream().then(load), { class: "danger" }),
   ];
   const description = "New entries are sent to this destination.";
-  const active = card({ title: "Log stream", description, manual: "guides/log-streaming", actions }, details);
+  const active = card(
+    { title: "Log stream", description, manual: "guides/audit-log#stream-the-log", actions },
+    details,
+  );
   async function load() {
     const stream = await fetchStream();
     config = stream?.config;

@@ -96,7 +96,7 @@ async function allEvents(app) {
   const header = pageHeader({
     title: "Cluster events",
     description: "Elections, outages, membership changes and failed backups.",
-    manual: "guides/outages#cluster-events",
+    manual: "guides/monitoring#cluster-events",
     back: { label: "Cluster", href: "#/cluster" },
   });
   return h("div", {}, header, container);

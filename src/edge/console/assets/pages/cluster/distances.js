@@ -15,7 +15,7 @@ const MAX_DRAWN = 5;
 const HEADING = {
   title: "Round trips",
   description: "The network latency between replicas.",
-  manual: "guides/multi-region#check-the-round-trips",
+  manual: "guides/running#span-several-regions",
 };
 
 /** @param {import("../../types").ClusterStatus} status */

@@ -29,7 +29,7 @@ function podSteps() {
       "p",
       {},
       "Run this in a surviving pod. The other pods then join it. ",
-      manualLink("guides/stateful-set#a-majority-of-the-volumes-is-lost"),
+      manualLink("guides/kubernetes#a-majority-of-the-volumes-is-lost"),
     ),
     copyable("quorumscale cluster recover"),
   ];
@@ -53,9 +53,9 @@ function serviceSteps() {
       "p",
       { class: "soft" },
       "These commands are for the systemd service. The manual covers ",
-      manualLink("guides/operations#the-quorum-is-lost", "other installations"),
+      manualLink("guides/outages#recover-from-a-survivor", "other installations"),
       " and ",
-      manualLink("guides/stateful-set#a-majority-of-the-volumes-is-lost", "Kubernetes"),
+      manualLink("guides/kubernetes#a-majority-of-the-volumes-is-lost", "Kubernetes"),
       ".",
     ),
   ];

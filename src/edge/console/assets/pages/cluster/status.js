@@ -117,7 +117,7 @@ export function unknownStatus() {
     {
       title: "The status of the cluster is unknown",
       description: "It could not be loaded from the server. This page retries automatically.",
-      manual: "guides/outages#inspect-the-outage",
+      manual: "guides/outages#the-quorum-is-lost",
     },
     h("p", {}, "To check it from the command line, run this on any replica that is up. In a container, omit sudo."),
     copyable("sudo quorumscale cluster status"),

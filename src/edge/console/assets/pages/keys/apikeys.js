@@ -38,7 +38,7 @@ export function apiKeys(app) {
       {
         title: "API keys",
         description: "Authenticate scripts and remote use of the command line.",
-        manual: "guides/keys#api-keys",
+        manual: "guides/adding-nodes#api-keys",
         actions: app.canWrite && createButton("Create an API key", () => create(reload)),
       },
       sortableTable(
@@ -82,7 +82,7 @@ async function create(reload) {
       label: "Role",
       options: ROLES,
       hint: "An auditor can only read. A network admin can also change the policy, DNS, routes and addresses.",
-      manual: "guides/keys#api-keys",
+      manual: "guides/adding-nodes#api-keys",
     },
     lifetimeField(90),
   ];

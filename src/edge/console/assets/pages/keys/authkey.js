@@ -30,21 +30,21 @@ const SWITCHES = [
     label: "Reusable",
     type: "switch",
     hint: "The key can add more than one machine.",
-    manual: "guides/keys#auth-keys",
+    manual: "guides/adding-nodes#use-an-auth-key",
   },
   {
     name: "ephemeral",
     label: "Ephemeral",
     type: "switch",
     hint: "Machines are deleted after they go offline.",
-    manual: "guides/keys#auth-keys",
+    manual: "guides/adding-nodes#use-an-auth-key",
   },
   {
     name: "preapproved",
     label: "Pre-approved",
     type: "switch",
     hint: "Machines skip device approval.",
-    manual: "guides/device-approval",
+    manual: "guides/approvals#device-approval",
   },
 ];
 

@@ -128,7 +128,7 @@ function heading(app, reload) {
     description: app.isMember
       ? "Anyone with one of these keys can add a machine as you."
       : "Add machines without an interactive login.",
-    manual: "guides/keys#auth-keys",
+    manual: "guides/adding-nodes#use-an-auth-key",
     actions: (app.canWrite || app.isMember) && createButton("Create an auth key", create),
   };
 }

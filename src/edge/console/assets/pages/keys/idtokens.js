@@ -28,7 +28,7 @@ export function idTokens(app) {
       {
         title: "ID tokens",
         description: "Machines use ID tokens to prove their identity to services such as Vault.",
-        manual: "guides/id-tokens",
+        manual: "guides/ci#id-tokens",
         actions: app.canWrite && key && writeButton("Rotate the signing key", rotate.action, { icon: rotate.icon }),
       },
       card({}, facts),

@@ -27,7 +27,7 @@ export function oauthClients(app) {
       {
         title: "OAuth clients",
         description: "Issue short-lived tokens to tools such as Terraform and the Kubernetes operator.",
-        manual: "guides/keys#oauth-clients-and-federated-identities",
+        manual: "guides/ci#oauth-clients",
         actions: app.canWrite && createButton("Create an OAuth client", () => create(reload)),
       },
       sortableTable(

@@ -28,7 +28,7 @@ export function sessions(app) {
       {
         title: "Console sessions",
         description: "Signed-in browsers and unused sign-in links.",
-        manual: "guides/keys#console-sessions",
+        manual: "guides/console#sign-in",
       },
       sortableTable(["User", "Role", "Created", "Expires", ""], rows, "No active sessions."),
     );

@@ -96,6 +96,6 @@ export async function tagsField(hint) {
     type: "tags",
     options,
     hint: options.length ? hint : noTags,
-    manual: "guides/keys#tags",
+    manual: "guides/adding-nodes#use-an-auth-key",
   };
 }

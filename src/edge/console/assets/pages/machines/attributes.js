@@ -51,7 +51,7 @@ export function postureAttributes({ app, refresh }, node, attributes) {
     {
       title: "Posture attributes",
       description: "Access rules can require these values.",
-      manual: "guides/posture-attributes",
+      manual: "guides/policy#grant-temporary-access",
       actions: app.canWrite && writeButton("Add attribute", () => edit(node, null, refresh), { icon: "plus" }),
     },
     table(["Attribute", "Value", "Expires", "Set by", "Comment", ""], rows, "This machine has no posture attributes."),

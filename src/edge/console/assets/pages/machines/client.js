@@ -35,7 +35,7 @@ export function healthSection(id) {
   const heading = {
     title: "Health",
     description: "The warnings that the machine's client reports.",
-    manual: "guides/client-updates",
+    manual: "guides/machines#update-clients",
     actions: button("Check again", load, { icon: "refresh" }),
   };
   return { element: section(heading, content), load };
@@ -71,7 +71,7 @@ export function updateClient(machine) {
     label: "Close Tailscale SSH sessions",
     type: "switch",
     hint: "Otherwise, the update does not start while a session is open.",
-    manual: "guides/client-updates",
+    manual: "guides/machines#update-clients",
   };
   const start = async ({ force = "" }) => {
     await post(machine, "client_update", { force: force === "true" });

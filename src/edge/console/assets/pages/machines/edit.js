@@ -88,7 +88,7 @@ export function editAddresses(machine) {
       label: "IPv6",
       value: machine.ipAddresses.find((address) => address.includes(":")),
       hint: "Existing connections to an old address will break.",
-      manual: "guides/addresses",
+      manual: "guides/machines#addresses",
     },
   ];
   return form(`Edit addresses for ${machine.givenName}`, fields, "Save", async (values) => {

@@ -184,7 +184,7 @@ const noMatches = () =>
     icon: "search",
     title: "No matching machines",
     text: "Try fewer words, or clear the filters.",
-    manual: "guides/machines#find-machines",
+    manual: "guides/machines#find-nodes",
   });
 
 const noMachines = () =>

@@ -38,7 +38,7 @@ export function routeSection(context) {
         title: "Routes",
         description:
           "Other machines can use an approved route if the policy grants them access to the subnet, or to autogroup:internet for an exit node.",
-        manual: "guides/clients",
+        manual: "guides/routing",
         actions,
       },
       table(["Route", "Status", ""], rows, "This machine does not advertise any routes."),

@@ -28,7 +28,7 @@ export function addresses({ settings }, reservations, editor) {
     {
       title: "Reserved addresses",
       description: `New machines get unreserved addresses from ${ranges.join(" and ")}.`,
-      manual: "guides/addresses#reserve-addresses",
+      manual: "guides/machines#reserve-addresses",
       actions:
         editor.canWrite && writeButton("Reserve addresses", () => reserve().then(editor.reload), { icon: "plus" }),
     },

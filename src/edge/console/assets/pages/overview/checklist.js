@@ -41,7 +41,7 @@ export function checklist(app, status, refresh) {
     {
       title: "Set up your cluster",
       description: `${done} of ${all.length} steps done.`,
-      manual: "guides/monitoring#setup-checklist",
+      manual: "guides/console#setup-checklist",
       actions: button("Dismiss", dismiss, { class: "ghost small", "aria-label": "Dismiss the checklist" }),
     },
     h("ol", { class: "checklist" }, items),

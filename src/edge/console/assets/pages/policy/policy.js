@@ -25,7 +25,7 @@ export default async function policy(app) {
     pageHeader({
       title: "Access policy",
       description: "Control which users and machines can connect to each other.",
-      manual: "guides/policy-editor",
+      manual: "guides/policy#set-the-policy",
       actions,
     }),
     warning,

@@ -93,7 +93,7 @@ async function formFields(service) {
       options: await definedTags(),
       value: service?.tags.join(","),
       hint: "Tags select the service in grants and autoApprovers.",
-      manual: "guides/policy-services",
+      manual: "guides/services#grant-access",
     },
     { name: "displayName", label: "Display name", value: service?.displayName, placeholder: "Optional" },
     { name: "comment", label: "Comment", value: service?.comment, placeholder: "Optional" },

@@ -64,35 +64,35 @@ export const LABELS = {
   },
   "dns.authoritative.automatic": {
     label: "Serve the base domain",
-    manual: "guides/certificates#set-it-up",
+    manual: "guides/dns#https-certificates",
     help: "Runs a public name server on port 53 of each replica.",
   },
   "dns.authoritative.name_servers": {
     label: "Authoritative name servers",
-    manual: "guides/certificates#set-it-up",
+    manual: "guides/dns#https-certificates",
     help: "The names in the base domain's NS records.",
   },
   "dns.authoritative.certificate_authorities": {
     label: "Certificate authorities",
-    manual: "guides/certificates#set-it-up",
+    manual: "guides/dns#https-certificates",
     help: "The CAs that may issue certificates. Empty allows all.",
   },
   "dns.rfc2136.server": {
     label: "Dynamic update server",
-    manual: "guides/certificates#use-other-name-servers",
+    manual: "guides/dns#use-other-name-servers",
     help: "The primary name server of a domain hosted elsewhere.",
   },
-  "dns.rfc2136.zone": { label: "Zone", manual: "guides/certificates#use-other-name-servers" },
+  "dns.rfc2136.zone": { label: "Zone", manual: "guides/dns#use-other-name-servers" },
   "dns.rfc2136.key_name": {
     label: "TSIG key name",
-    manual: "guides/certificates#use-other-name-servers",
+    manual: "guides/dns#use-other-name-servers",
     help: "The name of the key that signs updates.",
   },
-  "dns.rfc2136.secret": { label: "TSIG secret", manual: "guides/certificates#use-other-name-servers" },
-  "dns.rfc2136.algorithm": { label: "TSIG algorithm", manual: "guides/certificates#use-other-name-servers" },
+  "dns.rfc2136.secret": { label: "TSIG secret", manual: "guides/dns#use-other-name-servers" },
+  "dns.rfc2136.algorithm": { label: "TSIG algorithm", manual: "guides/dns#use-other-name-servers" },
   "dns.rfc2136.propagation_delay": {
     label: "Propagation delay",
-    manual: "guides/certificates#use-other-name-servers",
+    manual: "guides/dns#use-other-name-servers",
     help: "How long secondary servers need to get a change.",
   },
   "funnel.addresses": {
@@ -103,12 +103,12 @@ export const LABELS = {
   },
   "devices.approval": {
     label: "Device approval",
-    manual: "guides/device-approval",
+    manual: "guides/approvals#device-approval",
     help: "Requires an admin to approve each new machine.",
   },
   "node.expiry": {
     label: "Key expiry",
-    manual: "guides/clients#expire-or-delete-a-node",
+    manual: "guides/machines#expire-or-delete-a-node",
     help: "How long a login is valid. 0 disables key expiry.",
   },
   "node.ephemeral.inactivity_timeout": {
@@ -118,15 +118,15 @@ export const LABELS = {
   },
   "devices.messages": {
     label: "Client messages",
-    manual: "guides/client-messages",
+    manual: "guides/machines#messages-in-the-client",
     help: "Shows warnings about approval, access, routes and key expiry in clients.",
   },
   "devices.latest_version": {
     label: "Latest client version",
-    manual: "guides/client-messages",
+    manual: "guides/machines#messages-in-the-client",
     help: "Older clients report that an update is available.",
   },
-  "auto_update.enabled": { label: "Auto-update", manual: "guides/client-updates#allow-updates" },
+  "auto_update.enabled": { label: "Auto-update", manual: "guides/machines#update-clients" },
   "taildrop.enabled": {
     label: "Taildrop",
     manual: "reference/configuration#nodes",
@@ -144,23 +144,23 @@ export const LABELS = {
   },
   "prefixes.v4": {
     label: "IPv4 range",
-    manual: "guides/addresses",
+    manual: "guides/machines#addresses",
     help: "For new machines. Existing ones keep their addresses.",
   },
   "prefixes.v6": {
     label: "IPv6 range",
-    manual: "guides/addresses",
+    manual: "guides/machines#addresses",
     help: "For new machines. Existing ones keep their addresses.",
   },
-  "prefixes.allocation": { label: "Address allocation", manual: "guides/addresses" },
+  "prefixes.allocation": { label: "Address allocation", manual: "guides/machines#addresses" },
   "node.routes.ha.probe_interval": {
     label: "Subnet router probe interval",
-    manual: "guides/clients#subnet-routers",
+    manual: "guides/routing#subnet-routers",
     help: "How often routers are checked. 0 disables probes.",
   },
   "node.routes.ha.probe_timeout": {
     label: "Subnet router probe timeout",
-    manual: "guides/clients#subnet-routers",
+    manual: "guides/routing#subnet-routers",
     help: "How long a router has to respond before failover.",
   },
   "oidc.issuer": {
@@ -185,13 +185,13 @@ export const LABELS = {
     help: "Added to the URL of the provider's login page.",
     example: "prompt: select_account",
   },
-  "oidc.pkce.enabled": { label: "PKCE", manual: "guides/oidc#how-logins-work" },
+  "oidc.pkce.enabled": { label: "PKCE", manual: "guides/oidc#set-up-a-provider" },
   "oidc.pkce.method": {
     label: "PKCE method",
-    manual: "guides/oidc#how-logins-work",
+    manual: "guides/oidc#set-up-a-provider",
     help: "Use S256 if the provider supports it.",
   },
-  "oidc.email_verified_required": { label: "Require verified email", manual: "guides/oidc#user-identity" },
+  "oidc.email_verified_required": { label: "Require verified email", manual: "guides/oidc#addresses-in-policies" },
   "oidc.trust_usernames": {
     label: "Trust user names as addresses",
     manual: "guides/oidc#addresses-in-policies",
@@ -199,32 +199,32 @@ export const LABELS = {
   },
   "oidc.use_expiry_from_token": {
     label: "Key expiry from token",
-    manual: "guides/oidc#how-logins-work",
+    manual: "guides/oidc#set-up-a-provider",
     help: "Expires a machine's key when the token from its login expires.",
   },
   "oidc.groups_claim": {
     label: "Groups claim",
-    manual: "guides/groups-and-roles#the-groups-claim",
+    manual: "guides/oidc#groups",
     help: "The claim that lists a user's groups.",
   },
   "oidc.omits_empty_groups": {
     label: "Provider omits empty groups",
-    manual: "guides/groups-and-roles#the-groups-claim",
+    manual: "guides/oidc#groups",
     help: "Treats a missing groups claim as no groups, as Keycloak requires.",
   },
   "oidc.refresh_interval": {
     label: "Refresh interval",
-    manual: "guides/groups-and-roles#refresh",
+    manual: "guides/oidc#refresh",
     help: "How often users are rechecked. 0 disables the checks.",
   },
   "oidc.refresh_grace_period": {
     label: "Refresh grace period",
-    manual: "guides/groups-and-roles#grace-period",
+    manual: "guides/oidc#refresh",
     help: "The time to log in again if an outage invalidates a token.",
   },
   "oidc.providers": {
     label: "Additional providers",
-    manual: "guides/groups-and-roles#multiple-providers",
+    manual: "guides/oidc#multiple-providers",
     help: "More identity providers, by name.",
     example: "partner:\n  issuer: https://id.example.com\n  client_id: ID\n  client_secret: SECRET",
   },
@@ -237,17 +237,17 @@ export const LABELS = {
   "oidc.allowed_groups": { label: "Allowed groups", manual: "guides/oidc#groups" },
   "oidc.roles.admin": {
     label: "Admins",
-    manual: "guides/groups-and-roles#roles",
+    manual: "guides/oidc#assign-roles",
     help: "Email addresses and groups with full access.",
   },
   "oidc.roles.network_admin": {
     label: "Network admins",
-    manual: "guides/groups-and-roles#roles",
+    manual: "guides/oidc#assign-roles",
     help: "Email addresses and groups that manage the network.",
   },
   "oidc.roles.auditor": {
     label: "Auditors",
-    manual: "guides/groups-and-roles#roles",
+    manual: "guides/oidc#assign-roles",
     help: "Email addresses and groups with read-only access.",
   },
   "derp.urls": {
@@ -269,7 +269,7 @@ export const LABELS = {
   },
   "id_tokens.subject": {
     label: "Subject",
-    manual: "guides/id-tokens",
+    manual: "guides/ci#id-tokens",
     help: "Identifies a machine in its ID tokens by its DNS name, or by an ID that no other machine ever gets.",
   },
   "metrics.per_node": { label: "Per-machine metrics", manual: "guides/troubleshooting#per-node-metrics" },
@@ -278,12 +278,12 @@ export const LABELS = {
     manual: "guides/webhooks#allowed-addresses",
     help: "Loopback and link-local networks that webhooks, log streams and federated identities may reach.",
   },
-  "users.approval": { label: "User approval", manual: "guides/accounts#approve-new-users" },
+  "users.approval": { label: "User approval", manual: "guides/oidc#approve-new-users" },
   "users.require_second_factor": { label: "Require a second factor", manual: "guides/accounts#sign-in-methods" },
-  "access_requests.groups": { label: "Requestable groups", manual: "guides/groups-and-roles#access-requests" },
+  "access_requests.groups": { label: "Requestable groups", manual: "guides/accounts#access-requests" },
   "access_requests.max_duration": {
     label: "Longest requested access",
-    manual: "guides/groups-and-roles#access-requests",
+    manual: "guides/accounts#access-requests",
   },
   "smtp.host": { label: "SMTP server", manual: "guides/accounts#email" },
   "smtp.port": { label: "SMTP port", manual: "guides/accounts#email" },
@@ -323,10 +323,10 @@ export const LABELS = {
     manual: "guides/backups#create-a-key",
     help: "Encrypts the backups. A restore needs your copy.",
   },
-  "cluster.backup.interval": { label: "Backup interval", manual: "guides/backups#settings" },
+  "cluster.backup.interval": { label: "Backup interval", manual: "guides/backups#scheduled-backups" },
   "cluster.backup.keep": {
     label: "Backups to keep",
-    manual: "guides/backups#settings",
+    manual: "guides/backups#scheduled-backups",
     help: "Older backups are deleted.",
   },
   "cluster.backup.s3.url": {
@@ -367,7 +367,7 @@ export const LABELS = {
   },
   "cluster.preferred_leader": {
     label: "Preferred leader",
-    manual: "guides/multi-region#choose-the-leader",
+    manual: "guides/running#span-several-regions",
     help: "The replica that leads whenever it is healthy.",
   },
   "cluster.autopilot.cleanup_dead_servers": {

@@ -40,7 +40,7 @@ export function editRole(user, role) {
     options: ROLES,
     value: role,
     hint,
-    manual: "guides/groups-and-roles#roles",
+    manual: "guides/oidc#assign-roles",
   };
   return form(`Edit the role of ${user.name}`, [field], "Save", async (values) => {
     await request("PUT", `/roles/${user.id}`, values);

@@ -20,7 +20,9 @@ export async function editGroups(user) {
   // Two users can share a name, and only the server can tell which of them an entry refers to.
   /** @type {import("./types").UserPage} */
   const { users } = await get(`/user/search?id=${user.id}`);
-  const current = Object.keys(groups).filter((group) => groups[group]?.some(isUser) && users[0]?.groups?.includes(group));
+  const current = Object.keys(groups).filter(
+    (group) => groups[group]?.some(isUser) && users[0]?.groups?.includes(group),
+  );
   const field = {
     name: "groups",
     label: "Groups",

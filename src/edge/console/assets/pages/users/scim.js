@@ -19,7 +19,10 @@ export async function manageScim() {
       writeButton("Disconnect", () => disconnect(domain).then(close), { class: "small" }),
     ]);
     return [
-      help("Your identity provider creates and deactivates users, and keeps their groups current.", "guides/scim"),
+      help(
+        "Your identity provider creates and deactivates users, and keeps their groups current.",
+        "guides/oidc#provision-users-with-scim",
+      ),
       table(["Domain", "Actions"], rows, "No domain is connected."),
       h(
         "div",

@@ -63,7 +63,7 @@ export default async function usersPage(app) {
   const header = pageHeader({
     title: "Users",
     description: "Users own the machines that have no tags. Their role determines what they can manage.",
-    manual: "guides/groups-and-roles#find-a-user",
+    manual: "guides/accounts#roles",
     actions: app.canWrite && [
       writeButton("SCIM", manageScim),
       writeButton("Create a user", () => createUser().then(reload)),
