@@ -40,7 +40,7 @@ async fn apple(State(options): State<Arc<Options>>) -> Page {
         .link("/apple/macos-standalone", "Profile for Mac (standalone app)")
         .section("Apple TV")
         .steps(&[
-            "Install Tailscale from the App Store. Do not log in yet.",
+            "Install Tailscale from the App Store. Open it and install its VPN configuration, but do not log in yet.",
             "Open Settings > Apps > Tailscale, and enter the address below as the Alternate Coordination Server URL.",
             "Open Tailscale and log in.",
         ])

@@ -17,7 +17,8 @@ use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_policy::{
     CompiledPolicies, NO_RECORDER_MESSAGE, NO_RECORDER_URL, RecorderAction, SessionRecording, SshAnswer,
 };
-use quorumscale_state::{AuthId, Command, NodeId, Refused, SshCheck, SshVerdict, State, Time};
+use quorumscale_state::people::accounts;
+use quorumscale_state::{AuthId, Command, NodeId, Owner, Refused, SshCheck, SshVerdict, State, Time};
 use quorumscale_util::live::Live;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -220,7 +221,7 @@ impl SshSessions {
             Ok(_) => Ok(SshAction {
                 message: format!(
                     "# {}\r\n#\r\n#    {}/auth/{id}\r\n#\r\n",
-                    match self.by_provider.get() {
+                    match self.by_provider.get() || has_account(view, session.source) {
                         true => "To continue this SSH session, log in at:",
                         false => "This SSH session requires approval. Send this link to an administrator:",
                     },
@@ -292,6 +293,11 @@ fn accept(recording: Option<RecorderAction>) -> SshAction {
         allow_remote_port_forwarding: true,
         ..SshAction::default()
     }
+}
+
+/// Returns true if the node's user can approve a check with their built-in account.
+fn has_account(view: &State, node: NodeId) -> bool {
+    view.node(node).is_some_and(|node| matches!(node.owner, Owner::User(user) if accounts::get(view, user).is_some()))
 }
 
 fn refuse(reason: &str) -> SshAction {
