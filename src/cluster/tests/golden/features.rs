@@ -44,6 +44,7 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
         providers(&[]).into(),
         FeatureCommand::AsCaller { credential: Credential::ApiKey(key.0, key.1), command: rename }.into(),
         Command::EditWebhooks { edit }.into(),
+        feature(FeatureEdit::DelayWebhook { id: 3, seconds: 30 }),
         url("http://192.0.2.1:8080").into(),
         url("https://example.net").into(),
         FeatureCommand::RecordLoginUrl { node: session.node, is_former: false }.into(),

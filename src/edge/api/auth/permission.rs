@@ -98,6 +98,7 @@ permissions! {
     InviteUsers         ALL    NO       NO       NO      None,                           "view or create invitations, or reset accounts";
     ManageAccess        ALL    NO       NO       NO      None,                           "decide access requests, merge or offboard users, or connect SCIM";
     ManageTrash         ALL    NO       NO       NO      None,                           "restore or purge deleted nodes, users or services";
+    PlayRecordings      ALL    NO       NO       NO      None,                           "list or play SSH session recordings";
     TakeBackups         ALL    NO       NO       NO      None,                           "take backups, which contain the server's keys";
     Administer          ALL    NO       NO       NO      None,                           "create or rename users, or manage API keys, logins, the cluster or other settings";
 }

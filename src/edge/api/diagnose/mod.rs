@@ -60,6 +60,7 @@ pub(crate) fn operations() -> Vec<Operation> {
                  to ping. This changes nothing, and takes up to 15 seconds. Members can diagnose only their own nodes.",
             )
             .errors(&[400, 404])
+            .expensive()
             .needs(Permission::ReadNodes),
     ]
 }

@@ -42,7 +42,7 @@ pub fn operations() -> Vec<Operation> {
             .description("The file is in asciinema's format. Each request is added to the audit log first.")
             .errors(&[400, 404, 409]),
     ];
-    operations.map(|operation| operation.needs(Permission::Administer)).into()
+    operations.map(|operation| operation.needs(Permission::PlayRecordings)).into()
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
