@@ -8,7 +8,7 @@ use quorumscale_tailcfg::NetInfo;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-pub const UDP_FIX: &str = "Allow outbound UDP in its firewall, including port 3478 (STUN) of the relays.";
+pub const UDP_FIX: &str = "Allow outbound UDP in the firewall, including port 3478 (STUN) of the relays.";
 pub const PEER_RELAY_FIX: &str = "Set up a peer relay: run \"tailscale set --relay-server-port=40000\" on a nearby \
     node that can accept UDP on that port, and grant tailscale.com/cap/relay for it in the policy.";
 

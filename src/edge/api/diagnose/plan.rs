@@ -121,6 +121,12 @@ impl Plan {
                 *offline = Stage::Online.warning(FindingCode::Offline, text).at(hop);
             }
         }
+        // An offline hop may still have a working tunnel, which only a ping can rule out.
+        if findings.iter().any(|finding| finding.stage == Stage::Path && finding.status == FindingStatus::Unknown) {
+            for offline in findings.iter_mut().filter(|finding| is_offline(finding, self.hop())) {
+                offline.status = FindingStatus::Unknown;
+            }
+        }
         self.conclude(findings, path)
     }
 

@@ -103,6 +103,21 @@ async fn lost_requests_are_never_a_verdict() {
 }
 
 #[tokio::test]
+async fn offline_destination_is_judged_by_the_ping() {
+    let world = world().await;
+    world.join("nas", Owner::User(UserId(1))).await;
+    world.set_policy(json!({})).await;
+    respond(&world, |query| match query {
+        NodeQuery::PathPing(_) => Ok(json!({"DERPRegionID": 7})),
+        _ => working(query),
+    });
+    assert_eq!(diagnose(&world, "nas").await["path"]["through"], "region 7");
+    respond(&world, |_| Err(C2nError::ReplicaTooOld(ReplicaId(2))));
+    let found = diagnose(&world, "nas").await;
+    assert_eq!([&found["verdict"], &found["cause"]["code"]], ["unknown", "offline"]);
+}
+
+#[tokio::test]
 async fn failed_handshake_is_a_cause() {
     let world = world().await;
     respond(&world, |query| match query {
