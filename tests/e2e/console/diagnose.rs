@@ -11,6 +11,14 @@ async fn diagnose(browser: &Chromium, from: &str, to: &str, expected: &str) -> S
     browser.run("return document.querySelector('.diagnose-path')?.innerText ?? ''").await.to_string()
 }
 
+/// Scrolls to an element at the width of a phone, which is captured first.
+async fn capture_at(browser: &Chromium, selector: &str, name: &str) {
+    browser.resize(390, 844).await;
+    browser.run(&format!("document.querySelector({selector:?}).scrollIntoView({{block: 'center'}})")).await;
+    capture(browser, name).await;
+    browser.resize(1280, 800).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn diagnosis_draws_the_path_and_the_cause() {
     let cluster = Cluster::start(1).await;
@@ -37,7 +45,7 @@ async fn diagnosis_draws_the_path_and_the_cause() {
     browser.shows("laptop can reach 10.9.0.1 on TCP port 80", PAGE_TIMEOUT).await;
     browser.shows("ms round trip", PAGE_TIMEOUT).await;
     browser.shows("Whether router can reach 10.9.0.1", PAGE_TIMEOUT).await;
-    capture(&browser, "diagnose-relayed").await;
+    capture_at(&browser, ".diagnose-path", "diagnose-relayed").await;
 
     let is_counted = || {
         laptop.tailscale(&["ping", "--tsmp", "-c=1", "router"]);
@@ -46,11 +54,9 @@ async fn diagnosis_draws_the_path_and_the_cause() {
     eventually("relayed traffic is counted", PAGE_TIMEOUT, is_counted).await;
     open_page(&browser, "#/").await;
     browser.shows("Most relayed machines", PAGE_TIMEOUT).await;
-    browser.run("document.querySelector('#relayed').scrollIntoView({block: 'center'})").await;
-    capture(&browser, "overview-relayed").await;
+    capture_at(&browser, "#relayed", "overview-relayed").await;
     browser.click("#relayed a[href='#/machines/1']").await;
     browser.shows("Traffic was last measured", PAGE_TIMEOUT).await;
     browser.until("document.querySelector('rect[data-kind=relay][height=\"100\"]')", PAGE_TIMEOUT).await;
-    browser.run("document.querySelector('#connectivity').scrollIntoView()").await;
-    capture(&browser, "machine-connectivity").await;
+    capture_at(&browser, ".connectivity-columns", "machine-connectivity").await;
 }

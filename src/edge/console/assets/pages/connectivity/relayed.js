@@ -45,7 +45,7 @@ function list(nodes, total) {
       {},
       h("span", {}, h("a", { href: href(`machines/${id}`) }, name), " ", reason),
       h("span", { class: "connectivity-bar" }, bar),
-      h("span", {}, h("strong", {}, size(bytes.relay)), h("span", { class: "soft" }, ` ${share}% of its traffic`)),
+      h("span", {}, h("strong", {}, size(bytes.relay)), h("span", { class: "soft" }, ` (${share}% of its traffic)`)),
     );
   });
   const heading = {
