@@ -6,7 +6,11 @@ use crate::support::{Machine, Session, server_key};
 #[tokio::test(flavor = "multi_thread")]
 async fn access_ends_on_time_across_a_leader_change() {
     let mut cluster = Cluster::start(3).await;
-    let follower = cluster.leader(1).await % 3 + 1;
+    // On a busy machine, leadership could otherwise move to the clients' replica.
+    let (leader, follower) = (1, 2);
+    cluster.cli(1, &format!("settings set cluster.preferred_leader {leader}"));
+    let is_led = || cluster.status(follower).is_some_and(|status| status["leader"] == leader);
+    eventually("the preferred replica leads", TIMEOUT, is_led).await;
     let (_database, laptop) = (database(&cluster, follower).await, Tailscaled::start().await);
     let (bob, carol) = (Person::invite(&cluster, "bob --role admin").await, Person::invite(&cluster, "carol").await);
     laptop.join(&cluster.url(follower), "laptop", &cluster.cli(1, "preauthkeys create --user bob"), &[]);
@@ -25,7 +29,7 @@ async fn access_ends_on_time_across_a_leader_change() {
     cluster.cli(1, &format!("access approve {}", bob.request_access(&cluster, "8s").await));
     cluster.cli(1, &format!("access revoke {long}"));
     cluster.cli(1, "users set-end-date carol 8s");
-    cluster.kill_leader().await;
+    cluster.kill(leader);
     laptop.omits(&["status"], "database").await;
     reaches_database(&laptop, false).await;
     eventually("carol is disabled", TIMEOUT, || cluster.cli(follower, "users roles").contains("disabled")).await;
