@@ -76,6 +76,8 @@ async fn restore_verifies_backup_first() {
     machines.ok(1, "users create alice");
     let (file, key) = (machines.file("backup", None), machines.file("key", Some(KEY)));
     machines.ok(1, &format!("cluster snapshot save {file} --key-file {key}"));
+    let to_bucket = machines.fails(1, &format!("cluster snapshot save s3://backups/vpn --key-file {key}"));
+    assert!(to_bucket.contains("must be a local path"), "{to_bucket}");
     machines.ok(1, "users create bob");
     let (bytes, cut) = (std::fs::read(&file).expect("a backup"), machines.file("cut", None));
     std::fs::write(&cut, &bytes[..bytes.len() - 1]).expect("a truncated copy");

@@ -102,6 +102,12 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 
 async fn save(context: &mut Context<'_>, file: &File, stale: bool) -> Result<(), Error> {
     let path = file.path()?;
+    if path.to_string_lossy().contains("://") {
+        // The URL is not repeated, because it may contain credentials.
+        return Err(Error::message(
+            "FILE must be a local path, not a URL: to save backups to S3, set cluster.backup.s3.url",
+        ));
+    }
     let key = file.encryption.new_key(context)?;
     let client = context.client()?.with_min_timeout(CHUNK_TIMEOUT);
     let mut writer = BackupWriter::begin(path, key).map_err(backup_error)?;
