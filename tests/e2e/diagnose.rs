@@ -3,6 +3,7 @@
 mod causes;
 mod paths;
 mod traffic;
+mod upgrade;
 
 use crate::support::lan::{Lan, TIMEOUT, address_of, host_of};
 use crate::support::{Process, Tailscaled};
