@@ -115,7 +115,7 @@ fn notes(explainer: &Explainer, explanation: &RouteExplanation, id: NodeId, is_e
             if is_exit { "--advertise-exit-node".into() } else { format!("--advertise-routes={}", explanation.prefix) }
         )),
         (true, false) => notes.push(format!(
-            "the route is not approved; run \"nodes approve-routes --identifier {id} --routes {}\"",
+            "the route is not approved; run \"nodes approve-routes --identifier {id} --add --routes {}\"",
             explanation.prefix
         )),
         (true, true) if !is_exit && !explanation.primary => {
