@@ -11,7 +11,7 @@ use crate::rest::request::{RFC_3339, ReadState, id, invalid_param};
 use crate::types;
 use axum::Json;
 use quorumscale_log_stream::entry::FieldChange;
-use quorumscale_state::{AdminAction, AuditRecord, Time, shown_part};
+use quorumscale_state::{AdminAction, AuditRecord, State, Time, shown_part};
 use resource::Resource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -84,7 +84,7 @@ async fn list(ReadState(view): ReadState, Query(query): Query<AuditQuery>) -> Re
         // The cheap comparisons come first, because each page of an export skips all earlier pages.
         .filter(|record| filter.includes_position(record))
         .map(|record| view.audit_entry(record))
-        .filter(|record| filter.matches(record))
+        .filter(|record| filter.matches(&view, record))
         .take(filter.limit)
         .map(|record| AuditEntry { record: render_record(&record), changes: FieldChange::list(&view, record.id) });
     let [q, resource] = [query.q, query.resource].map(|text| Some(text).filter(|text| !text.is_empty()));
@@ -127,14 +127,14 @@ impl Filter {
             && self.until.is_none_or(|until| record.time < until)
     }
 
-    fn matches(&self, record: &AuditRecord) -> bool {
+    fn matches(&self, view: &State, record: &AuditRecord) -> bool {
         let has = |field: &str, text: &str| text.is_empty() || field.to_lowercase().contains(text);
         let AuditRecord { by, from, action, subject, detail, .. } = record;
         has(by, &self.by)
             && has(from, &self.from)
             && has(action, &self.action)
             && has(subject, &self.subject)
-            && self.resource.as_ref().is_none_or(|resource| resource.matches(record))
+            && self.resource.as_ref().is_none_or(|resource| resource.matches(view, record))
             && [by, from, action, subject, detail].into_iter().any(|field| has(field, &self.text))
     }
 }

@@ -2,10 +2,11 @@
 
 use crate::rest::problem::ApiError;
 use crate::rest::request::{invalid_param, read_id};
-use quorumscale_state::{Actor, AuditRecord, UserId};
+use quorumscale_state::{Actor, AuditRecord, AuditTarget, NodeId, State, UserId};
 
 /// A node or user. Entries are matched by ID, so renamed and deleted resources keep their history.
 pub(super) struct Resource {
+    target: AuditTarget,
     /// The text that refers to the resource, such as `node 7`. The wording of entries never changes.
     reference: String,
     /// The actors that represent a user, depending on their role at the time.
@@ -16,18 +17,22 @@ impl Resource {
     /// Parses `node:ID` or `user:ID`.
     pub fn parse(text: &str) -> Result<Self, ApiError> {
         match text.split_once(':').map(|(kind, id)| (kind, read_id::<u64>(id))) {
-            Some(("node", Ok(id))) => Ok(Self { reference: format!("node {id}"), actors: Vec::new() }),
+            Some(("node", Ok(id))) => {
+                Ok(Self { target: AuditTarget::Node(NodeId(id)), reference: format!("node {id}"), actors: Vec::new() })
+            }
             Some(("user", Ok(id))) => {
                 let reference = format!("user {id}");
-                Ok(Self { actors: vec![Actor::Member(UserId(id)), Actor::Operator(reference.clone())], reference })
+                let actors = vec![Actor::Member(UserId(id)), Actor::Operator(reference.clone())];
+                Ok(Self { target: AuditTarget::User(UserId(id)), reference, actors })
             }
             _ => Err(invalid_param("resource", "node:ID or user:ID, such as node:7", text)),
         }
     }
 
-    /// Returns true if the entry mentions the resource, or if the user made the change.
-    pub fn matches(&self, record: &AuditRecord) -> bool {
-        self.is_mentioned(&record.subject)
+    /// Returns true if the entry changed or mentions the resource, or if the user made the change.
+    pub fn matches(&self, view: &State, record: &AuditRecord) -> bool {
+        view.audit_changes(record.id).iter().any(|change| change.target == self.target)
+            || self.is_mentioned(&record.subject)
             || self.is_mentioned(&record.detail)
             || self.is_in_batch(&record.subject)
             || record.actor.as_ref().is_some_and(|actor| self.actors.contains(actor))
@@ -72,7 +77,7 @@ mod tests {
                 detail: detail.into(),
                 actor,
             };
-            let matches = Resource::parse(resource).is_ok_and(|resource| resource.matches(&record));
+            let matches = Resource::parse(resource).is_ok_and(|resource| resource.matches(&State::default(), &record));
             assert_eq!(matches, expected, "{resource}: {record:?}");
         }
     }

@@ -117,3 +117,14 @@ async fn audit_entries_have_the_changes_of_every_kind_of_resource() {
         assert!(changes.iter().any(|change| row(change) == expected), "{path}: {changes:?}");
     }
 }
+
+#[tokio::test]
+async fn history_of_a_node_includes_entries_that_do_not_name_it() {
+    let world = World::new();
+    world.join("laptop", Owner::User(world.user("alice").await)).await;
+    world.ok("DELETE", "/user/1?withNodes=true", Value::Null).await;
+    world.ok("POST", "/trash/restore", json!({"targets": ["user:1"]})).await;
+    let history = world.ok("GET", "/audit?resource=node:1", Value::Null).await;
+    let actions: Vec<_> = history["records"].as_array().unwrap().iter().map(|entry| text(entry, "/action")).collect();
+    assert_eq!(actions, ["trash.restore", "user.delete"]);
+}
