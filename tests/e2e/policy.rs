@@ -104,7 +104,7 @@ async fn policy_history_diff_and_rollback() {
     let diff = cluster.ok(3, &["policy", "diff"]);
     assert!(diff.contains("--- version 1") && diff.contains("+  \"acls\": [],"), "{diff}");
     let output = cluster.ok(3, &["policy", "rollback", "1"]);
-    assert_eq!(output, "Policy of version 1 is in force again, as version 3.");
+    assert_eq!(output, "Restored policy version 1 as version 3.");
     assert_eq!(cluster.ok(1, &["policy", "get"]), SSH_CHECK_POLICY.trim_end());
     let explained = cluster.ok(2, &["policy", "explain", "alice@", "tag:server:22"]);
     assert!(explained.starts_with("ALLOWED:") && explained.contains("acls[0] (line 3, column 12)"), "{explained}");

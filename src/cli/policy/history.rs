@@ -86,5 +86,5 @@ pub(super) async fn rollback(context: &mut Context<'_>, selector: Selector) -> R
     let body = json!({ "version": version.to_string() });
     let client = context.client()?;
     let policy: PolicyOfVersion = client.post("rolling back policy", "/api/v1/policy/rollback", &body).await?;
-    context.show(format!("Policy of version {version} is in force again, as version {}.", policy.version), &policy)
+    context.show(format!("Restored policy version {version} as version {}.", policy.version), &policy)
 }

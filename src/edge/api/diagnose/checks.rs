@@ -55,9 +55,14 @@ fn lack_of_access(context: &Context, node: &Node) -> Option<Finding> {
             format!("The key of {name} has expired."),
             format!("Run \"tailscale up --force-reauth\" on {name}, and log in again."),
         ),
+        Err(Denied::AwaitingApproval) if !node.never_approved => (
+            FindingCode::AwaitingApproval,
+            format!("An admin has {} {name}.", if node.rejected { "rejected" } else { "revoked the approval of" }),
+            context.admin_fix("approve it if that was a mistake", &format!("nodes approve -i {}", node.id)),
+        ),
         Err(Denied::AwaitingApproval) => (
             FindingCode::AwaitingApproval,
-            format!("{name} {}.", if node.rejected { "was rejected by an admin" } else { "is waiting for approval" }),
+            format!("{name} is waiting for approval."),
             context.admin_fix("approve it", &format!("nodes approve -i {}", node.id)),
         ),
         Err(Denied::UserDisabled) => (

@@ -4,7 +4,7 @@ use super::context::Context;
 use super::types::{DiagnosedEnd, Finding, FindingCode, HopRole, Stage};
 use ipnet::IpNet;
 use quorumscale_config::edit_distance;
-use quorumscale_state::{DnsName, Node, NodeId, RecordData, Service, ServiceName, State};
+use quorumscale_state::{DnsName, Node, NodeId, RecordData, Service, ServiceName, State, trash};
 use quorumscale_tailcfg::CapVer;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -82,6 +82,9 @@ fn label<'n>(view: &State, name: &'n str) -> &'n str {
 /// Returns a sentence that helps an admin correct a node's name.
 pub fn suggestion(view: &State, typed: &str) -> String {
     let typed = label(view, typed);
+    if trash::items(view).any(|(_, item)| item.content.kind() == "node" && item.content.name() == typed) {
+        return format!("It is in the trash. To restore it, run \"quorumscale nodes restore {typed}\".");
+    }
     let similar = view.node_names().filter(|name| name.len().abs_diff(typed.len()) <= MAX_TYPOS);
     let closest = similar.map(|name| (edit_distance(typed, name), name)).min();
     match closest.filter(|(distance, _)| *distance <= MAX_TYPOS && *distance < typed.len()) {

@@ -105,6 +105,9 @@ fn denied(context: &Context, code: FindingCode, subject: &str, closest: Option<&
             .failed(FindingCode::PostureNotMet, text)
             .with_fix(format!("Make {} meet the posture, or change the rule.", context.source.given_name))
             .at(&context.source),
-        false => Stage::Policy.failed(code, text).with_fix("Extend that rule, or add another."),
+        false => Stage::Policy.failed(code, text).with_fix(format!(
+            "If {} should have this access, add a rule for it, or add its user to a group that has one.",
+            context.source.given_name
+        )),
     }
 }

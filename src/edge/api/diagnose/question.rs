@@ -37,6 +37,9 @@ impl Question {
     }
 
     fn read(destination: &str, protocol: &str) -> Result<Self, String> {
+        if destination.contains("://") {
+            return Err("expected a name and a port instead of a URL, as in db:443".into());
+        }
         let (user, rest) = destination.split_once('@').map_or((None, destination), |(user, rest)| (Some(user), rest));
         let (host, port) = split_port(rest);
         let is_name = |text: &str, extra: &str, limit| {
@@ -132,6 +135,7 @@ mod tests {
             ("tag:web:80", "", "expected a node"),
             ("10.0.0.0/8", "", "expected a node"),
             ("@db", "", "expected a node"),
+            ("https://db", "", "instead of a URL"),
             ("db:0", "", "between 1 and 65535"),
             ("db:", "", "between 1 and 65535"),
             ("db:65536", "", "between 1 and 65535"),

@@ -14,7 +14,7 @@ const FORWARDING_OFF: &str = "ip-forwarding-off";
 
 pub fn check(context: &Context, traffic: &Traffic, destination: &Destination) -> Finding {
     match &destination.way {
-        Way::Node(_) => Stage::Route.passed("A node needs no route."),
+        Way::Node(node) => Stage::Route.passed(format!("{} is a node, so no route is needed.", node.given_name)),
         Way::Nowhere(finding) => finding.clone(),
         Way::Router { router, route, is_received } => check_route(context, router, *route, *is_received),
         Way::Service { service, host: Some(host) } => check_port(context, service, host, traffic),

@@ -180,3 +180,20 @@ async fn invalid_questions_are_refused() {
         assert!(error.0 == status && error.1.contains(reason), "{error:?}");
     }
 }
+
+#[tokio::test]
+async fn revoked_and_deleted_nodes_are_described_as_such() {
+    let world = world().await;
+    world.ok("POST", "/node/2/approve", json!({"revoke": true})).await;
+    assert_eq!(diagnose(&world, "wiki:80").await["cause"]["text"], "An admin has revoked the approval of wiki.");
+    world.ok("DELETE", "/node/2", Value::Null).await;
+    let fix = diagnose(&world, "wiki:80").await["cause"]["fix"].to_string();
+    assert!(fix.contains("nodes restore wiki"), "{fix}");
+}
+
+#[tokio::test]
+async fn suggested_approval_keeps_the_other_routes() {
+    let question = json!({"prefix": "10.7.0.0/16", "node": "vault"});
+    let explanation = world().await.ok("POST", "/policy/explain/route", question).await.to_string();
+    assert!(explanation.contains("--add --routes 10.7.0.0/16"), "{explanation}");
+}

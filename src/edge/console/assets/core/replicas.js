@@ -82,11 +82,12 @@ function explanation({ state, asOf }) {
   if (state === "offline")
     return [
       staleNotice,
-      "The console reconnects automatically. If most replicas are down, run ",
+      "The console reconnects automatically. If most replicas are down, an admin can run ",
       command,
       " on a surviving one for a read-only session.",
     ];
-  if (state === "no-quorum") return [staleNotice, "Run ", command, " on a surviving replica for a read-only session."];
+  if (state === "no-quorum")
+    return [staleNotice, "An admin can run ", command, " on a surviving replica for a read-only session."];
   if (state === "stale")
     return [
       "This replica's data was last updated ",

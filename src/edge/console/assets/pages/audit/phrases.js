@@ -240,6 +240,7 @@ export const CATEGORIES = {
   login: ["Logins", "inbox"],
   node: ["Machines", "machine"],
   oauthclient: ["OAuth clients", "key"],
+  playback: ["Session playback", "terminal"],
   recording: ["Session recording", "terminal"],
   replica: ["Replicas", "cluster"],
   scim: ["SCIM", "users"],
