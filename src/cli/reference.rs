@@ -74,7 +74,7 @@ fn describe(page: &mut String, command: &Command, parent: &str, level: usize) {
     }
     if command.get_subcommands().next().is_none() {
         if let Some(arguments) = parse::operands::usage(&path.split(' ').collect::<Vec<_>>(), command) {
-            *page += &format!("\nThe target can also be an argument: `quorumscale {path}{arguments}`.\n");
+            *page += &format!("\nThe target can also be an argument: `{path}{arguments}`.\n");
         }
         let flags = flags(help::own_flags(command));
         *page += &if flags.is_empty() { flags } else { format!("\n{flags}") };

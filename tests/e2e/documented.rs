@@ -145,6 +145,8 @@ async fn managing_nodes() {
     }
     let mut page = Page::open("docs/guides/machines.md").with(&cluster);
     join(&mut page, &cluster).await;
+    // A client finds no UDP if loopback is its only interface.
+    page.wait_for_output("quorumscale nodes get -i 1 | grep -E 'no warnings|is blocked'", "Health").await;
     let key = cluster.cli(1, "preauthkeys create --user alice");
     // A second node is registered only now, because the page's updates cover all nodes.
     page.run_until("quorumscale nodes expire").await;
@@ -515,7 +517,9 @@ async fn onboarding_and_offboarding() {
 async fn troubleshooting() {
     let cluster = Cluster::start(3).await;
     machines(&cluster, &cluster.create_user(1, "alice")).await;
-    Page::open("docs/guides/troubleshooting.md").with(&cluster).finish().await;
+    let mut page = Page::open("docs/guides/troubleshooting.md").with(&cluster);
+    join(&mut page, &cluster).await;
+    page.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -239,7 +239,9 @@ fn only_local_keys_are_outside_the_catalog() {
         // Timeouts for the connections and logins that the replica handles.
         "offline_grace tuning.register_cache_expiration",
     ];
-    let is_local = |path: &str| LOCAL.iter().flat_map(|group| group.split(' ')).any(|prefix| path.starts_with(prefix));
+    let has_local_prefix = |path: &str| LOCAL.iter().flat_map(|group| group.split(' ')).any(|it| path.starts_with(it));
+    // This setting lists the addresses of all replicas.
+    let is_local = |path: &str| has_local_prefix(path) && path != "funnel.addresses";
     for key in KEYS.iter().filter(|key| matches!(key.status, Status::Supported | Status::SupportedMap)) {
         let is_setting = Setting::all().any(|setting| setting.key == key.path || setting.replaces == Some(key.path));
         assert_ne!(is_setting, is_local(key.path), "{} must be either in the catalog or local", key.path);

@@ -129,10 +129,15 @@ fn reads_lists_and_maps_from_environment() {
 
 #[test]
 fn all_keys_can_be_set_in_environment() {
+    const ROLE: (&str, &str) = ("HEADSCALE_RECORDINGS_S3_USE_ROLE", "true");
     for key in crate::keys::KEYS.iter() {
         let variable = format!("HEADSCALE_{}", key.path.to_uppercase().replace('.', "_"));
-        let environment = with_env([(&variable, "bogus")]);
-        let baseline = load(None, &with_env([])).unwrap();
+        // These keys are not part of `Config`, so only an invalid value or a conflict with the role shows their effect.
+        let (environment, baseline) = match key.path.starts_with("recordings.s3.") && !key.path.ends_with("use_role") {
+            true => (with_env([(&variable, "bogus!"), ROLE]), with_env([ROLE])),
+            false => (with_env([(&variable, "bogus")]), with_env([])),
+        };
+        let baseline = load(None, &baseline).unwrap();
         let changed = match load(None, &environment) {
             Err(_) => true,
             Ok(loaded) => loaded.config != baseline.config || loaded.notes != baseline.notes,

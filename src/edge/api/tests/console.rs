@@ -10,13 +10,14 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 35] = [
+const OPEN: [&str; 37] = [
     "addSignInMethod",
     "approveOwnLogin",
     "authRegister",
     "countNodes",
     "createPreAuthKey",
     "deleteNode",
+    "diagnose",
     "endOwnSession",
     "expireNode",
     "expirePreAuthKey",
@@ -26,6 +27,7 @@ const OPEN: [&str; 35] = [
     "getNode",
     "getNodeClientUpdate",
     "getNodeConnection",
+    "getNodeConnectivity",
     "getNodeDetails",
     "getNodeHealth",
     "getOwnLogin",

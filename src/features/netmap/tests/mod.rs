@@ -185,7 +185,8 @@ impl Client {
             strict::check(&json);
             let mut message: Value = serde_json::from_slice(&json).unwrap();
             let time = message.as_object_mut().unwrap().remove("ControlTime");
-            assert!(time.is_some(), "message has no ControlTime: {message}");
+            // The head of tailnet lock is a message of its own.
+            assert!(time.is_some() || keys(&message) == ["TKAInfo"], "message has no ControlTime: {message}");
             return Some(message);
         }
     }
