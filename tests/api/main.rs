@@ -39,15 +39,14 @@ fn is_isolated() -> bool {
     std::fs::read_to_string("/proc/net/route").is_ok_and(|routes| routes.lines().count() <= 1)
 }
 
-/// Runs `schemathesis` on a version of the API, with its default checks and an optional configuration file.
-fn schemathesis(cluster: &Cluster, version: &str, config: Option<&str>) {
+/// Runs `schemathesis` on a version of the API, with its default checks and a configuration file.
+fn schemathesis(cluster: &Cluster, version: &str, config: &str) {
     assert!(is_isolated(), "the replica would send requests to generated URLs: run tests/api/run");
     let seconds = std::env::var("API_SECONDS").unwrap_or_else(|_| "90".into());
     let seed = std::env::var("API_SEED").unwrap_or_else(|_| "1".into());
-    let config = config.map(|name| format!("--config-file={SOURCES}/{name}"));
     succeeds(
         tool("schemathesis")
-            .args(config)
+            .arg(format!("--config-file={SOURCES}/{config}"))
             .args(["run", &format!("{}/api/{version}/openapi.json", cluster.url(1)), "--max-time", &seconds])
             .args(["--generation-database", "none", "--seed", &seed])
             // `schemathesis` writes files to its working directory.
@@ -61,14 +60,14 @@ fn schemathesis(cluster: &Cluster, version: &str, config: Option<&str>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn schemathesis_passes_on_empty_replica() {
-    schemathesis(&replica().await, "v1", None);
+    schemathesis(&replica().await, "v1", "empty.toml");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn schemathesis_passes_on_populated_replica() {
     let cluster = replica().await;
     settled::fill(&cluster).await;
-    schemathesis(&cluster, "v1", Some("settled.toml"));
+    schemathesis(&cluster, "v1", "settled.toml");
     let nodes = cluster.ok(1, &["nodes", "list", "--output", "json"]);
     assert!(nodes.contains("\"machine"), "some nodes should remain after the run: {nodes}");
 }
@@ -77,7 +76,7 @@ async fn schemathesis_passes_on_populated_replica() {
 async fn schemathesis_passes_on_v2() {
     let cluster = replica().await;
     settled::fill(&cluster).await;
-    schemathesis(&cluster, "v2", Some("settled-v2.toml"));
+    schemathesis(&cluster, "v2", "settled-v2.toml");
     cluster.ok(1, &["cluster", "verify"]);
 }
 
