@@ -66,6 +66,8 @@ async fn signature_survives_many_rotations() {
         let key = client.node_key();
         client.join(&tailnet.cluster.url(1), "node-2", &tailnet.key, &["--force-reauth"]);
         rotated(&client, &key, &signer).await;
+        // Stay within the limit on logins for one machine.
+        tokio::time::sleep(std::time::Duration::from_secs(2)).await;
     }
 }
 
