@@ -50,7 +50,7 @@ fn check(state: &State, source: &User, target: &User) -> Result<(), Refused> {
     } else if both(&|user| accounts::get(state, user.id).is_some()) {
         "have a built-in account: reset one of them first"
     } else {
-        // An admin who recognizes a new user as an existing one has no need to approve them first.
+        // A new user can be merged into an existing one without being approved first.
         if !person(state, source.id).needs_approval {
             users::check_enabled(state, source.id)?;
         }
