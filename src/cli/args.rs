@@ -38,6 +38,9 @@ pub(super) struct Globals {
     /// API key for --server
     #[arg(long, global = true, value_name = "string")]
     pub(super) api_key: Option<Sensitive<String>>,
+    /// Tailnet to manage, if the cluster has several (default: the API key's tailnet, or "default")
+    #[arg(long, global = true, value_name = "name")]
+    pub(super) tailnet: Option<String>,
 }
 
 /// The top-level commands.
@@ -144,6 +147,13 @@ pub(super) enum Command {
     Settings(settings::Group),
     /// Manage reserved addresses
     Addresses(addresses::Group),
+    /// Host further tailnets on this cluster
+    ///
+    /// Each tailnet has its own users, nodes, policy and settings. To manage one, add --tailnet NAME to other commands.
+    Tailnets(super::tailnets::Group),
+    /// Share nodes with other tailnets on this cluster
+    #[command(visible_alias = "share")]
+    Shares(super::shares::Group),
     /// Manage replicas and backups
     Cluster(cluster::Group),
     /// Import data from another control server
@@ -162,6 +172,17 @@ pub(super) enum Command {
 }
 
 impl Command {
+    /// Returns true if `--tailnet` has an effect.
+    pub(super) fn is_per_tailnet(&self) -> bool {
+        use Command::*;
+        match self {
+            Cluster(group) => group.is_status(),
+            Debug(group) => group.is_create_node(),
+            Setup(_) | Join(_) | Serve(_) | Configtest | Check(_) | Generate(_) | Recorder(_) | Tailnets(_) => false,
+            _ => true,
+        }
+    }
+
     /// Returns the command's name.
     pub(super) fn name(&self) -> &'static str {
         match self {
@@ -196,6 +217,8 @@ impl Command {
             Self::Dns(_) => "dns",
             Self::Settings(_) => "settings",
             Self::Addresses(_) => "addresses",
+            Self::Tailnets(_) => "tailnets",
+            Self::Shares(_) => "shares",
             Self::Cluster(_) => "cluster",
             Self::Import(_) => "import",
             Self::Completion(_) => "completion",

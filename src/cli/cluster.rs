@@ -185,6 +185,9 @@ async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
 /// Shows the status. Fails if the cluster cannot write, so that scripts notice.
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let full: backup_status::FullStatus = context.client()?.get("getting cluster status", "/api/v1/cluster").await?;
+    if full.status.members.is_empty() && full.status.cluster_id.is_empty() && full.status.outside.is_none() {
+        return super::tailnets::show_status(context, &full.status);
+    }
     let text = show::status(&full, context.terminal.style(), &context.invocation());
     context.show(text.trim_end_matches('\n'), &full)?;
     let status = full.status;
@@ -258,4 +261,10 @@ async fn rotate_secret(context: &mut Context<'_>) -> Result<(), Error> {
         ),
     };
     context.show(format!("The secret {} is in use. {next}", rotation.secret), &rotation)
+}
+
+impl Group {
+    pub(super) fn is_status(&self) -> bool {
+        matches!(self.command, Command::Status)
+    }
 }

@@ -49,7 +49,8 @@ impl Context<'_> {
             cli.api_key.clone_from(key);
         }
         let roots = self.environment.env.get("SSL_CERT_FILE").map(PathBuf::from);
-        Client::new(&self.program, config.unix_socket, &cli, roots.as_deref())
+        Client::new(&self.program, config.unix_socket, &cli, roots.as_deref())?
+            .in_tailnet(self.globals.tailnet.as_deref())
     }
 
     /// Returns the prefix that a suggested command needs to reach the same server.
@@ -63,6 +64,7 @@ impl Context<'_> {
         words.push(&self.program);
         words.extend(config.iter().flat_map(|file| ["-c", file]));
         words.extend(self.globals.server.iter().flat_map(|urls| ["--server", urls]));
+        words.extend(self.globals.tailnet.iter().flat_map(|name| ["--tailnet", name]));
         shlex::try_join(words).unwrap_or_else(|_| self.program.clone())
     }
 

@@ -70,3 +70,9 @@ fn swarm_table(context: &mut Context<'_>, files: &[std::path::PathBuf]) -> Resul
     let reports = files.iter().map(read).collect::<Result<Vec<_>, Error>>()?;
     context.terminal.print(&table::side_by_side(&reports))
 }
+
+impl Group {
+    pub(super) fn is_create_node(&self) -> bool {
+        matches!(self.command, Command::CreateNode(_))
+    }
+}

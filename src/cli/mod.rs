@@ -63,9 +63,11 @@ mod server;
 mod services;
 mod settings;
 mod setup;
+mod shares;
 mod suggest;
 mod table;
 mod tags;
+mod tailnets;
 mod terminal;
 mod trash;
 mod users;
@@ -131,6 +133,9 @@ fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment: Environmen
 }
 
 fn dispatch(cli: Cli, context: &mut Context<'_>, serve: Serve) -> Result<(), Error> {
+    if context.globals.tailnet.is_some() && !cli.command.is_per_tailnet() {
+        return Err(Error::message("this command does not apply to a single tailnet: remove --tailnet"));
+    }
     match cli.command {
         Command::Serve(args) => server::serve(context, &args, serve),
         Command::Setup(args) => runtime()?.block_on(setup::run(context, &args)),
@@ -192,6 +197,10 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Dns(group) => dns::run(context, group).await,
         Command::Settings(group) => settings::run(context, group).await,
         Command::Addresses(group) => addresses::run(context, group).await,
+        Command::Tailnets(group) => {
+            tailnets::run(context, group).await.map_err(|error| error.suggest_upgrade("several tailnets"))
+        }
+        Command::Shares(group) => shares::run(context, group).await.map_err(|error| error.suggest_upgrade("sharing")),
         Command::Cluster(group) => cluster::run(context, group).await,
         Command::Import(group) => import::run(context, group).await,
         local => unreachable!("{} is not a remote command", local.name()),

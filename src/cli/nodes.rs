@@ -8,7 +8,7 @@ mod get;
 mod health;
 mod labels;
 mod list;
-mod lookup;
+pub(super) mod lookup;
 mod membership;
 mod pending;
 mod routes;

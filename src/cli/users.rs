@@ -1,7 +1,7 @@
 //! The `users` commands.
 
 mod filter;
-mod lookup;
+pub(super) mod lookup;
 mod people;
 
 pub(super) use lookup::{explain_unknown, id_of, preferred_id};

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use quorumscale_state::{NodeId, ReplicaId};
-use std::collections::BTreeSet;
+use quorumscale_state::{NodeId, ReplicaId, TailnetId};
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -89,12 +89,15 @@ type Handler = dyn Fn(NodeId, NodeQuery, Duration) -> BoxFuture<'static, Result<
 /// Sends requests to the nodes whose streams are on this replica.
 #[derive(Default)]
 pub struct LocalNodes {
-    handler: Mutex<Option<Arc<Handler>>>,
+    handlers: Mutex<HashMap<TailnetId, Arc<Handler>>>,
 }
 
 impl LocalNodes {
     async fn ask(&self, node: NodeId, request: NodeQuery, time_limit: Duration) -> Result<Bytes, C2nError> {
-        let handler = self.handler.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let handler = {
+            let handlers = self.handlers.lock().unwrap_or_else(PoisonError::into_inner);
+            handlers.get(&TailnetId::of_node(node)).or(handlers.get(&TailnetId::DEFAULT)).cloned()
+        };
         handler.ok_or(C2nError::NotConnected)?(node, request, time_limit).await
     }
 
@@ -127,7 +130,10 @@ impl Cluster {
         &self,
         handler: impl Fn(NodeId, NodeQuery, Duration) -> BoxFuture<'static, Result<Bytes, C2nError>> + Send + Sync + 'static,
     ) {
-        *self.replica.local_nodes.handler.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(handler));
+        let mut handlers = self.replica.local_nodes.handlers.lock().unwrap_or_else(PoisonError::into_inner);
+        let root = self.root_view();
+        handlers.retain(|id, _| root.of_tailnet(*id).is_some());
+        handlers.insert(self.tailnet(), Arc::new(handler));
     }
 
     /// Sends a request to a node, whichever replica it is connected to.
@@ -190,6 +196,9 @@ impl Cluster {
         request: NodeQuery,
         time_limit: Duration,
     ) -> Result<C2nResponse, C2nError> {
+        if self.scope.is_some() && TailnetId::of_node(node) != self.tailnet() {
+            return Err(C2nError::NotConnected);
+        }
         let body = match replica == self.id() {
             true => self.replica.local_nodes.ask(node, request, time_limit).await?,
             false => self.forward_to_node(replica, encode_request(node, request, time_limit), time_limit).await?,

@@ -6,6 +6,7 @@
 //! | `replica` | Starts a replica, connects the components below, and stops it |
 //! | `raft` | The handle to openraft, timeouts, elections and leadership transfers |
 //! | `write`, `read` | Writes through the leader, and linearizable reads |
+//! | [`tailnets`] | A handle for each hosted tailnet, with its own view, changes, key and write quota |
 //! | `feed` | The current view, and subscriptions to changes |
 //! | `store` | The log and the state in RocksDB. `store/install.rs` shows how a snapshot is installed |
 //! | `peer`, `wire` | gRPC over mutual TLS between replicas, and its messages |
@@ -51,6 +52,7 @@ pub mod stateful_set;
 mod status;
 mod store;
 pub mod succession;
+pub mod tailnets;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -75,7 +77,7 @@ pub use status::{
 };
 pub use status::{PodStatus, Rejoin};
 pub use store::{StoreError, has_data};
-pub use write::credential::with_credential;
+pub use write::credential::{as_operator, with_credential};
 pub use write::request_context::RequestContext;
 
 use futures::future::BoxFuture;
@@ -93,10 +95,12 @@ use tokio_util::sync::CancellationToken;
 #[doc(hidden)]
 pub use self::RequestContext as Asked;
 
-/// A handle to this replica's part of the cluster. Cloning it is cheap.
+/// A handle to this replica's part of the cluster, for one tailnet. Cloning it is cheap.
 #[derive(Clone)]
 pub struct Cluster {
     replica: Arc<RunningReplica>,
+    /// `None` for the default tailnet.
+    scope: Option<Arc<tailnets::Scope>>,
 }
 
 /// Stops the replica when the last handle is dropped, if it was not shut down before.
@@ -150,7 +154,7 @@ impl Cluster {
     /// connected to its cluster, or after some seconds without a connection.
     pub async fn start(options: Options) -> Result<Self, StartError> {
         let replica = replica::start::start(options).await?;
-        Ok(Self { replica: Arc::new(RunningReplica::new(replica)) })
+        Ok(Self { replica: Arc::new(RunningReplica::new(replica)), scope: None })
     }
 
     /// Returns this replica's ID.
@@ -165,12 +169,12 @@ impl Cluster {
 
     /// Returns the state that this replica has applied. The call is cheap, and successive views never go backward.
     pub fn view(&self) -> Arc<State> {
-        self.replica.node.feed().view()
+        self.own_part(self.root_view())
     }
 
     /// Returns a view that contains every write that any replica acknowledged before the call.
     pub fn linearizable(&self) -> BoxFuture<'_, Result<Arc<State>, Unavailable>> {
-        Box::pin(self.replica.reader.linearizable())
+        Box::pin(async move { Ok(self.own_part(self.replica.reader.linearizable().await?)) })
     }
 
     /// Returns this replica's view if it passes `check`, and otherwise a linearizable one. This saves a round trip
@@ -196,7 +200,8 @@ impl Cluster {
     pub fn write_once(&self, ctx: RequestContext, command: Command) -> BoxFuture<'_, Result<Done, WriteError>> {
         Box::pin(async move {
             let started_at = tokio::time::Instant::now();
-            let done = self.replica.writer.write(ctx, command).await?;
+            let command = self.replica.writer.with_credential(&ctx, command);
+            let done = self.submit(ctx, command).await?;
             self.replica.local_status.counters.count_write(started_at.elapsed());
             Ok(done)
         })
@@ -205,7 +210,7 @@ impl Cluster {
     /// Applies a command of format 11 or later, like [`Cluster::write`].
     #[doc(hidden)]
     pub fn write_feature(&self, command: FeatureCommand) -> BoxFuture<'_, Result<Done, WriteError>> {
-        Box::pin(self.replica.writer.write_any(RequestContext::default(), command.into()))
+        Box::pin(self.submit(RequestContext::default(), command.into()))
     }
 
     /// Like [`Self::write_feature`], for a command that is audited.
@@ -215,7 +220,7 @@ impl Cluster {
         ctx: RequestContext,
         command: FeatureCommand,
     ) -> BoxFuture<'_, Result<Done, WriteError>> {
-        Box::pin(self.replica.writer.write_any(ctx, command.into()))
+        Box::pin(self.submit(ctx, command.into()))
     }
 
     /// Like [`Self::write_once`], for a feature's own command.
@@ -237,23 +242,27 @@ impl Cluster {
     /// Waits until every replica has caught up with this one. Gives up after `time_limit`, because an unresponsive
     /// replica may be down permanently.
     pub fn applied_everywhere(&self, time_limit: std::time::Duration) -> BoxFuture<'_, ()> {
-        Box::pin(self.replica.prober.applied_everywhere(self.view().index(), time_limit))
+        Box::pin(self.replica.prober.applied_everywhere(self.root_view().index(), time_limit))
     }
 
     /// Returns a receiver for the log index of [`Cluster::view`]. Unlike [`Cluster::changes`], it reports every write.
     pub fn applied(&self) -> watch::Receiver<u64> {
-        self.replica.node.feed().applied()
+        self.scope.as_ref().map_or_else(|| self.replica.node.feed().applied(), |scope| scope.applied.subscribe())
     }
 
     /// Subscribes to the changes that this replica applies from now on.
     pub fn changes(&self) -> Subscription {
-        self.replica.node.feed().subscribers().subscribe()
+        self.subscribers().subscribe()
+    }
+
+    fn subscribers(&self) -> &feed::subscription::Subscribers {
+        self.scope.as_ref().map_or(self.replica.node.feed().subscribers(), |scope| &scope.subscribers)
     }
 
     /// Subscribes to the batches that this replica applies from now on. A receiver that lags has to reread the view.
     #[deprecated(since = "0.3.0", note = "use `Cluster::changes`, which reports a resync explicitly")]
     pub fn subscribe(&self) -> broadcast::Receiver<Arc<Batch>> {
-        self.replica.node.feed().subscribers().subscribe_legacy()
+        self.subscribers().subscribe_legacy()
     }
 
     /// Returns a receiver that is `true` while this replica is in contact with a quorum. The value changes about 5 s
@@ -294,7 +303,7 @@ impl Cluster {
     /// Returns `false` while the state still has an earlier run of this replica on record. Sessions
     /// that this run opened would count as sessions of the earlier one. See also [`Self::require_record`].
     pub fn knows_this_run(&self) -> bool {
-        match self.view().replica(self.id()) {
+        match self.root_view().replica(self.id()) {
             _ if self.replica.startup_hold.get().is_some_and(|hold| !hold.is_cancelled()) => false,
             Some(replica) => replica.incarnation == self.incarnation(),
             None => self.replica.requires_record.get().is_none(),
@@ -330,20 +339,24 @@ impl Cluster {
     /// secret can read it. Returns `None` before bootstrap, or if the cluster's keys cannot be
     /// decrypted.
     pub fn seal(&self, purpose: &str, plain: &[u8]) -> Option<String> {
-        Some(self.replica.keys.keyring()?.seal(purpose, plain))
+        Some(keys::seal_data(&*self.data_key()?, purpose, plain))
     }
 
     /// Decrypts the result of [`Cluster::seal`]. Returns `None` if it was encrypted by another
     /// cluster or for another purpose.
     pub fn unseal(&self, purpose: &'static str, sealed: &str) -> Option<Sensitive<Vec<u8>>> {
-        let plain = self.replica.keys.keyring()?.unseal(purpose, sealed);
+        let plain = keys::unseal_data(&*self.data_key()?, purpose, sealed);
         plain.inspect_err(|error| tracing::error!("{error}")).ok()
     }
 
     /// Derives 32 bytes that only holders of the cluster secret can compute. They are the same on
     /// every replica for the same label and input.
     pub fn derive(&self, label: &str, input: &[u8]) -> [u8; 32] {
-        self.replica.keys.derive(label, input)
+        match &self.scope {
+            None => self.replica.keys.derive(label, input),
+            // Without its key, the tailnet has been purged, and nothing derived for it may be valid.
+            Some(_) => self.data_key().map_or_else(rand::random, |key| keys::derive(&key, label, input)),
+        }
     }
 
     /// Polls every replica for its status, and reports the responses that arrive within a second plus three round
@@ -411,7 +424,7 @@ impl Cluster {
     /// Returns a backup of `view` as an archive in parts, or `None` before the cluster has its
     /// keys. The archive contains the server's keys unencrypted, so the caller has to encrypt it.
     pub fn backup(&self, view: Arc<State>) -> Option<tokio::sync::mpsc::Receiver<std::io::Result<bytes::Bytes>>> {
-        self.replica.backup_source.stream(view)
+        self.scope.is_none().then(|| self.replica.backup_source.stream(view))?
     }
 
     /// Replaces the schedule of this replica's backups. `None` turns them off.
@@ -421,13 +434,16 @@ impl Cluster {
 
     /// Sets the number of streams that this replica reports in its status.
     pub fn set_clients(&self, count: u64) {
-        self.replica.local_status.set_clients(count);
+        match &self.scope {
+            None => self.replica.local_status.set_clients(count),
+            Some(scope) => scope.clients.store(count, std::sync::atomic::Ordering::Relaxed),
+        }
     }
 
     /// Sets a note that `cluster status` shows for this replica, or removes it with `None`. Each
     /// topic (`about`) has one note.
     pub fn set_note(&self, about: &'static str, note: Option<String>) {
-        self.replica.notes.set(about, note);
+        self.scope.as_ref().map_or(&*self.replica.notes, |scope| &scope.notes).set(about, note);
     }
 
     /// Returns true if this replica was removed from its cluster. A removed replica never regains quorum.

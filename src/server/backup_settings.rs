@@ -24,7 +24,9 @@ pub(super) async fn follow_retention(cluster: Cluster, settings: TailnetSettings
         let view = cluster.view();
         if version.replace(view.settings_version()) != Some(view.settings_version()) {
             let value = |key| settings.value(&view, key).unwrap_or_default();
-            archive::set_enabled(&cluster, value("cluster.backup.continuous") != false);
+            if cluster.tailnet().is_default() {
+                archive::set_enabled(&cluster, value("cluster.backup.continuous") != false);
+            }
             let retention = value("trash.retention").as_str().and_then(|text| duration::prometheus(text).ok());
             limits.retention = retention.unwrap_or(limits.retention);
             limits.max_bytes = value("trash.max_size_mib").as_u64().map_or(limits.max_bytes, |size| size << 20);

@@ -23,7 +23,13 @@ pub(super) fn of(config: &Config) -> ClientSettings {
 
 /// Applies configuration changes to the hub and restarts the subnet router prober when its settings change. Runs until
 /// `stop` is canceled.
-pub(super) fn follow(config: &LiveConfig, cluster: &Cluster, hub: &Hub, stop: &CancellationToken) {
+pub(super) fn follow(
+    config: &LiveConfig,
+    of: fn(&Config) -> ClientSettings,
+    cluster: &Cluster,
+    hub: &Hub,
+    stop: &CancellationToken,
+) {
     let configured = hub.clone();
     let configure = move |settings| {
         configured.configure(settings);

@@ -1,11 +1,13 @@
 //! Starts the identity providers, and replaces them when their settings change.
 
 use super::StartError;
+use futures::future::try_join_all;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{LiveConfig, WhenUnavailable};
 use quorumscale_oidc::{DiscoveredProvider, Environment, Oidc};
 use quorumscale_settings::restart_on_change;
 use quorumscale_util::live::Live;
+use quorumscale_util::outbound::Outbound;
 use quorumscale_util::supervisor::spawn_cancellable;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,16 +19,17 @@ const NOTE: &str = "identity providers";
 const RETRY: Duration = Duration::from_millis(500);
 
 /// Starts the configured identity providers and returns a handle that tracks changes to them. The handle holds `None`
-/// if no provider is configured.
+/// if no provider is configured. A hosted tailnet's providers are only reached through its `guard`.
 pub(super) async fn start(
     config: &LiveConfig,
     environment: Environment,
+    guard: Option<Outbound>,
     stop: &CancellationToken,
 ) -> Result<Live<Option<Arc<Oidc>>>, StartError> {
     let (mut changes, cluster) = (config.clone(), environment.cluster.clone());
     let mut rules = changes.borrow_and_update().oidc.clone();
     let mut running = stop.child_token();
-    let first = launch(&rules, &environment, &running).await;
+    let first = launch(&rules, &environment, guard.as_ref(), &running).await;
     let (sender, receiver) =
         watch::channel(first.map_err(|error| StartError::new("login with OpenID Connect", error))?);
     spawn_cancellable(stop, review_roles(cluster.clone(), config.clone()));
@@ -39,7 +42,7 @@ pub(super) async fn start(
             // After startup, don't wait for an unavailable provider.
             let lenient = |rules| quorumscale_config::Oidc { when_unavailable: WhenUnavailable::Serve, ..rules };
             let lenient: Vec<_> = rules.iter().cloned().map(lenient).collect();
-            let next = launch(&lenient, &environment, &running).await;
+            let next = launch(&lenient, &environment, guard.as_ref(), &running).await;
             let note = |error| format!("logins are unavailable: {error}. Fix the problem and restart the replica");
             cluster.set_note(NOTE, next.as_ref().err().map(note));
             // Drop the previous rules even on failure, because they may be more permissive than the new rules.
@@ -53,9 +56,13 @@ pub(super) async fn start(
 async fn launch(
     rules: &[quorumscale_config::Oidc],
     environment: &Environment,
+    guard: Option<&Outbound>,
     stop: &CancellationToken,
 ) -> Result<Option<Arc<Oidc>>, quorumscale_oidc::StartError> {
-    let providers = futures::future::try_join_all(rules.iter().map(DiscoveredProvider::look)).await?;
+    let providers = match guard {
+        None => try_join_all(rules.iter().map(DiscoveredProvider::look)).await?,
+        Some(guard) => try_join_all(rules.iter().map(|rules| DiscoveredProvider::look_through(rules, guard))).await?,
+    };
     Ok((!providers.is_empty()).then(|| Oidc::start(providers, environment.clone(), stop)))
 }
 

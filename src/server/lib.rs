@@ -22,6 +22,7 @@ mod routers;
 mod sockets;
 mod startup_files;
 mod stateful_set;
+mod tailnets;
 mod tls_files;
 mod user_approval;
 
@@ -29,9 +30,11 @@ use futures::future::LocalBoxFuture;
 use quorumscale_certificates::acme;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::journal::Journal;
+use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_config::{Config, PolicySource, Tls};
 #[doc(hidden)]
 pub use quorumscale_controllers::leader_tasks;
+use quorumscale_controllers::sharing::Sharing;
 use quorumscale_controllers::{delegation_monitor, event_recorder, route_approver, services, traffic_sampler};
 use quorumscale_diagnostics::gauges;
 use quorumscale_diagnostics::metrics;
@@ -133,7 +136,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         messages,
         offline_grace: config.offline_grace,
     });
-    client_settings::follow(&live, &cluster, &hub, &stop);
+    client_settings::follow(&live, client_settings::of, &cluster, &hub, &stop);
 
     // Each task needs its own `Notify`, because a notification wakes only one waiter.
     let (reload, reload_certificate) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
@@ -143,7 +146,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         server_url: routers::server_url(&live),
         limits: config.limits,
     };
-    let oidc = identity_providers::start(&live, environment, &stop).await?;
+    let oidc = identity_providers::start(&live, environment, None, &stop).await?;
     let acme = match &config.tls {
         Some(Tls::Acme(rules)) => Some(acme::Acme::new(rules, &cluster)),
         _ => None,
@@ -153,7 +156,22 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_cancellable(&stop, quorumscale_webhooks::watch_conditions(cluster.clone(), certificate_end.clone()));
     let outbound = Outbound::new(Live::derived(&live, |config| config.outbound_allowed_networks.clone()));
     let journal = Journal::open(&config.data_dir);
+    let (hosts, sharing) = (routers::hosts(&config, &live, &cluster), Sharing::default());
+    let sites = tailnets::Sites::new(tailnets::Common {
+        tailnets: Tailnets::of(&cluster).expect("a replica should start with the default tailnet's handle"),
+        sharing: sharing.clone(),
+        hub: hub.clone(),
+        file: Arc::new(config.clone()),
+        live: live.clone(),
+        derp_map: derp_map.clone(),
+        outbound: outbound.clone(),
+        hosts: hosts.clone(),
+        stop: stop.clone(),
+    });
+    spawn_cancellable(&stop, sites.clone().run());
     let components = Components {
+        sites: &sites,
+        hosts,
         journal: journal.clone(),
         config: &config,
         cluster: &cluster,
@@ -177,11 +195,12 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let routers = components.routers(recorder);
     let relay_handle = relay.as_ref().map(|parts| parts.relay.clone());
     if let Some(parts) = &relay {
+        quorumscale_derp::separate_tailnets(&parts.relay, cluster.clone(), move |a, b| sharing.are_linked(a, b));
         cluster.count_relay_bytes(parts.relay.bytes_sent());
         spawn_cancellable(&stop, parts.mesh(&cluster));
         spawn_cancellable(
             &stop,
-            relay::separation::run(parts.relay.clone(), cluster.clone(), hub.clone(), live.clone()),
+            relay::separation::run(parts.relay.clone(), cluster.clone(), sites.clone(), live.clone()),
         );
     }
     let identity = identity::of(&config, &cluster, relay.as_ref());
@@ -248,8 +267,10 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     stop_access.cancel();
     let _ = tokio::join!(access, quorumscale_cluster::archive::flush(&cluster));
     cluster.leave().await;
-    let streams = u32::try_from(hub.streams()).unwrap_or(u32::MAX);
-    hub.drain(DRAIN.min(DRAIN_PER_STREAM.saturating_mul(streams))).await;
+    let hubs = sites.hubs();
+    let streams = u32::try_from(hubs.iter().map(Hub::streams).sum::<usize>()).unwrap_or(u32::MAX);
+    let drain_time = DRAIN.min(DRAIN_PER_STREAM.saturating_mul(streams));
+    futures::future::join_all(hubs.iter().map(|hub| hub.drain(drain_time))).await;
     stop.cancel();
     if let Some(relay) = relay_handle {
         relay.shutdown().await;

@@ -2,8 +2,10 @@
 
 use super::former_url::FormerUrl;
 use super::relay;
+use super::tailnets::Sites;
 use axum::Extension;
 use axum::middleware::from_fn;
+use quorumscale_api::gateway::HostedApis;
 use quorumscale_certificates::acme;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::journal::Journal;
@@ -12,12 +14,14 @@ use quorumscale_diagnostics::debug;
 use quorumscale_diagnostics::metrics;
 use quorumscale_netmap::Hub;
 use quorumscale_oidc::Oidc;
-use quorumscale_operations::id_token::Subject;
+use quorumscale_operations::id_token::{self, Subject};
+use quorumscale_pages::HostedPages;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_web::request_id;
+use std::future::ready;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
@@ -33,6 +37,8 @@ pub(super) struct Routers {
 /// The components that the routers are built from.
 pub(super) struct Components<'a> {
     pub journal: Journal,
+    pub sites: &'a Arc<Sites>,
+    pub hosts: quorumscale_web::KnownHosts,
     /// This replica's configuration file, for settings that require a restart.
     pub config: &'a Config,
     pub cluster: &'a Cluster,
@@ -70,8 +76,9 @@ impl Components<'_> {
         };
         let handle = recorder.clone();
         quorumscale_api::types::debug_bundle::share(api.clone(), Live::new(move || handle.values()));
-        let hosts =
-            hosts(config, cluster).with_server_host(Live::derived(live, |config| config.server_url.host().into()));
+        let (sites, hosts) = (self.sites, self.hosts);
+        let hosted_apis = Extension(HostedApis(sites.opener(|site| ready(site.api()))));
+        let hosted_pages = Extension(HostedPages(sites.opener(|site| async move { site.pages().await })));
         let pages = quorumscale_pages::Options {
             cluster: cluster.clone(),
             server_url: server_url.clone(),
@@ -81,6 +88,7 @@ impl Components<'_> {
             oidc,
         };
         let mut public = quorumscale_pages::router(pages)
+            .layer(hosted_pages)
             .merge(quorumscale_control::router_with(
                 quorumscale_control::Options {
                     cluster: cluster.clone(),
@@ -93,11 +101,13 @@ impl Components<'_> {
                     stop: stop.clone(),
                 },
                 id_token_subject(settings.clone(), cluster.clone()),
+                Some(sites.opener(|site| ready(site.machine()))),
             ))
+            .merge(id_token::hosted_router(sites.opener(|site| ready(site.issuer.clone()))))
             .merge(quorumscale_derp::verify_router(quorumscale_derp::verify_against(cluster)))
             .merge(quorumscale_web::no_foreign_origin(
                 quorumscale_api::limited(quorumscale_api::authenticated(api.clone()), cluster.clone(), config.limits)
-                    .layer(Extension(local.clone())),
+                    .layer((Extension(local.clone()), hosted_apis.clone())),
                 hosts.clone(),
             ));
         if config.console.enabled {
@@ -128,7 +138,9 @@ impl Components<'_> {
         Routers {
             former_url: FormerUrl::new(cluster.clone(), config, public.clone(), acme, server_url),
             public,
-            socket: quorumscale_api::router(api).layer(Extension(local)).layer(from_fn(request_id::assign)),
+            socket: quorumscale_api::router(api)
+                .layer((Extension(local), hosted_apis))
+                .layer(from_fn(request_id::assign)),
             metrics: quorumscale_web::inside(metrics, hosts)
                 .merge(quorumscale_pages::probes(cluster.clone()))
                 .layer(from_fn(request_id::assign)),
@@ -142,7 +154,7 @@ fn node_metrics(settings: TailnetSettings, cluster: Cluster) -> axum::Router {
     quorumscale_diagnostics::node_metrics::router(cluster, is_enabled)
 }
 
-fn id_token_subject(settings: TailnetSettings, cluster: Cluster) -> Live<Subject> {
+pub(super) fn id_token_subject(settings: TailnetSettings, cluster: Cluster) -> Live<Subject> {
     Live::new(move || match settings.value(&cluster.view(), "id_tokens.subject") {
         Some(value) if value == "unique_id" => Subject::UniqueId,
         _ => Subject::Name,
@@ -150,11 +162,12 @@ fn id_token_subject(settings: TailnetSettings, cluster: Cluster) -> Live<Subject
 }
 
 /// Returns the hostnames at which browsers reach this replica. Other replicas' names come from the state.
-fn hosts(config: &Config, cluster: &Cluster) -> quorumscale_web::KnownHosts {
+pub(super) fn hosts(config: &Config, live: &LiveConfig, cluster: &Cluster) -> quorumscale_web::KnownHosts {
     let system = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let relay = config.derp.server.as_ref().map(|relay| relay.host_name.clone());
     let own = [config.server_url.host().to_owned(), system].into_iter().chain(relay);
     quorumscale_web::KnownHosts::new(cluster.clone(), own.chain(config.trusted_hosts.iter().cloned()))
+        .with_server_host(Live::derived(live, |config| config.server_url.host().into()))
 }
 
 /// Returns the current server URL, which is used to build login links.

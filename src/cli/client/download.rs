@@ -39,8 +39,17 @@ impl Client {
     /// Starts downloading secret data, which requires the socket or a private connection. With several servers, uses
     /// the first one that responds.
     pub(in crate::cli) async fn download(&self, action: &'static str, path: &str) -> Result<Download, Error> {
-        let api_request =
-            ApiRequest { action, method: Method::GET, path, body: None, idempotency_key: None, timeout: self.timeout };
+        self.check_tailnet().await?;
+        let tailnet = self.tailnet.as_ref();
+        let api_request = ApiRequest {
+            action,
+            method: Method::GET,
+            path,
+            body: None,
+            idempotency_key: None,
+            tailnet,
+            timeout: self.timeout,
+        };
         match &self.target {
             Target::Socket(socket) => {
                 let connect = async {

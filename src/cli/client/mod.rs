@@ -40,6 +40,9 @@ pub(super) struct Client {
     connector: Connector,
     /// The timeout for one server's response.
     timeout: Duration,
+    tailnet: Option<HeaderValue>,
+    /// Set once a server is known to support several tailnets.
+    has_tailnets: tokio::sync::OnceCell<()>,
 }
 
 enum Target {
@@ -55,6 +58,7 @@ struct ApiRequest<'a> {
     path: &'a str,
     body: Option<Bytes>,
     idempotency_key: Option<String>,
+    tailnet: Option<&'a HeaderValue>,
     timeout: Duration,
 }
 
@@ -76,8 +80,10 @@ impl Client {
     /// Creates a client from the configuration. `roots` is a file of additional trusted root certificates.
     pub(super) fn new(program: &str, socket: PathBuf, cli: &CliConfig, roots: Option<&Path>) -> Result<Self, Error> {
         let connector = Connector::new(program, cli.insecure, roots);
+        let with_target =
+            |target| Self { target, connector, timeout: cli.timeout, tailnet: None, has_tailnets: Default::default() };
         if cli.address.is_empty() {
-            return Ok(Self { target: Target::Socket(socket), connector, timeout: cli.timeout });
+            return Ok(with_target(Target::Socket(socket)));
         }
         let addresses = cli.address.split([',', ' ']).filter(|address| !address.is_empty());
         let urls = addresses.map(url::parse).collect::<Result<Vec<_>, _>>()?;
@@ -89,7 +95,32 @@ impl Client {
         let mut authorization = HeaderValue::from_str(&format!("Bearer {}", *cli.api_key))
             .map_err(|_| Error::message("the API key contains invalid characters"))?;
         authorization.set_sensitive(true);
-        Ok(Self { target: Target::Servers { urls, authorization }, connector, timeout: cli.timeout })
+        Ok(with_target(Target::Servers { urls, authorization }))
+    }
+
+    /// Makes all requests apply to a tailnet.
+    pub(super) fn in_tailnet(self, name: Option<&str>) -> Result<Self, Error> {
+        let header = |name: &str| {
+            let invalid = || Error::message(format!("invalid tailnet {name:?}: use a name from \"tailnets list\""));
+            HeaderValue::from_str(name).ok().filter(|_| !name.is_empty() && name.is_ascii()).ok_or_else(invalid)
+        };
+        Ok(Self { tailnet: name.map(header).transpose()?, ..self })
+    }
+
+    /// Fails on an older server, which would ignore the tailnet and change the default one.
+    async fn check_tailnet(&self) -> Result<(), Error> {
+        let check = async || {
+            let status: serde_json::Value =
+                self.send("selecting the tailnet", Method::GET, "/api/v1/cluster", None).await?;
+            status
+                .get("tailnet")
+                .map(drop)
+                .ok_or_else(|| Error::message("this cluster has only one tailnet: remove --tailnet"))
+        };
+        match &self.tailnet {
+            Some(name) if name != "default" => self.has_tailnets.get_or_try_init(check).await.copied(),
+            _ => Ok(()),
+        }
     }
 
     /// Raises the timeout to at least this duration.
@@ -153,9 +184,28 @@ impl Client {
         if let Some(body) = &body {
             private_keys::reject(action, body)?;
         }
+        self.check_tailnet().await?;
+        self.send(action, method, path, body).await
+    }
+
+    async fn send<T: DeserializeOwned>(
+        &self,
+        action: &'static str,
+        method: Method,
+        path: &str,
+        body: Option<Bytes>,
+    ) -> Result<T, Error> {
         let is_write = method != Method::GET;
         let idempotency_key = is_write.then(|| hex::encode(rand::random::<[u8; 16]>()));
-        let api_request = ApiRequest { action, method, path, body, idempotency_key, timeout: self.timeout };
+        let api_request = ApiRequest {
+            action,
+            method,
+            path,
+            body,
+            idempotency_key,
+            tailnet: self.tailnet.as_ref(),
+            timeout: self.timeout,
+        };
         let reply = match &self.target {
             Target::Socket(socket) => self.send_to_socket(socket, &api_request).await?,
             Target::Servers { urls, authorization } => self.send_to_servers(urls, authorization, &api_request).await?,
@@ -252,6 +302,9 @@ impl ApiRequest<'_> {
         }
         if let Some(key) = &self.idempotency_key {
             request = request.header("Idempotency-Key", key);
+        }
+        if let Some(tailnet) = self.tailnet {
+            request = request.header(quorumscale_api::gateway::HEADER, tailnet);
         }
         if self.body.is_some() {
             request = request.header(header::CONTENT_TYPE, "application/json");

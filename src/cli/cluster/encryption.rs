@@ -32,7 +32,7 @@ impl EncryptionArgs {
     }
 
     /// Returns the key for a new file. A passphrase has to be entered twice.
-    pub(super) fn new_key(&self, context: &Context<'_>) -> Result<EncryptionKey, Error> {
+    pub(in crate::cli) fn new_key(&self, context: &Context<'_>) -> Result<EncryptionKey, Error> {
         let key = self.read(context, true)?;
         match &key {
             EncryptionKey::Passphrase(passphrase) if passphrase.chars().count() < MIN_PASSPHRASE_CHARS => {

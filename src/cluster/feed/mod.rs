@@ -6,6 +6,7 @@ pub mod subscription;
 
 use crate::feed::state_hash_history::StateHashHistory;
 use crate::feed::subscription::Subscribers;
+use crate::tailnets::HostedFeeds;
 use arc_swap::ArcSwap;
 use quorumscale_state::{Batch, Change, ReplicaId, State, StateHash};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,7 @@ use tokio::sync::{oneshot, watch};
 pub(super) struct Feed {
     view: ArcSwap<State>,
     subscribers: Subscribers,
+    hosted: HostedFeeds,
     applied: watch::Sender<u64>,
     removed: ArcSwap<BTreeSet<ReplicaId>>,
     marks: IndexWaiters,
@@ -53,6 +55,7 @@ impl Feed {
             injected_fault: Mutex::default(),
             view: ArcSwap::from_pointee(state),
             subscribers: Subscribers::new(),
+            hosted: HostedFeeds::new(),
             applied: watch::Sender::new(applied),
             removed: ArcSwap::from_pointee(removed),
             marks: IndexWaiters { lowest: AtomicU64::new(u64::MAX), waiting: Mutex::default() },
@@ -96,6 +99,10 @@ impl Feed {
         &self.subscribers
     }
 
+    pub fn hosted(&self) -> &HostedFeeds {
+        &self.hosted
+    }
+
     /// Returns a receiver for the log index that the view reflects.
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.applied.subscribe()
@@ -125,6 +132,7 @@ impl Feed {
         self.history.restart(index, view.state_hash().clone());
         self.view.store(view.clone());
         self.removed.store(Arc::new(removed));
+        self.hosted.replace(&view);
         self.subscribers.send_resync(index, view);
         self.applied.send_replace(index);
     }

@@ -56,7 +56,11 @@ pub(crate) struct Subscribers {
 
 impl Subscribers {
     pub fn new() -> Self {
-        Self { events: broadcast::Sender::new(BATCHES_KEPT), legacy: OnceLock::new() }
+        Self::keeping(BATCHES_KEPT)
+    }
+
+    pub fn keeping(batches: usize) -> Self {
+        Self { events: broadcast::Sender::new(batches), legacy: OnceLock::new() }
     }
 
     pub fn subscribe(&self) -> Subscription {

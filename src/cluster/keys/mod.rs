@@ -134,21 +134,30 @@ impl Keyring {
         self.noise.clone()
     }
 
-    /// Encrypts data for storage in the state, bound to one purpose. A cluster recovered or restored from this one can
-    /// also decrypt it, despite its new ID.
-    pub fn seal(&self, purpose: &str, plain: &[u8]) -> String {
-        seal(&self.data_key, purpose, ANY_CLUSTER, plain)
-    }
-
-    /// Decrypts the result of [`Keyring::seal`] for the same purpose.
+    /// Decrypts the result of [`seal_data`] with the cluster's key, for the same purpose.
     pub fn unseal(&self, purpose: &'static str, sealed: &str) -> Result<Sensitive<Vec<u8>>, KeysError> {
-        unseal(&self.data_key, purpose, ANY_CLUSTER, sealed)?.ok_or(KeysError::Malformed(purpose))
+        unseal_data(&self.data_key, purpose, sealed)
     }
 
     /// Derives 32 bytes for a purpose (`label`) and an `input`.
     pub fn derive(&self, label: &str, input: &[u8]) -> [u8; 32] {
         derive(&self.data_key, label, input)
     }
+}
+
+/// Encrypts data for storage in the state, bound to one purpose. A cluster recovered or restored from this one can also
+/// decrypt it, despite its new ID.
+pub(super) fn seal_data(key: &[u8; 32], purpose: &str, plain: &[u8]) -> String {
+    seal(key, purpose, ANY_CLUSTER, plain)
+}
+
+/// Decrypts the result of [`seal_data`] for the same purpose.
+pub(super) fn unseal_data(
+    key: &[u8; 32],
+    purpose: &'static str,
+    sealed: &str,
+) -> Result<Sensitive<Vec<u8>>, KeysError> {
+    unseal(key, purpose, ANY_CLUSTER, sealed)?.ok_or(KeysError::Malformed(purpose))
 }
 
 /// Decrypts the Noise key and the legacy key.
@@ -269,7 +278,7 @@ mod tests {
     fn sealed_data_survives_new_cluster_id() {
         let (old, new) = (Secret::random_for_tests(), Secret::random_for_tests());
         let (ring, keys) = Keyring::generate(&old, None);
-        let sealed = ring.seal("a purpose", b"secret");
+        let sealed = seal_data(ring.data_key(), "a purpose", b"secret");
         let (renewed, _) = Keyring::open(&new.clone().into(), &ring.renew(&new, &keys).unwrap()).unwrap();
         assert_eq!(renewed.unseal("a purpose", &sealed).unwrap().as_slice(), b"secret");
         assert!(ring.unseal("another purpose", &sealed).is_err());

@@ -35,7 +35,9 @@ impl Cluster {
 
     /// Returns the traffic of each node that had any in the last 24 hours.
     pub fn traffic_by_node(&self) -> Vec<(NodeId, TrafficBytes)> {
-        self.replica.node_history.totals(self.now())
+        let (view, mut totals) = (self.view(), self.replica.node_history.totals(self.now()));
+        totals.retain(|(node, _)| view.node(*node).is_some());
+        totals
     }
 
     /// Reads a client's traffic counters, and adds their increase to its history.
@@ -51,8 +53,10 @@ impl Cluster {
     pub fn observe_nodes(&self) {
         // Without a quorum, the sessions in the state are out of date.
         if *self.quorum().borrow() {
-            let view = self.view();
-            let nodes: Vec<_> = view.nodes().map(|node| (node.id, view.is_shown_online(node))).collect();
+            let root = self.root_view();
+            let all =
+                root.all_tailnets().flat_map(|view| view.nodes().map(|node| (node.id, view.is_shown_online(node))));
+            let nodes: Vec<_> = all.collect();
             self.replica.node_history.observe(&nodes, self.now());
         }
     }

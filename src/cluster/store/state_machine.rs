@@ -15,7 +15,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use prost::Message;
 use quorumscale_state::{
-    AnyCommand, AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash,
+    AnyCommand, AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash, TailnetId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -60,6 +60,7 @@ struct ApplyBatch {
     bytes: usize,
     entries: usize,
     changes: Vec<Change>,
+    hosted_changes: BTreeMap<TailnetId, Vec<Change>>,
     responses: Vec<(ApplyResponder<TypeConfig>, ApplyResponse)>,
     /// The time spent applying so far.
     took: Duration,
@@ -215,7 +216,8 @@ impl ApplyBatch {
                 if let AnyCommand::Core(Command::ReplicaRemoved(id)) = proposal.command {
                     applied.removed.insert(id);
                 }
-                let result = state.apply_any(index, proposal);
+                let (result, hosted) = state.apply_with_hosted(index, proposal);
+                hosted.into_iter().for_each(|(id, changes)| self.hosted_changes.entry(id).or_default().extend(changes));
                 for Row { key, value } in result.rows {
                     self.bytes += key.len() + value.as_ref().map_or(0, Vec::len);
                     self.rows.insert(key, value);
@@ -242,10 +244,12 @@ impl ApplyBatch {
             }
         }
         put_applied(&mut batch, applied, state);
+        let view = Arc::new(state.clone());
         record_checker.exclusively(|| {
             batch.write();
-            feed.publish(applied.index(), Arc::new(state.clone()), self.changes, &applied.removed);
+            feed.publish(applied.index(), view.clone(), self.changes, &applied.removed);
         });
+        feed.hosted().publish(&view, self.hosted_changes);
         METERS.apply.record(self.took + started_at.elapsed());
         METERS.apply_entries.record(self.entries as f64);
         for (responder, response) in self.responses {

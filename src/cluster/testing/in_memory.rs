@@ -31,12 +31,14 @@ impl Cluster {
                 requires_record: Default::default(),
                 _data_dir: Some(data_dir),
             }),
+            scope: None,
         }
     }
 
     /// Applies a command, and blocks the caller's thread until it is applied.
     pub fn write_now(&self, command: Command) -> Result<Done, WriteError> {
-        self.block_on(|replica| async move { replica.writer.write(RequestContext::default(), command).await })
+        let cluster = self.clone();
+        self.block_on(|_| async move { cluster.submit(RequestContext::default(), command.into()).await })
     }
 
     /// Adds a member that cannot be reached.

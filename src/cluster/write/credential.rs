@@ -1,9 +1,21 @@
 //! Attaches a request's credential to every command that the request writes, so that a handler cannot omit it.
 
+use quorumscale_state::tailnets::OperatorAccess;
 use quorumscale_state::{AnyCommand, Command, Credential, FeatureCommand};
 
 tokio::task_local! {
     static CREDENTIAL: Credential;
+    static OPERATOR: OperatorAccess;
+}
+
+/// Runs a cluster operator's request in a hosted tailnet. `credential` belongs to the default tailnet, and is `None`
+/// for the admin socket.
+pub fn as_operator<F: Future>(credential: Option<Credential>, request: F) -> impl Future<Output = F::Output> {
+    OPERATOR.scope(OperatorAccess { credential }, request)
+}
+
+pub(crate) fn operator() -> Option<OperatorAccess> {
+    OPERATOR.try_with(OperatorAccess::clone).ok()
 }
 
 /// Runs a request. The state machine rejects its audited commands if `credential` is no longer valid by then.

@@ -122,9 +122,14 @@ impl Writer {
 
     /// Applies a command. The write continues if the caller is canceled.
     pub async fn write(self: &Arc<Self>, ctx: RequestContext, command: Command) -> Result<Done, WriteError> {
-        let is_supported = || ctx.origin.is_some() && self.release_gate.supports(quorumscale_state::FEATURE_FORMAT);
-        let command = credential::attach(command, is_supported);
+        let command = self.with_credential(&ctx, command);
         self.write_any(ctx, command).await
+    }
+
+    /// Adds the current request's credential to a command.
+    pub fn with_credential(&self, ctx: &RequestContext, command: Command) -> AnyCommand {
+        let is_supported = || ctx.origin.is_some() && self.release_gate.supports(quorumscale_state::FEATURE_FORMAT);
+        credential::attach(command, is_supported)
     }
 
     /// Applies any command, like [`Self::write`].

@@ -7,6 +7,7 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `auth` | authentication, the permission table, and rate limits for invalid credentials |
+//! | [`gateway`] | the choice of a request's tailnet |
 //! | `routing` | the routers, which serve only declared routes |
 //! | `rest` | operation declarations, request extractors and validation, and error responses |
 //! | `openapi` | the OpenAPI document, generated from the operations |
@@ -22,6 +23,7 @@
 //! | `funnel` | enabling Funnel, its readiness and the public nodes |
 //! | `policy` | the policy, its history, tests and explanations |
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
+//! | [`tailnets`], [`shares`] | hosted tailnets, and the nodes that tailnets share |
 //! | `cluster` | health, membership, invitations and backups |
 //! | [`trash`], [`impact`], [`stranded`] | undoing deletions, previewing them, and the aftermath of a restore |
 //! | `audit` | the audit log |
@@ -52,6 +54,7 @@ pub mod connectivity;
 mod console;
 pub mod diagnose;
 mod funnel;
+pub mod gateway;
 pub mod impact;
 mod inbox;
 mod keys;
@@ -65,8 +68,10 @@ mod rest;
 mod routing;
 pub mod scim;
 mod services;
+pub mod shares;
 pub mod stranded;
 mod tailnet;
+pub mod tailnets;
 pub mod trash;
 pub mod types;
 mod users;
@@ -83,7 +88,7 @@ use openapi::Version;
 use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
-use rest::operation::{Operation, group};
+use rest::operation::{Operation, Reach, group, within};
 pub use rest::request::SocketUser;
 pub use routing::{authenticated, router};
 use std::sync::{Arc, OnceLock};
@@ -170,11 +175,13 @@ fn operations() -> Vec<Operation> {
         admin(audit::operations()),
         admin(cluster::health::operations()),
         admin(cluster::operations()),
-        admin(cluster::invitations::operations()),
+        admin(within(Reach::CLUSTER, cluster::invitations::operations())),
+        group(within(Reach::CLUSTER, tailnets::operations()), ReadTailnets, Administer),
+        group(shares::operations(), ReadShares, ManageShares),
         group(trash::operations(), ReadTailnet, ManageTrash),
         admin(impact::operations()),
         admin(stranded::operations()),
-        admin(import::operations()),
+        admin(within(Reach::Operator, import::operations())),
         admin(nodes::pending::operations()),
         admin(inbox::operations()),
         admin(console::operations()),
@@ -184,7 +191,7 @@ fn operations() -> Vec<Operation> {
         admin(nodes::wireguard::operations()),
         group(lock::operations(), ReadLock, AllowLockInit),
         group(services::operations(), ReadServices, ManageServices),
-        group(funnel::operations(), ReadFunnel, ManageFunnel),
+        group(within(Reach::Default(funnel::ONLY_DEFAULT), funnel::operations()), ReadFunnel, ManageFunnel),
         group(settings::operations(), ReadSettings, Administer),
     ];
     groups.into_iter().flatten().collect()

@@ -1,13 +1,15 @@
 //! Builds the routers from the declared operations. A route that is not declared is not served.
 
-use crate::auth::{self, Authenticator, Permission, request_limits};
+use crate::auth::{self, Permission, request_limits};
+use crate::gateway::{self, TailnetApi};
 use crate::openapi::{self, Version};
-use crate::rest::operation::Operation;
+use crate::rest::operation::{Operation, Reach};
 use crate::rest::problem::{self, ApiError};
 use crate::tailnet::events;
 use crate::{Options, ROOT, VERSIONS, console, people, scim, v2};
 use axum::Router;
 use axum::extract::{MatchedPath, Request, State};
+use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
@@ -24,21 +26,23 @@ const SELF_AUTHENTICATING: [&str; 5] =
 /// Returns the API for the Unix socket, which requires no authentication.
 pub fn router(options: Options) -> Router {
     let socket_auth = from_fn_with_state(options.cluster.id(), auth::trust_socket);
-    let version =
-        |version: &Version| Router::new().nest(version.root, routes(version, &options).layer(socket_auth.clone()));
+    let select = from_fn_with_state(TailnetApi::new(options, None), gateway::select_on_socket);
+    let version = |version: &Version| {
+        Router::new().nest(version.root, routes(version).layer(socket_auth.clone()).layer(select.clone()))
+    };
     VERSIONS.into_iter().map(version).fold(openapi::router(), Router::merge)
 }
 
 /// Returns the network-facing API, which requires an API key, an OAuth token or a console session.
 pub fn authenticated(options: Options) -> Router {
-    let authenticator = Authenticator::new(options.cluster.clone());
-    let guard = from_fn_with_state(auth::Authorizer::new(authenticator.clone(), &options), auth::authorize);
+    let default = TailnetApi::new(options, None);
+    let select = from_fn_with_state(default.clone(), gateway::select);
     let version = |version: &Version| {
-        let guarded = routes(version, &options).layer(guard.clone());
+        let guarded = routes(version).layer(from_fn(auth::authorize)).layer(select.clone());
         Router::new().nest(version.root, guarded.layer(from_fn(problem::adapt_for_client)))
     };
     let versions = VERSIONS.into_iter().map(version).fold(openapi::router(), Router::merge);
-    versions.merge(self_authenticating(&options, authenticator))
+    versions.merge(self_authenticating(default))
 }
 
 /// Returns every operation with its full path.
@@ -64,18 +68,26 @@ pub(crate) fn permissions(method: &Method, path: &str) -> &'static [Permission] 
     TABLE.get(&(path.to_owned(), declared_method(method))).map_or(&[Permission::Administer], Vec::as_slice)
 }
 
-fn routes(version: &Version, options: &Options) -> Router {
-    let (root, options) = (version.root, Arc::new(options.clone()));
-    let add = |router: Router<_>, operation: Operation| {
+/// Returns the reach of the operation that serves a request.
+pub(crate) fn reach(request: &Parts) -> Reach {
+    static TABLE: LazyLock<HashMap<(String, Method), Reach>> =
+        LazyLock::new(|| declared().map(|(path, operation)| ((path, operation.method), operation.reach)).collect());
+    let path = request.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    TABLE.get(&(path.to_owned(), declared_method(&request.method))).copied().unwrap_or(Reach::Any)
+}
+
+fn routes(version: &Version) -> Router {
+    let root = version.root;
+    let add = |router: Router, operation: Operation| {
         assert!(!operation.permissions.is_empty(), "the operation {} should declare a permission", operation.id);
-        router.route(operation.path, operation.route)
+        router.route(operation.path, operation.into_route())
     };
     let mut router = (version.operations)().into_iter().fold(Router::new(), add);
     if root == v2::ROOT {
-        router = router.route_layer(from_fn_with_state(options.clone(), v2::guard::check));
+        router = router.route_layer(from_fn(v2::guard::check));
     }
     router
-        .route(events::PATH, axum::routing::get(events::watch).layer(axum::Extension(events::Streams::default())))
+        .route(events::PATH, axum::routing::get(events::watch))
         .fallback(async move |method: Method, uri: Uri| match root {
             v2::ROOT => v2::guard::not_implemented(&method, &uri),
             _ => ApiError::not_found(format!("no such operation: {method} {root}{}", uri.path())),
@@ -83,16 +95,15 @@ fn routes(version: &Version, options: &Options) -> Router {
         .method_not_allowed_fallback(async move |method: Method, uri: Uri| {
             ApiError::new(StatusCode::METHOD_NOT_ALLOWED, format!("{root}{} does not support {method}", uri.path()))
         })
-        .with_state(options)
 }
 
-fn self_authenticating(options: &Options, authenticator: Authenticator) -> Router {
-    let routes = v2::oauth::router(authenticator.clone())
-        .merge(v2::token_exchange::router(authenticator.clone(), options))
-        .merge(people::sign_in::router(options.clone()))
-        .merge(scim::endpoint::router(options.clone()))
-        .merge(console::router(options.clone(), authenticator));
-    limit_by_address(routes)
+fn self_authenticating(default: Arc<TailnetApi>) -> Router {
+    let routes = v2::oauth::router()
+        .merge(v2::token_exchange::router())
+        .merge(people::sign_in::router())
+        .merge(scim::endpoint::router())
+        .merge(console::router());
+    limit_by_address(routes.route_layer(from_fn_with_state(default, gateway::select_for_sign_in)))
 }
 
 /// Gives each address an operator's limits, because a whole CI fleet or identity provider can share an address.

@@ -48,7 +48,7 @@ pub struct Deletion {
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub struct DeletedItem {
-    /// `node`, `user` or `service`.
+    /// `node`, `user`, `service` or `tailnet`.
     pub kind: String,
     pub name: String,
     /// Selects the item in a request.
@@ -58,8 +58,8 @@ pub struct DeletedItem {
 
 #[derive(Deserialize, JsonSchema)]
 struct TrashTargets {
-    /// Deletion IDs, names, or any of `node:ID`, `node:NAME`, `user:ID`, `user:NAME` and `svc:NAME`. A user includes
-    /// the nodes that were deleted with them.
+    /// Deletion IDs, names, or any of `node:ID`, `node:NAME`, `user:ID`, `user:NAME`, `svc:NAME`, `tailnet:ID` and
+    /// `tailnet:NAME`. A user includes the nodes that were deleted with them.
     #[schemars(length(min = 1, max = MAX_TARGETS))]
     targets: Vec<String>,
 }
@@ -98,9 +98,24 @@ async fn list(ReadState(view): ReadState) -> Result<Json<TrashList>, ApiError> {
             }
         };
         let all: Vec<_> = trash::items(&view).collect();
-        Ok(Json(TrashList { deletions: all.chunk_by(|a, b| a.0 == b.0).rev().map(deletion).collect() }))
+        let mut deletions: Vec<_> = all.chunk_by(|a, b| a.0 == b.0).rev().map(deletion).collect();
+        deletions.extend(view.all_hosted().filter_map(|state| deleted_tailnet(state)));
+        deletions.sort_by_cached_key(|deletion| std::cmp::Reverse(deletion.deleted_at.parse::<jiff::Timestamp>().ok()));
+        Ok(Json(TrashList { deletions }))
     })
     .await
+}
+
+fn deleted_tailnet(state: &quorumscale_state::State) -> Option<Deletion> {
+    let tailnet = state.tailnet()?;
+    let (deletion, target) = (tailnet.deletion.as_ref()?, format!("tailnet:{}", tailnet.id));
+    Some(Deletion {
+        id: target.clone(),
+        deleted_at: deletion.time.to_string(),
+        deleted_by: deletion.by.clone(),
+        expires_at: state.purge_time()?.to_string(),
+        items: vec![DeletedItem { kind: "tailnet".into(), name: tailnet.name.clone(), target, addresses: Vec::new() }],
+    })
 }
 
 async fn restore(

@@ -96,5 +96,5 @@ impl EvictionPermit {
 }
 
 fn has_node(cluster: &Cluster, machine: &MachineKey) -> bool {
-    cluster.view().nodes_of_machine(machine).next().is_some()
+    cluster.view().tailnets_of_machine(machine).next().is_some()
 }

@@ -18,7 +18,6 @@ use std::task::Poll;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::OwnedSemaphorePermit;
-use tower::ServiceExt;
 
 static TIMEOUTS: Timeouts = Timeouts {
     // A client that dials several servers in parallel may never use this connection.
@@ -88,8 +87,7 @@ impl Handler for MachineHandler {
         request.extensions_mut().insert(self.peer);
         self.via.and_then(|via| request.extensions_mut().insert(via));
         request.extensions_mut().insert(self.activity.clone());
-        let response = self.shared.machine.clone().oneshot(request.map(axum::body::Body::from));
-        request_id::traced(response.map(|Ok(response)| response)).boxed()
+        request_id::traced(self.shared.machine.handle(self.peer, request)).boxed()
     }
 
     fn wants_ping(&mut self) -> bool {

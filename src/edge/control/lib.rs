@@ -45,6 +45,7 @@ use admission::Admission;
 use axum::Router;
 use axum::routing::get;
 use quorumscale_cluster::Cluster;
+use quorumscale_cluster::tailnets::Opener;
 use quorumscale_limits::Limits;
 use quorumscale_netmap::Hub;
 use quorumscale_operations::id_token;
@@ -84,14 +85,16 @@ pub struct Options {
 ///
 /// Must be called from a Tokio runtime, because it spawns a task that watches the cluster until the router is dropped.
 pub fn router(options: Options) -> Router {
-    router_with(options, Live::default())
+    router_with(options, Live::default(), None)
 }
 
-/// Like [`router`], with a choice of the subject of ID tokens.
-pub fn router_with(options: Options, subject: Live<id_token::Subject>) -> Router {
+/// Like [`router`], with a choice of the subject of ID tokens. `hosted` returns the [`machine_router`] of another
+/// tailnet.
+pub fn router_with(options: Options, subject: Live<id_token::Subject>, hosted: Option<Opener<Router>>) -> Router {
     let issuer = id_token::Issuer::new(options.cluster.clone(), options.server_url.clone(), subject);
+    let default = machine::router(&options, issuer.clone());
     let shared = Arc::new(Shared {
-        machine: machine::router(&options, issuer.clone()),
+        machine: Arc::new(machine::Dispatcher { cluster: options.cluster.clone(), default, hosted }),
         quorum: options.cluster.quorum(),
         cluster: options.cluster,
         stop: options.stop,
@@ -99,6 +102,11 @@ pub fn router_with(options: Options, subject: Live<id_token::Subject>) -> Router
         admission: Admission::new(options.limits, options.hub.round_gate()),
     });
     routes(shared).merge(id_token::router(issuer))
+}
+
+/// Returns the endpoints that a hosted tailnet serves inside Noise connections.
+pub fn machine_router(options: &Options, issuer: Arc<id_token::Issuer>) -> Router {
+    machine::router(options, issuer)
 }
 
 fn routes(shared: Arc<Shared>) -> Router {
@@ -113,7 +121,7 @@ struct Shared {
     cluster: Cluster,
     quorum: watch::Receiver<bool>,
     /// The routes served inside Noise connections.
-    machine: Router,
+    machine: Arc<machine::Dispatcher>,
     stop: CancellationToken,
     connections: Arc<Semaphore>,
     admission: Admission,

@@ -45,6 +45,7 @@ fn app(cluster: Cluster, machine: Router, limits: Limits) -> (Router, watch::Sen
     let (quorum, stop) = (watch::Sender::new(true), CancellationToken::new());
     let connections = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let admission = Admission::new(limits, Default::default());
+    let machine = Arc::new(crate::machine::Dispatcher { cluster: cluster.clone(), default: machine, hosted: None });
     let shared = Shared { cluster, quorum: quorum.subscribe(), machine, stop: stop.clone(), connections, admission };
     (routes(Arc::new(shared)), quorum, stop)
 }

@@ -1,4 +1,4 @@
-//! Decides which clients may use the relay: the nodes of this tailnet. (docs/contributing/protocol.md, "Other
+//! Decides which clients may use the relay: the nodes of the cluster's tailnets. (docs/contributing/protocol.md, "Other
 //! unencrypted endpoints" and "Relay limits".)
 
 use axum::Router;
@@ -153,8 +153,8 @@ async fn verify(admit: Authorizer, request: Request) -> Response {
 
 /// Returns true if the key belongs to a Tailscale client with access. Plain WireGuard peers don't use the relay.
 pub(super) fn is_client(state: &State, key: &NodeKey) -> bool {
-    let has_access = |node: &Node| state.node_access(node, Time::cluster_now()).is_granted();
-    state.node_by_key(key).is_some_and(|node| node.wireguard.is_none() && has_access(node))
+    let has_access = |state: &State, node: &Node| state.node_access(node, Time::cluster_now()).is_granted();
+    state.locate_node(key).is_some_and(|(state, node)| node.wireguard.is_none() && has_access(state, node))
 }
 
 #[cfg(test)]

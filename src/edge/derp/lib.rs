@@ -12,6 +12,7 @@
 mod authorize;
 mod batch_reader;
 mod bootstrap;
+mod boundaries;
 mod certificate;
 mod fast_start;
 mod files;
@@ -37,6 +38,7 @@ mod tests;
 pub use authorize::{Authorizer, admit_all, verify_against, verify_router};
 pub use batch_reader::BatchReader;
 pub use bootstrap::Bootstrap;
+pub use boundaries::separate_tailnets;
 pub use certificate::{Certificate, CertificateError};
 pub use files::{FileError, load_or_make_key};
 pub use http::router;

@@ -4,6 +4,7 @@ use super::frame::{self, GoneReason};
 use super::handshake::ClientInfo;
 use super::send_queue::SendQueue;
 use bytes::Bytes;
+use quorumscale_state::TailnetId;
 use quorumscale_tailcfg::NodeKey;
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -37,6 +38,7 @@ pub(super) enum Presence {
 pub(super) struct RelayClient {
     id: u64,
     pub(super) key: NodeKey,
+    pub(super) tailnet: TailnetId,
     pub(super) addr: IpAddr,
     pub(super) info: ClientInfo,
     pub(super) since: Instant,
@@ -107,10 +109,17 @@ impl Registry {
     }
 
     /// Adds a connection and makes it the active connection for its key.
-    pub(super) fn add(&self, key: NodeKey, addr: IpAddr, info: ClientInfo) -> Result<Arc<RelayClient>, RelayFull> {
+    pub(super) fn add(
+        &self,
+        key: NodeKey,
+        tailnet: TailnetId,
+        addr: IpAddr,
+        info: ClientInfo,
+    ) -> Result<Arc<RelayClient>, RelayFull> {
         let client = Arc::new(RelayClient {
             id: self.next_id.fetch_add(1, Ordering::Relaxed),
             key,
+            tailnet,
             addr,
             info,
             since: Instant::now(),
@@ -279,7 +288,7 @@ mod tests {
     use std::net::Ipv4Addr;
 
     fn add(registry: &Registry, key: u8) -> Result<Arc<RelayClient>, RelayFull> {
-        registry.add(NodeKey([key; 32]), Ipv4Addr::LOCALHOST.into(), ClientInfo::default())
+        registry.add(NodeKey([key; 32]), TailnetId::DEFAULT, Ipv4Addr::LOCALHOST.into(), ClientInfo::default())
     }
 
     #[test]

@@ -2,12 +2,48 @@
 
 use super::Relay;
 use super::authorize::is_client;
+use futures::future::OptionFuture;
+use quorumscale_cluster::tailnets::{HostedEvent, Tailnets};
 use quorumscale_cluster::{Cluster, FeedEvent};
-use quorumscale_state::{Change, NodeId};
+use quorumscale_state::{Change, NodeId, State};
+use std::sync::Arc;
+use tokio::sync::broadcast::error::RecvError;
 
 /// Returns a task that disconnects deleted, expired, unapproved and disabled nodes, and closes connections that use a
 /// rotated node key. It runs until the relay or the cluster stops.
 pub fn disconnect_revoked(relay: Relay, cluster: Cluster) -> impl Future<Output = ()> {
+    let hosted = Tailnets::of(&cluster).map(|tailnets| in_hosted_tailnets(relay.clone(), tailnets));
+    let own = in_own_tailnet(relay, cluster);
+    async move { _ = tokio::join!(own, OptionFuture::from(hosted)) }
+}
+
+fn in_hosted_tailnets(relay: Relay, tailnets: Tailnets) -> impl Future<Output = ()> {
+    let (mut events, mut before) = (tailnets.changes(), None::<Arc<State>>);
+    async move {
+        while let Some(event) = relay.inner.stopping.run_until_cancelled(events.recv()).await {
+            let registry = &relay.inner.registry;
+            let all = || registry.all().iter().filter(|it| !it.tailnet.is_default()).map(|client| client.key).collect();
+            let keys: Vec<_> = match (event, before.take()) {
+                (Err(RecvError::Closed), _) => return,
+                (Ok(HostedEvent::Changed { root, tailnets }), old) => {
+                    before = Some(root);
+                    // Suspending, replacing or purging a tailnet is reported as a change of its settings.
+                    let is_wide = tailnets.values().flatten().any(|change| *change == Change::SettingsChanged);
+                    let changed =
+                        tailnets.iter().flat_map(|(id, changes)| changes.iter().map(move |change| (*id, change)));
+                    let key =
+                        |old: &State, (id, change)| Some(old.hosted(id)?.node(may_lose_access(change)?)?.node_key);
+                    old.filter(|_| !is_wide).map_or_else(all, |old| changed.filter_map(|it| key(&old, it)).collect())
+                }
+                _ => all(),
+            };
+            let current = tailnets.root().view();
+            keys.iter().filter(|key| !is_client(&current, key)).for_each(|key| registry.disconnect(key));
+        }
+    }
+}
+
+fn in_own_tailnet(relay: Relay, cluster: Cluster) -> impl Future<Output = ()> {
     let mut batches = cluster.changes();
     let mut before = cluster.view();
     async move {

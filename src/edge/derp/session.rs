@@ -98,7 +98,7 @@ where
         return None;
     }
     // Register the client before confirming its admission, so that its peers' packets reach it from then on.
-    let client = match relay.registry.add(key, addr, info) {
+    let client = match relay.registry.add(key, relay.tailnet_of(&key), addr, info) {
         Ok(client) => client,
         Err(full) => {
             relay.meters.refused_full.increment(1);
@@ -158,8 +158,14 @@ fn deliver(
     let Inner { meters, registry, routes, .. } = &*relay.inner;
     meters.packets_in.increment(1);
     meters.bytes_in.increment(packet_len(&frame));
+    if !relay.inner.is_within_quota(client.tailnet, packet_len(&frame)) {
+        return;
+    }
     registry.record_use(client, &frame);
     if let Some(destination) = registry.active(&to) {
+        if destination.tailnet != client.tailnet && !relay.inner.may_cross(&client.key, &to) {
+            return meters.count_drops(None);
+        }
         contacted.insert(to);
         return meters.count_drops(Some(registry.send(&destination, frame)));
     }

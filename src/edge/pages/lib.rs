@@ -3,6 +3,7 @@
 //! | Path | Purpose |
 //! |---|---|
 //! | `/register/{auth_id}`, `/auth/{auth_id}` | Approval instructions, or a redirect to the OpenID provider |
+//! | `/register/tailnet/{auth_id}` | Moving a pending login to another tailnet |
 //! | `/oidc/callback`, `/register/confirm/{auth_id}` | Completing an OIDC login |
 //! | `/console/login` | Signing in to the web console through the provider |
 //! | `/admin` | A redirect to the pending approvals, or instructions if the console is off |
@@ -21,10 +22,12 @@ mod oidc;
 mod page_limiter;
 mod registered;
 mod ssh_check;
+mod tailnet;
 #[cfg(test)]
 mod tests;
 
 pub use health::probes;
+pub use tailnet::HostedPages;
 
 use axum::Router;
 use axum::middleware::from_fn_with_state;
@@ -56,16 +59,26 @@ pub struct Options {
 /// Returns the router for all pages. It has a fallback that serves a 404 page, so only merge it with routers that have
 /// no fallback.
 pub fn router(options: Options) -> Router {
+    let options = Arc::new(options);
+    let select = from_fn_with_state(options.clone(), tailnet::select);
     let mut pages = home::routes()
         .route("/favicon.ico", get(icon::icon))
-        .merge(page_limiter::limited(login::routes(), options.cluster.clone(), options.limits))
-        .merge(page_limiter::limited(oidc::routes(), options.cluster.clone(), options.limits))
+        .merge(page_limiter::limited(
+            login::routes().route_layer(select.clone()),
+            options.cluster.clone(),
+            options.limits,
+        ))
+        .merge(page_limiter::limited(
+            oidc::routes().route_layer(select.clone()),
+            options.cluster.clone(),
+            options.limits,
+        ))
         .merge(client_setup::routes());
     if options.has_console {
-        pages = pages.merge(oidc::console_routes());
+        pages = pages.merge(oidc::console_routes().route_layer(select));
     }
     let pages = no_foreign_origin(pages, options.hosts.clone());
     let pages = pages.layer(from_fn_with_state(options.hosts.clone(), hosts::only_ours));
     let probes = probes(options.cluster.clone());
-    pages.merge(health::routes()).fallback(error::not_found).with_state(Arc::new(options)).merge(probes)
+    pages.merge(health::routes()).fallback(error::not_found).with_state(options).merge(probes)
 }

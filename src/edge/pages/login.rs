@@ -4,12 +4,12 @@
 //! and an administrator or a user with a built-in account approves the login, so the link itself grants no access.
 
 use super::Options;
-use super::{oidc, registered, ssh_check};
+use super::{oidc, registered, ssh_check, tailnet};
 use axum::Router;
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{Extension, Path, RawQuery};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_oidc::LoginPurpose;
 use quorumscale_state::people::accounts;
@@ -20,12 +20,15 @@ use std::sync::{Arc, LazyLock};
 
 /// Returns the routes `/register/{auth_id}` and `/auth/{auth_id}`.
 pub fn routes() -> Router<Arc<Options>> {
-    Router::new().route("/register/{auth_id}", get(register)).route("/auth/{auth_id}", get(check))
+    Router::new()
+        .route("/register/{auth_id}", get(register))
+        .route("/auth/{auth_id}", get(check))
+        .route("/register/tailnet/{auth_id}", post(tailnet::choose))
 }
 
 /// Serves the page for a pending node registration.
 async fn register(
-    State(options): State<Arc<Options>>,
+    Extension(options): Extension<Arc<Options>>,
     Path(auth_id): Path<String>,
     RawQuery(query): RawQuery,
 ) -> Response {
@@ -34,7 +37,7 @@ async fn register(
 
 /// Serves the page for a pending SSH check or login approval.
 async fn check(
-    State(options): State<Arc<Options>>,
+    Extension(options): Extension<Arc<Options>>,
     Path(auth_id): Path<String>,
     RawQuery(query): RawQuery,
 ) -> Response {
@@ -64,7 +67,10 @@ async fn show(
         let state = LoginState::of(&cluster.view(), &auth_id).name();
         return ([(header::CACHE_CONTROL, "no-store")], state).into_response();
     }
+    let offers_choice =
+        options.oidc.get().is_some() && cluster.view().has_hosted() && query != Some(tailnet::IN_DEFAULT);
     match find(cluster, &auth_id).await {
+        Ok(LoginState::Waiting(login)) if offers_choice => tailnet::chooser(&cluster.view(), &login).into_response(),
         Ok(LoginState::Waiting(login)) => match oidc::redirect(options, LoginPurpose::Registration(auth_id.clone())) {
             Some(to_provider) => to_provider,
             None => {
@@ -158,15 +164,15 @@ pub fn now(view: &View) -> Time {
 }
 
 fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> Page {
-    let id = &login.id;
+    let (id, flag) = (&login.id, tailnet::flag(options));
     // Show the link to everyone: browsers omit the console's cookie when the user arrives from another site.
-    let approve = if options.has_console { approve_link(id) } else { String::new() };
+    let approve = if options.has_console { approve_link(options, id) } else { String::new() };
     let next_step = match (options.has_console, has_accounts(options)) {
         (_, true) => " If it is yours, sign in with your passkey or password to add it.",
         (true, false) => " To add machines yourself, ask an administrator to invite you.",
         (false, false) => "",
     };
-    Page::new("Node registration", "Node registration")
+    let page = Page::new("Node registration", "Node registration")
         .watch(WAITING)
         .html(&node_details(login))
         .text(&format!("This machine is waiting to join the network.{next_step}"))
@@ -176,9 +182,9 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
              own the machine:",
         )
         // Scripts, including Headscale's tests, expect exactly one command on the page.
-        .command(&format!("{} auth register --auth-id {id} --user USERNAME", program()))
+        .command(&format!("{} auth register --auth-id {id} --user USERNAME{flag}", program()))
         .text(&format!(
-            "If the user does not exist yet, create it with \"{} users create USERNAME\". If you do not recognize \
+            "If the user does not exist yet, create it with \"{} users create USERNAME{flag}\". If you do not recognize \
              this machine, reject it by running \"auth reject\" with the same --auth-id.",
             program()
         ))
@@ -186,7 +192,8 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
             "You can run the command on any server in the cluster. Once the machine is approved, it connects and this \
              page updates automatically. {}",
             expiry_text(login, now)
-        ))
+        ));
+    tailnet::offer_others(page, &options.cluster.view(), id)
 }
 
 /// Returns true if anyone can sign in with a passkey or password.
@@ -195,8 +202,8 @@ pub fn has_accounts(options: &Options) -> bool {
 }
 
 /// Returns a link to the console's approval page for this login. The console prompts for sign-in if necessary.
-pub fn approve_link(id: &AuthId) -> String {
-    let target = escape(&format!("/console/#/approve/{id}"));
+pub fn approve_link(options: &Options, id: &AuthId) -> String {
+    let target = escape(&format!("{}#/approve/{id}", options.cluster.view().console_path()));
     format!("<p class=\"action\"><a href=\"{target}\">Sign in to the console and approve</a></p>")
 }
 
@@ -210,13 +217,13 @@ pub fn program() -> &'static str {
     *NAME
 }
 
-fn waiting_check(_: &Options, login: &PendingLogin, now: Time) -> Page {
+fn waiting_check(options: &Options, login: &PendingLogin, now: Time) -> Page {
     let id = &login.id;
     Page::new("Authentication check", "Authentication check")
         .watch(WAITING)
         .html(&node_details(login))
         .text("This login requires approval. To approve it, an administrator must run:")
-        .command(&format!("{} auth approve --auth-id {id}", program()))
+        .command(&format!("{} auth approve --auth-id {id}{}", program(), super::tailnet::flag(options)))
         .text("To reject it, replace \"approve\" with \"reject\".")
         .note(&expiry_text(login, now))
 }

@@ -8,7 +8,7 @@ use super::login::{expiry_text, node_details, now, show_decided};
 use super::{Options, registered};
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{Extension, Path, RawQuery};
 use axum::http::header::{CACHE_CONTROL, COOKIE, HOST, LOCATION, SET_COOKIE};
 use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
@@ -47,7 +47,7 @@ pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
     let oidc = options.oidc.get()?;
     let built_in = match &purpose {
         LoginPurpose::Registration(id) | LoginPurpose::SshSession(id) if super::login::has_accounts(options) => {
-            Some(format!("/console/#/approve/{id}"))
+            Some(format!("{}#/approve/{id}", options.cluster.view().console_path()))
         }
         _ => None,
     };
@@ -73,7 +73,7 @@ fn choose(redirects: &[LoginRedirect], has_several: bool, built_in: Option<Strin
     Some(response)
 }
 
-async fn test_login(State(options): State<Arc<Options>>) -> Response {
+async fn test_login(Extension(options): Extension<Arc<Options>>) -> Response {
     const UNAVAILABLE: &str =
         "No identity provider can be reached. Check oidc.issuer and the server's log, then reload.";
     let response = options.oidc.get().and_then(|oidc| choose(&oidc.begin_test(), oidc.has_several_providers(), None));
@@ -102,7 +102,11 @@ fn redirect_to(location: &str) -> Option<Response> {
 const REDIRECTED: &str = "here";
 
 /// Starts a console sign-in. With `?approve=AUTH_ID`, the user lands on the approval page for that login.
-async fn sign_in(State(options): State<Arc<Options>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+async fn sign_in(
+    Extension(options): Extension<Arc<Options>>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
     const ALTERNATIVES: &str = "Run \"quorumscale console\" on one of the servers and open the link that it prints, or sign \
                              in at /console/ with an API key.";
     if options.oidc.get().is_none() {
@@ -116,7 +120,9 @@ async fn sign_in(State(options): State<Arc<Options>>, RawQuery(query): RawQuery,
     // Redirect only once, because behind a proxy this server may never see that host.
     if !is_server_host(&options.server_url.get(), &headers) && !parameters.iter().any(|(name, _)| name == REDIRECTED) {
         let approve = login.iter().map(|id| format!("&approve={id}")).collect::<String>();
-        if let Some(response) = redirect_to(&format!("{}/console/login?{REDIRECTED}{approve}", options.server_url)) {
+        let tailnet = options.cluster.view().tailnet().map(|it| format!("&tailnet={}", it.id)).unwrap_or_default();
+        let location = format!("{}/console/login?{REDIRECTED}{approve}{tailnet}", options.server_url);
+        if let Some(response) = redirect_to(&location) {
             return response;
         }
     }
@@ -136,7 +142,7 @@ fn is_server_host(server_url: &str, headers: &HeaderMap) -> bool {
 }
 
 async fn callback(
-    State(options): State<Arc<Options>>,
+    Extension(options): Extension<Arc<Options>>,
     ClientIp(ip): ClientIp,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
@@ -183,7 +189,8 @@ async fn callback(
         Ok(CallbackOutcome::Decided(id)) => show_decided(&options, &id).await,
         Ok(CallbackOutcome::SignedIn { cookie, login }) => {
             let page = login.map(|id| format!("#/approve/{id}")).unwrap_or_default();
-            let mut response = redirect_to(&format!("/console/{page}")).unwrap_or_default();
+            let mut response =
+                redirect_to(&format!("{}{page}", options.cluster.view().console_path())).unwrap_or_default();
             set_cookie(&mut response, &cookie);
             response
         }
@@ -193,7 +200,7 @@ async fn callback(
 }
 
 async fn confirm(
-    State(options): State<Arc<Options>>,
+    Extension(options): Extension<Arc<Options>>,
     ClientIp(ip): ClientIp,
     Path(auth_id): Path<String>,
     headers: HeaderMap,

@@ -7,6 +7,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
+use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{AuthId, LoginDecision, SshVerdict};
 use quorumscale_web::ClientIp;
 use quorumscale_web::error::error_page;
@@ -51,7 +52,8 @@ impl PageLimiter {
         if request.uri().query() == Some("state") {
             return None;
         }
-        let view = self.cluster.view();
+        let root = self.cluster.view();
+        let view = root.claimant(&Claim::Request(id.clone())).and_then(|id| root.of_tailnet(id)).unwrap_or(&root);
         let is_pending = view.login(&id).map(|login| login.verdict == LoginDecision::Waiting);
         match is_pending.or_else(|| view.ssh_check(&id).map(|check| check.verdict == SshVerdict::Waiting)) {
             None => Some(&self.unknown),

@@ -74,7 +74,7 @@ fn name(check: &SshCheck) -> &'static str {
 
 fn waiting(options: &Options, view: &View, check: &SshCheck) -> Page {
     let id = &check.id;
-    let approve = if options.has_console { approve_link(id) } else { String::new() };
+    let approve = if options.has_console { approve_link(options, id) } else { String::new() };
     let next_step = if has_accounts(options) { " If it is yours, sign in with your passkey or password." } else { "" };
     let rows = [
         ("From", node(view, check.source)),
@@ -94,7 +94,7 @@ fn waiting(options: &Options, view: &View, check: &SshCheck) -> Page {
         .text(&format!("This SSH session requires approval.{next_step}"))
         .html(&approve)
         .text("An administrator can approve it with the following command:")
-        .command(&format!("{} auth approve --auth-id {id}", program()))
+        .command(&format!("{} auth approve --auth-id {id}{}", program(), super::tailnet::flag(options)))
         .text("To reject it, replace \"approve\" with \"reject\".")
         .note(&format!("You can run the command on any server in the cluster. {remaining}"))
 }

@@ -98,6 +98,16 @@ impl Page {
         ))
     }
 
+    /// Adds a form with one labeled text field.
+    pub fn question(mut self, action: &str, (name, label): (&str, &str), button: &str) -> Self {
+        self.has_form = true;
+        let [action, name, label, button] = [action, name, label, button].map(escape);
+        self.html(&format!(
+            "<form method=\"post\" action=\"{action}\"><label>{label}<input name=\"{name}\" required \
+             autocapitalize=\"none\" spellcheck=\"false\"></label><button type=\"submit\">{button}</button></form>"
+        ))
+    }
+
     /// Adds raw HTML. The caller must escape any untrusted content.
     pub fn html(mut self, html: &str) -> Self {
         self.body.push_str(html);

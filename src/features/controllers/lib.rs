@@ -8,4 +8,5 @@ pub mod leader_tasks;
 pub mod route_approver;
 pub mod router_prober;
 pub mod services;
+pub mod sharing;
 pub mod traffic_sampler;

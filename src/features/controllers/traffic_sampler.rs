@@ -3,7 +3,8 @@
 
 use futures::StreamExt;
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{NodeId, Time};
+use quorumscale_cluster::tailnets::Tailnets;
+use quorumscale_state::{NodeId, State, TailnetId, Time};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -39,7 +40,8 @@ async fn sample(cluster: &Cluster) {
             if is_recent(cluster.last_traffic_sample(node), cluster.now()) {
                 return;
             }
-            if let Err(error) = cluster.sample_traffic(node, TIME_LIMIT).await {
+            let own = Tailnets::of(cluster).map(|tailnets| tailnets.open(TailnetId::of_node(node)));
+            if let Err(error) = own.as_ref().unwrap_or(cluster).sample_traffic(node, TIME_LIMIT).await {
                 tracing::debug!(%node, %error, "cannot read the node's traffic counters");
             }
         };
@@ -55,9 +57,11 @@ fn is_recent(sampled: Option<Time>, now: Time) -> bool {
 
 /// Returns the nodes on this replica. A client that has never checked its network carries no traffic.
 fn local_clients(cluster: &Cluster) -> Vec<NodeId> {
-    let view = cluster.view();
-    let local = view.sessions().filter(|session| session.replica == cluster.id()).map(|session| session.node);
-    local.filter(|id| view.node(*id).is_some_and(|node| node.hostinfo.net_info.is_some())).collect()
+    let of_tailnet = |view: &State| {
+        let local = view.sessions().filter(|session| session.replica == cluster.id()).map(|session| session.node);
+        local.filter(|id| view.node(*id).is_some_and(|node| node.hostinfo.net_info.is_some())).collect::<Vec<_>>()
+    };
+    cluster.view().all_tailnets().flat_map(of_tailnet).collect()
 }
 
 /// When each connected client is asked next.

@@ -124,6 +124,14 @@ impl LogEntry {
 impl LogEvent {
     /// Converts a stored entry. The details are omitted if they would make a batch too large for a collector.
     pub fn with_details(view: &State, record: &AuditRecord) -> Self {
+        let mut event = Self::within_size(view, record);
+        if event.target.r#type == "TAILNET" {
+            event.target.id = view.tailnet_id().to_string();
+        }
+        event
+    }
+
+    fn within_size(view: &State, record: &AuditRecord) -> Self {
         const MAX_SIZE: usize = 256 << 10;
         let credential = view.audit_credential(record.id);
         let mut event = Self::of(&view.audit_entry(record), credential, &view.audit_changes(record.id));

@@ -51,7 +51,7 @@ use quorumscale_util::outbound::Outbound;
 /// The purpose for which a stream's secret is sealed with [`Cluster::seal`].
 pub const SEALED_FOR: &str = "log stream secret";
 
-/// The ID of the only tailnet in Tailscale's formats.
+/// The ID of the default tailnet in Tailscale's formats.
 pub const TAILNET_ID: &str = "1";
 
 /// Streams entries whenever this replica is the leader, and updates the stream's metrics. Never returns.

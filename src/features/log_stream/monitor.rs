@@ -23,7 +23,7 @@ pub async fn run(cluster: &Cluster) {
     let mut counted = None;
     loop {
         let view = cluster.view();
-        if counted.replace(view.index()) != Some(view.index()) {
+        if cluster.tailnet().is_default() && counted.replace(view.index()) != Some(view.index()) {
             update_gauges(&view);
         }
         let stream = view.log_stream().filter(|_| cluster.is_leader());

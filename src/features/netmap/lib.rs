@@ -234,6 +234,25 @@ impl Hub {
         );
     }
 
+    /// Replaces the nodes of other tailnets that this tailnet's nodes see, and updates the affected clients.
+    #[doc(hidden)]
+    pub fn set_guests(&self, guests: Arc<quorumscale_policy::sharing::Guests>) {
+        let before = self.inner.policies.replace_guests(guests.clone());
+        let nodes = self.inner.cluster.view().node_count();
+        for (_, mailbox) in self.inner.registry.streams_of(guests.changed_viewers(&before)) {
+            mailbox.add(nodes, |changes| changes.guests = true);
+        }
+        self.inner.updates.request_round(Priority::Urgent);
+    }
+
+    /// Returns true while a stream is open, or its session has yet to be closed.
+    #[doc(hidden)]
+    pub fn is_in_use(&self) -> bool {
+        let (replica, incarnation) = (self.inner.cluster.id(), self.inner.cluster.incarnation());
+        *self.inner.bodies.borrow() > 0
+            || self.inner.cluster.view().runs_with_sessions().any(|run| run == (replica, incarnation))
+    }
+
     fn start_with(environment: Environment, keep_alive: Duration) -> Self {
         let cluster = environment.cluster.clone();
         let storm = Arc::<StormDetector>::default();

@@ -32,6 +32,8 @@ pub(super) struct PendingChanges {
     pub rules: bool,
     /// A service that this client may use was edited, or its choice of hosts changed.
     pub services: bool,
+    /// The client's peers in other tailnets changed.
+    pub guests: bool,
     pub dns: bool,
     pub derp_map: bool,
     /// Replicas were added, removed or changed.

@@ -17,6 +17,8 @@ pub(super) struct StreamRegistry {
     cluster: Cluster,
     updates: Arc<UpdateScheduler>,
     table: Mutex<Table>,
+    /// The number of streams that this registry has added to the gauge, which all tailnets share.
+    published: std::sync::atomic::AtomicUsize,
 }
 
 #[derive(Default)]
@@ -96,7 +98,7 @@ pub(super) struct RegisteredStream {
 impl StreamRegistry {
     /// Creates an empty registry.
     pub fn new(cluster: Cluster, updates: Arc<UpdateScheduler>) -> Self {
-        Self { cluster, updates, table: Mutex::default() }
+        Self { cluster, updates, table: Mutex::default(), published: Default::default() }
     }
 
     /// Registers a new stream for a node. Its session is not open yet.
@@ -289,7 +291,9 @@ impl StreamRegistry {
 
     fn publish_count(&self, table: &Table) {
         self.cluster.set_clients(table.streams as u64);
-        METERS.streams.set(table.streams as f64);
+        // Each tailnet has its own registry, and the gauge is their sum.
+        let before = self.published.swap(table.streams, std::sync::atomic::Ordering::Relaxed);
+        METERS.streams.increment(table.streams as f64 - before as f64);
     }
 
     /// Returns the number of streams.

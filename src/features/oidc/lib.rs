@@ -61,7 +61,7 @@ mod user_access;
 pub use access_rules::AccessDenied;
 pub use error::LoginError;
 pub use login::{CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, LoginRedirect, RegisteredMachine};
-pub use provider_report::report_providers;
+pub use provider_report::{report_hosted_providers, report_providers};
 pub use role_review::{are_roles_stored, revoke_unlisted_roles};
 
 use addresses::Addresses;
@@ -167,6 +167,24 @@ impl DiscoveredProvider {
             let found = provider.find_within(START_TIMEOUT).await;
             found.map_err(|e| StartError::Unavailable { issuer: rules.issuer.clone(), reason: e.to_string() })?;
         }
+        Ok(Self { rules: rules.clone(), secret, provider })
+    }
+
+    /// Like [`Self::look`], for a hosted tailnet. Its admins must not reach the replica's files or networks.
+    #[doc(hidden)]
+    pub async fn look_through(
+        rules: &quorumscale_config::Oidc,
+        outbound: &quorumscale_util::outbound::Outbound,
+    ) -> Result<Self, StartError> {
+        let secret = match &rules.client_secret {
+            ClientSecret::Text(secret) => secret.clone(),
+            ClientSecret::File(path) => {
+                return Err(StartError::Secret { path: path.clone(), reason: "store the secret itself".into() });
+            }
+        };
+        let provider = Arc::new(Provider::with_clients(&rules.issuer, |limits| outbound.client(limits)));
+        // The tailnet may have been idle until this login. After a failure, discovery continues in the background.
+        _ = provider.find_within(CHECK_TIMEOUT).await;
         Ok(Self { rules: rules.clone(), secret, provider })
     }
 

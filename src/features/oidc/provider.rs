@@ -143,10 +143,15 @@ pub struct Tokens {
 
 impl Provider {
     pub fn new(issuer: &str) -> Self {
+        Self::with_clients(issuer, HttpClient::new)
+    }
+
+    /// Creates a provider whose HTTP clients come from `client`.
+    pub fn with_clients(issuer: &str, client: impl Fn(RequestLimits) -> HttpClient) -> Self {
         Self {
             issuer: issuer.into(),
-            http: Arc::new(HttpClient::new(LIMITS)),
-            refresh_http: HttpClient::new(REFRESH_LIMITS),
+            http: Arc::new(client(LIMITS)),
+            refresh_http: client(REFRESH_LIMITS),
             metadata: ArcSwapOption::empty(),
             keys: KeyCache::new(issuer, KEY_OUTAGE),
         }

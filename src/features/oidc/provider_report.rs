@@ -30,3 +30,22 @@ pub async fn report_providers(cluster: Cluster, mut config: LiveConfig) {
         }
     }
 }
+
+/// Like [`report_providers`], for a hosted tailnet. All replicas have the same providers, so the leader speaks for them.
+pub async fn report_hosted_providers(cluster: Cluster, mut config: LiveConfig) {
+    let mut leadership = cluster.leadership();
+    loop {
+        let providers: BTreeSet<_> =
+            config.borrow_and_update().oidc.iter().flat_map(|oidc| id_prefixes(&oidc.issuer)).collect();
+        let known = cluster.view().used_providers();
+        let is_due = *leadership.borrow_and_update() && known != providers;
+        let report = ProviderReport { replica: cluster.id(), removed_everywhere: &known - &providers, providers };
+        let has_failed = is_due && cluster.write_feature(FeatureCommand::ReportProviders(report)).await.is_err();
+        tokio::select! {
+            Ok(()) = config.changed() => {}
+            Ok(()) = leadership.changed() => {}
+            () = tokio::time::sleep(INTERVAL), if has_failed => {}
+            else => std::future::pending().await,
+        }
+    }
+}

@@ -88,7 +88,9 @@ impl Oidc {
         loop {
             let mut warnings = Vec::new();
             for health in self.providers.iter().filter_map(|idp| RefreshHealth::of(&cluster.view(), idp, self.now())) {
-                health.set_gauges();
+                if cluster.tailnet().is_default() {
+                    health.set_gauges();
+                }
                 warnings.extend(health.warnings());
             }
             cluster.set_note(

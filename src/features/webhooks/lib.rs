@@ -64,7 +64,9 @@ use std::collections::BTreeSet;
 pub fn run(cluster: Cluster, outbound: Outbound, server_url: Live<String>) -> BoxFuture<'static, ()> {
     let sender = Sender { cluster, outbound, server_url };
     Box::pin(async move {
-        tokio::join!(dispatch(&sender), outage::report(&sender));
+        // The cluster's operators get the alerts about its health.
+        let outage = sender.cluster.tailnet().is_default().then(|| outage::report(&sender));
+        tokio::join!(dispatch(&sender), futures::future::OptionFuture::from(outage));
     })
 }
 
@@ -75,7 +77,9 @@ async fn dispatch(sender: &Sender) {
     let (mut requests, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
     loop {
         let (view, now) = (cluster.view(), cluster.now());
-        meters::update_gauges(&view);
+        if cluster.tailnet().is_default() {
+            meters::update_gauges(&view);
+        }
         let mut next_retry: Option<Time> = None;
         if *leadership.borrow_and_update() {
             for id in view.webhooks_including_deleted().map(|webhook| webhook.id) {

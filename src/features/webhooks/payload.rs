@@ -81,7 +81,7 @@ fn array(events: &[QueuedEvent], context: &Context) -> (Value, usize) {
 }
 
 fn console_page(context: &Context, path: &str) -> String {
-    format!("{}/console/#/{path}", context.server_url.trim_end_matches('/'))
+    format!("{}{}#/{path}", context.server_url.trim_end_matches('/'), context.state.console_path())
 }
 
 fn alert_data(alert: &Alert, context: &Context) -> Value {

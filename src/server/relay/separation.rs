@@ -4,12 +4,13 @@
 //! map cannot arrive if the control connection was on the same host. Moving the control connection in advance doesn't
 //! interrupt any traffic.
 
+use crate::tailnets::Sites;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;
 use quorumscale_derp::{Relay, RelayUser};
-use quorumscale_netmap::Hub;
-use quorumscale_state::{NodeId, ReplicaId, Standing, State};
+use quorumscale_state::{NodeId, ReplicaId, Standing, State, TailnetId};
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -32,7 +33,7 @@ struct Client {
 }
 
 /// Runs until the future is dropped.
-pub async fn run(relay: Relay, cluster: Cluster, hub: Hub, config: LiveConfig) {
+pub async fn run(relay: Relay, cluster: Cluster, sites: Arc<Sites>, config: LiveConfig) {
     let mut clients = HashMap::<NodeId, Client>::new();
     loop {
         sleep(ROUND).await;
@@ -43,7 +44,7 @@ pub async fn run(relay: Relay, cluster: Cluster, hub: Hub, config: LiveConfig) {
         }
         let (view, reachable, mut moves) = (cluster.view(), quorumscale_client_access::reachable_replicas(&cluster), 0);
         for user in users {
-            let Some(node) = view.node_by_key(&user.key).map(|node| node.id) else { continue };
+            let Some(node) = view.locate_node(&user.key).map(|(_, node)| node.id) else { continue };
             let client =
                 clients.entry(node).or_insert(Client { rounds: 0, last_use: now, not_before: now, retry: FIRST_RETRY });
             (client.rounds, client.last_use) = (client.rounds.saturating_add(1), now);
@@ -51,7 +52,7 @@ pub async fn run(relay: Relay, cluster: Cluster, hub: Hub, config: LiveConfig) {
                 continue;
             }
             let Some(to) = destination(&view, &reachable, &user, node) else { continue };
-            if hub.move_client(node, to) {
+            if sites.hub(TailnetId::of_node(node)).is_some_and(|hub| hub.move_client(node, to)) {
                 tracing::debug!(%node, replica = %to, "moving a control connection away from the client's relay");
                 (client.not_before, client.retry, moves) = (now + client.retry, 2 * client.retry, moves + 1);
             } else {

@@ -40,6 +40,7 @@ mod connection_limiter;
 mod failure_limiter;
 mod fair_queue;
 mod open_files;
+mod pacer;
 mod request_limiter;
 mod source;
 
@@ -47,6 +48,7 @@ pub use connection_limiter::{ConnectionLimiter, ConnectionPermit};
 pub use failure_limiter::FailureLimiter;
 pub use fair_queue::{FairQueue, QueueSlot};
 pub use open_files::accept_client;
+pub use pacer::Pacer;
 pub use request_limiter::{OverLimit, RequestLimiter, RequestLimits, RequestPermit};
 pub use source::SourceNetwork;
 

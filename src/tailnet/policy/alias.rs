@@ -51,7 +51,7 @@ pub(super) enum Alias {
 /// Tailscale's user roles, as spelled in autogroups.
 pub(super) const ROLES: [&str; 6] = ["owner", "admin", "it-admin", "network-admin", "billing-admin", "auditor"];
 
-/// The autogroup of users from other tailnets. It is treated as a role that no user has.
+/// The autogroup of users from other tailnets. Within one tailnet, it is a role that no user has.
 pub(super) const SHARED: &str = "shared";
 
 /// Returns the role autogroups that include a user with this role. A tailnet has no single owner here, so its admins
@@ -75,6 +75,7 @@ pub(super) struct Names {
     /// The postures for rules without `srcPosture`.
     pub default_postures: Postures,
     pub attr_config: BTreeMap<PostureName, AttrConfig>,
+    pub external: BTreeMap<String, super::sharing::ExternalTailnet>,
 }
 
 /// An error from resolving an alias.

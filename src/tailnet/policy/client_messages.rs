@@ -58,7 +58,9 @@ pub fn expiry_warning_start(state: &State, node: &Node) -> Option<Time> {
 
 fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayMessage> {
     let is_suspended = matches!(node.owner, Owner::User(id) if state.user(id).is_some_and(|user| user.suspended));
-    let (title, text) = if is_suspended {
+    let (title, text) = if !state.is_active() {
+        ("Tailnet suspended", "This tailnet was suspended or deleted. Contact its administrator.".into())
+    } else if is_suspended {
         ("Account disabled", "An administrator disabled your account. Ask them to enable it again.".into())
     } else if node.rejected {
         ("Device rejected", "An administrator rejected this device. Contact them if you need access.".into())
@@ -72,7 +74,11 @@ fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayM
             "Account disabled",
             "Your identity provider could not verify your account. Log in again: tailscale up --force-reauth".into(),
         )
-    } else if policy.isolates(node.id) && !node.ingress && !policy.publishes(state, node) {
+    } else if policy.isolates(node.id)
+        && state.guests().next().is_none()
+        && !node.ingress
+        && !policy.publishes(state, node)
+    {
         (
             "No access by policy",
             "The access policy has no rule that this device currently matches. Ask an administrator for access.".into(),

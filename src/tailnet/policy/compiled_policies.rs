@@ -1,16 +1,18 @@
 //! Caches the compiled form of the active policy.
 
+use super::sharing::{Guest, Guests};
 use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet, is_subject};
 use super::{Policy, PolicyView};
-use arc_swap::ArcSwapOption;
-use quorumscale_state::State;
+use arc_swap::{ArcSwap, ArcSwapOption};
+use quorumscale_state::{NodeId, State};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The compiled active policy, updated incrementally as users, nodes and services change.
+/// The compiled active policy of one tailnet, updated incrementally as users, nodes and services change.
 #[derive(Default)]
 pub struct CompiledPolicies {
     cached: ArcSwapOption<CompiledPolicy>,
     compile_lock: Mutex<()>,
+    guests: ArcSwap<Guests>,
 }
 
 /// A policy compiled against one state.
@@ -27,13 +29,16 @@ impl CompiledPolicies {
     /// text, it logs an error and keeps the last valid policy. Without one, it hides all nodes from each other, because
     /// the text may be a restrictive policy written by a newer release.
     pub fn in_force(&self, state: &State) -> Arc<PolicyView> {
-        if let Some(cached) = self.cached.load().as_ref().filter(|cached| cached.state.index() == state.index()) {
+        let is_same = |cached: &State| cached.index() == state.index() && cached.tailnet_id() == state.tailnet_id();
+        if let Some(cached) = self.cached.load().as_ref().filter(|cached| is_same(&cached.state)) {
             return cached.view.clone();
         }
         // Many streams call this concurrently. One compiles the view, and the others reuse it.
         let _guard = self.compile_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let cached = self.cached.load_full();
-        let has_policy = |cached: &Arc<CompiledPolicy>| cached.state.policy_version() == state.policy_version();
+        let cached = self.cached.load_full().filter(|cached| cached.state.tailnet_id() == state.tailnet_id());
+        // An import can replace a tailnet's policy with another of the same version.
+        let identity = |state: &State| state.policy().map(|policy| (policy.version, policy.updated));
+        let has_policy = |cached: &Arc<CompiledPolicy>| identity(&cached.state) == identity(state);
         if let Some(cached) = cached.as_ref().filter(|cached| has_policy(cached)) {
             let view = cached.at(state);
             self.store_view(state, &view, Some(cached), cached.before.clone());
@@ -54,6 +59,24 @@ impl CompiledPolicies {
         });
         self.store_view(state, &view, cached.as_ref(), before);
         view
+    }
+
+    /// Returns the nodes of other tailnets that this tailnet's nodes see.
+    #[doc(hidden)]
+    pub fn guests(&self) -> Arc<Guests> {
+        self.guests.load_full()
+    }
+
+    /// Returns one node's guests.
+    #[doc(hidden)]
+    pub fn guests_of(&self, viewer: NodeId) -> Option<Arc<[Guest]>> {
+        self.guests.load().of(viewer).cloned()
+    }
+
+    /// Replaces the guests, and returns the previous ones.
+    #[doc(hidden)]
+    pub fn replace_guests(&self, guests: Arc<Guests>) -> Arc<Guests> {
+        self.guests.swap(guests)
     }
 
     /// Caches a view, unless the cache already holds one for a newer state.

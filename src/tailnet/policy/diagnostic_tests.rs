@@ -84,7 +84,7 @@ fn entries_without_effect_get_one_warning() {
     let attrs = |fields: &str| format!(r#"{{"nodeAttrs": [{{"target": ["*"], {fields}}}]}}"#);
     for (text, expected) in [
         (grant(r#""src": ["bob@", "bob@"], "dst": ["*"]"#), "user \"bob@\" does not exist"),
-        (grant(r#""src": ["autogroup:shared"], "dst": ["*"]"#), "matches no users"),
+        (grant(r#""src": ["autogroup:shared"], "dst": ["autogroup:internet"]"#), "cannot be shared"),
         (grant(r#""src": ["*"], "dst": ["autogroup:it-admin"]"#), "matches no users"),
         (grant(r#""src": ["*"]"#), "\"dst\" is empty"),
         (grant(r#""src": ["*"], "dst": ["*"], "via": ["tag:a"]"#), "\"via\" applies only to subnets"),

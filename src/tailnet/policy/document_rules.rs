@@ -28,6 +28,8 @@ pub(super) struct Rule {
     pub number: (&'static str, usize),
     /// Shared by rules with the same `src`, so that it is compiled once.
     pub sources: Arc<[Alias]>,
+    /// The sources in other tailnets.
+    pub external: Vec<super::sharing::ExternalSource>,
     pub access: Vec<Access>,
     /// Application capabilities and their JSON values.
     pub app: BTreeMap<String, serde_json::Value>,

@@ -159,6 +159,18 @@ impl<'a> Document<'a> {
         self.findings.borrow_mut().references.push((span.start(), reference));
     }
 
+    /// Runs a parser, and reports its errors as warnings.
+    pub fn leniently<T>(&self, parse: impl FnOnce() -> T) -> T {
+        let swap = || {
+            let Findings { errors, warnings, .. } = &mut *self.findings.borrow_mut();
+            std::mem::swap(errors, warnings);
+        };
+        swap();
+        let parsed = parse();
+        swap();
+        parsed
+    }
+
     /// Records a feature that release 0.2.0 would reject or misread.
     pub fn uses_new_syntax(&self, span: &impl Ranged, feature: &str) {
         self.needs_format(quorumscale_state::STRICT_ACCESS_FORMAT, span, feature);

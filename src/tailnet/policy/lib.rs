@@ -15,7 +15,7 @@
 //! | Follow the state, and find the nodes that a change affects | `compiled_policies`, `diff` |
 //!
 //! `users`, `ipset`, `posture`, `attr_config`, `ssh`, `recording`, `funnel`, `app_connectors` and `network_options` hold
-//! individual language features.
+//! individual language features. [`sharing`] evaluates the access between tailnets.
 //!
 //! Three tools use the same steps: `policy_tests` runs a policy's own tests, [`comparison`] reports who gains and loses
 //! access under a new policy, and [`explain`] finds the rule behind a decision. The test-only `reference/` evaluates a
@@ -104,6 +104,7 @@ mod selector_set;
 #[cfg(test)]
 mod service_tests;
 mod services;
+pub mod sharing;
 mod source;
 mod spelling;
 mod ssh;

@@ -226,8 +226,19 @@ impl PolicyView {
 
     /// Like [`PolicyView::filter_parts`], for a node that publishes through the Funnel ingresses at these addresses.
     pub fn funnel_filter(&self, node: NodeId, ingresses: &[std::net::IpAddr]) -> PacketFilter {
+        self.filter_with_guests(node, ingresses, &[])
+    }
+
+    /// Like [`PolicyView::funnel_filter`], for a node that also has peers in other tailnets.
+    #[doc(hidden)]
+    pub fn filter_with_guests(
+        &self,
+        node: NodeId,
+        ingresses: &[std::net::IpAddr],
+        guests: &[super::sharing::Guest],
+    ) -> PacketFilter {
         let Some(classified) = self.classes.classified(node) else { return PacketFilter::default() };
-        self.classes.filter(classified.class).with_ingresses(&self.classes, &classified.device, ingresses)
+        self.classes.filter(classified.class).with_outsiders(&self.classes, &classified.device, ingresses, guests)
     }
 
     /// Returns a hash that changes whenever the node's packet filter changes.

@@ -10,10 +10,11 @@ use super::document_rules::Ports;
 use super::posture::Posture;
 use super::program::{Destination, DestinationMatch, RuleEffect, SourceMatch};
 use super::ranges::{INTERNET, Range};
+use super::sharing::{Guest, Traffic};
 use super::source::SourceList;
 use super::tailnet::Device;
 use services::RenderedRule;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt::Write;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
@@ -153,15 +154,22 @@ impl ClassFilter {
     pub fn of(&self, classes: &Classes, ClassifiedDevice { device, .. }: &ClassifiedDevice) -> PacketFilter {
         let hosted = services::rules(classes, device.id);
         if self.is_shared() && !device.connector && hosted.is_empty() {
-            return self.shared.get_or_init(|| self.render(device, hosted, &[])).clone();
+            return self.shared.get_or_init(|| self.render(device, hosted, &[], &[])).clone();
         }
-        self.render(device, hosted, &[])
+        self.render(device, hosted, &[], &[])
     }
 
-    /// Renders a filter that grants `ingresses` only the ingress capability. Their addresses are removed from the other
-    /// rules, because clients honor capabilities such as Taildrive even for a jailed peer.
-    pub fn with_ingresses(&self, classes: &Classes, device: &Device, ingresses: &[IpAddr]) -> PacketFilter {
-        self.render(device, services::rules(classes, device.id), ingresses)
+    /// Renders a filter that grants `ingresses` only the ingress capability, and `guests` only what is shared with them.
+    /// Their addresses are removed from the other rules, because clients honor capabilities such as Taildrive even for a
+    /// jailed peer.
+    pub fn with_outsiders(
+        &self,
+        classes: &Classes,
+        device: &Device,
+        ingresses: &[IpAddr],
+        guests: &[Guest],
+    ) -> PacketFilter {
+        self.render(device, services::rules(classes, device.id), ingresses, guests)
     }
 
     /// Returns a hash that changes whenever the node's filter changes.
@@ -185,7 +193,13 @@ impl ClassFilter {
         })
     }
 
-    fn render(&self, device: &Device, hosted: Vec<RenderedRule>, ingresses: &[IpAddr]) -> PacketFilter {
+    fn render(
+        &self,
+        device: &Device,
+        hosted: Vec<RenderedRule>,
+        ingresses: &[IpAddr],
+        guests: &[Guest],
+    ) -> PacketFilter {
         let (mut text, mut lists) = (String::with_capacity(LONG_LIST), Vec::new());
         text.push('[');
         let ips: Vec<String> = device.ips.iter().map(IpAddr::to_string).collect();
@@ -196,8 +210,12 @@ impl ClassFilter {
             device.connector && matches!(rule.rest, RuleTail::Packets { .. }) && seen.insert(rule.sources.hash)
         };
         let dns = self.rules.iter().filter(is_dns_source).map(|rule| (rule.sources.clone(), CONNECTOR_DNS.to_owned()));
-        let rules = rules.chain(dns).chain(hosted).map(|(sources, rest)| (sources.without(ingresses), rest));
-        for (sources, rest) in rules.chain(ingress_rule(device, &ips, ingresses)) {
+        let outsiders: Vec<_> =
+            ingresses.iter().copied().chain(guests.iter().flat_map(|it| it.addresses.iter())).collect();
+        let rules = rules.chain(dns).chain(hosted).map(|(sources, rest)| (sources.without(&outsiders), rest));
+        for (sources, rest) in
+            rules.chain(ingress_rule(device, &ips, ingresses)).chain(guest_rules(device, &ips, guests))
+        {
             text.push_str(if text.len() > 1 { ",{\"SrcIPs\":[" } else { "{\"SrcIPs\":[" });
             if sources.text_len() < LONG_LIST {
                 sources.write_to(&mut text);
@@ -247,6 +265,38 @@ fn ingress_rule(device: &Device, ips: &[String], ingresses: &[IpAddr]) -> Option
     let to = vec![vec![GrantedCapabilities { to: DestinationMatch::Devices, subnets: false }]];
     let rest = RuleTail::Capabilities { map: INGRESS_CAPABILITY.into(), to }.render(device, ips)?;
     Some((Arc::new(SourceList::new(false, ingresses.iter().copied().map(Range::from).collect())), rest))
+}
+
+/// Returns one rule for each kind of traffic that guests may send.
+fn guest_rules(device: &Device, ips: &[String], guests: &[Guest]) -> Vec<RenderedRule> {
+    let (mut rules, mut positions) = (Vec::<(&Traffic, BTreeSet<Range>)>::new(), HashMap::new());
+    for (guest, permit) in guests.iter().flat_map(|guest| guest.inbound.iter().map(move |permit| (guest, permit))) {
+        let position = *positions.entry(&permit.traffic).or_insert_with(|| {
+            rules.push((&permit.traffic, BTreeSet::new()));
+            rules.len() - 1
+        });
+        rules[position].1.extend(guest.addresses.iter().map(Range::from));
+    }
+    let render = |(traffic, sources): (&Traffic, _)| {
+        let tail = match traffic {
+            Traffic::Packets { protocol, ports } => {
+                RuleTail::Packets { protocol: *protocol, to: vec![RuleDestinations::Own(ports.clone())] }
+            }
+            Traffic::Capabilities(map) => {
+                let to = vec![vec![GrantedCapabilities { to: DestinationMatch::Devices, subnets: false }]];
+                RuleTail::Capabilities { map: map.clone(), to }
+            }
+            Traffic::Internet => {
+                let mut named = String::new();
+                for Range { first, last } in INTERNET.iter().filter(|_| device.exit) {
+                    add_name(&mut named, &format_args!("{first}-{last}"), &[Ports::ALL]);
+                }
+                RuleTail::Packets { protocol: None, to: vec![RuleDestinations::Named(named)] }
+            }
+        };
+        Some((Arc::new(SourceList::new(false, sources)), tail.render(device, ips)?))
+    };
+    rules.into_iter().filter_map(render).collect()
 }
 
 /// Renders the protocol and the destinations of a packet rule, or returns `None` if the list of destinations is empty.

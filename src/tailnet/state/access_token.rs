@@ -23,6 +23,9 @@ pub struct Token {
     /// Set if the token was issued to a federated identity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<Workload>,
+    /// Set if a client of the default tailnet obtained the token for a hosted tailnet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tailnet: Option<super::TailnetId>,
 }
 
 /// The workload that obtained a token through a federated identity.

@@ -57,7 +57,9 @@ fn is_assigned(state: &State, address: IpAddr) -> bool {
         IpAddr::V4(address) => state.indexes.node_by_v4.contains_key(&address),
         IpAddr::V6(address) => state.indexes.node_by_v6.contains_key(&address),
     };
-    to_node || state.indexes.services.by_address.contains_key(&address)
+    to_node
+        || state.indexes.services.by_address.contains_key(&address)
+        || state.indexes.guest_addresses.contains(&address)
 }
 
 pub(super) fn to_bits(address: IpAddr) -> u128 {

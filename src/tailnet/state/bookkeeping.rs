@@ -64,6 +64,8 @@ pub(super) struct Counters {
     /// Omitted while it is zero, so that older releases encode the record identically.
     #[serde(skip_serializing_if = "is_zero")]
     pub webhooks: u64,
+    #[serde(skip_serializing_if = "is_zero")]
+    pub shares: u64,
 }
 
 fn is_zero(number: &u64) -> bool {

@@ -75,7 +75,8 @@ impl UserId {
 
     /// Returns the peer if this is the synthetic user of a jailed WireGuard peer.
     pub fn jailed_peer(self) -> Option<NodeId> {
-        self.0.checked_sub(Self::SINGLE_NODES).map(NodeId)
+        let number = self.0 - super::TailnetId::of_user(self).id_base();
+        (number >= Self::SINGLE_NODES).then(|| NodeId(self.0 - Self::SINGLE_NODES))
     }
 }
 

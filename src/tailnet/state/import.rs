@@ -47,6 +47,35 @@ impl Import {
         SecretHash::of(&serde_json::to_string(self).expect("records should serialize to JSON"))
     }
 
+    /// Returns the content with the user and node IDs of a hosted tailnet, which also keeps its own domain.
+    pub(crate) fn for_hosted(&self, state: &super::State) -> Result<Self, super::Refused> {
+        /// Larger numbers are reserved for synthetic users.
+        const MAX_ID: u64 = 1_000_000_000;
+        let (mut import, base) = (self.clone(), state.tailnet_id().id_base());
+        import.settings.base_domain = state.base_domain().into();
+        let Self { users, nodes, pre_auth_keys, api_keys, oauth_clients, last, .. } = &mut import;
+        fn user_of(owner: &mut Owner) -> Option<&mut u64> {
+            if let Owner::User(user) = owner { Some(&mut user.0) } else { None }
+        }
+        let mut ids = vec![&mut last.users, &mut last.nodes];
+        ids.extend(users.iter_mut().map(|user| &mut user.id.0));
+        ids.extend(nodes.iter_mut().flat_map(|node| user_of(&mut node.owner).into_iter().chain([&mut node.id.0])));
+        for key in pre_auth_keys {
+            ids.extend(user_of(&mut key.owner).into_iter().chain(key.note.creator.as_mut().map(|user| &mut user.0)));
+        }
+        ids.extend(api_keys.iter_mut().filter_map(|key| Some(&mut key.user.as_mut()?.0)));
+        ids.extend(oauth_clients.iter_mut().filter_map(|client| Some(&mut client.note.creator.as_mut()?.0)));
+        for id in ids {
+            if *id > MAX_ID {
+                return Err(super::Refused::ImportInvalid(format!(
+                    "the ID {id} is too large for a further tailnet: import into a new cluster"
+                )));
+            }
+            *id += base;
+        }
+        Ok(import)
+    }
+
     /// Returns the oldest command format that supports all of the content. Older releases would skip or reject parts of
     /// it.
     fn format(&self) -> u32 {

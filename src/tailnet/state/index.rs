@@ -76,6 +76,7 @@ pub(super) struct Indexes {
     pub trash: super::trash::TrashIndex,
     /// Each user's next end date or expiring access request.
     pub access_end: OrdSet<(Time, UserId)>,
+    pub guest_addresses: OrdSet<IpAddr>,
     /// The number of queued events about each owner's nodes, by webhook.
     pub queued_node_events: OrdMap<(u64, String), u64>,
 }

@@ -18,6 +18,7 @@
 //! | `lock/` | tailnet lock: the consent to enable it, its log, and the nodes' signatures |
 //! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
 //! | [`trash`], [`restoration`] | deleted resources and restored clusters, each with its records and commands |
+//! | [`tailnets`], [`sharing`] | further tailnets on the cluster, and the nodes that they share |
 //! | `role`, `user_access` | roles, and the groups from an identity provider |
 
 #![forbid(unsafe_code)]
@@ -73,10 +74,12 @@ mod scope;
 mod service;
 mod settings;
 mod settings_drift;
+pub mod sharing;
 mod ssh_check;
 mod state_hash;
 mod stateful_set;
 mod table;
+pub mod tailnets;
 mod takeover;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -162,6 +165,7 @@ pub use settings_drift::{FileSetting, FileSettings};
 pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
 pub use state_hash::{KindHash, StateHash};
 pub use stateful_set::PodReplica;
+pub use tailnets::TailnetId;
 pub use takeover::TakeoverPermit;
 pub use user::User;
 pub use user_access::{GracePeriod, RefreshToken, UserAccess};

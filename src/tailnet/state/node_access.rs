@@ -29,7 +29,7 @@ pub enum NodeAccess {
     Granted,
     /// The node's key has expired. Its peers still list it, marked as expired, but cannot reach it.
     Expired,
-    /// An admin has not approved the node, or has revoked the approval.
+    /// An admin has not approved the node or has revoked the approval, or the tailnet is suspended.
     AwaitingApproval,
     /// The node's user is disabled.
     UserDisabled,
@@ -100,7 +100,7 @@ impl State {
         let is_disabled = |id| self.user(id).is_some_and(|user| user.is_disabled());
         if matches!(node.owner, Owner::User(id) if is_disabled(id)) {
             NodeAccess::UserDisabled
-        } else if node.awaits_approval {
+        } else if node.awaits_approval || !self.is_active() {
             NodeAccess::AwaitingApproval
         } else if node.is_expired(now) {
             NodeAccess::Expired

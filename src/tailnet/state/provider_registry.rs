@@ -43,6 +43,13 @@ impl State {
         self.providers_after(report).is_some()
     }
 
+    /// Returns the providers that any replica has reported.
+    #[doc(hidden)]
+    pub fn used_providers(&self) -> BTreeSet<String> {
+        let used = self.tables.providers.get(&()).into_iter().flat_map(|registry| &registry.used);
+        used.map(|(provider, _)| provider.clone()).collect()
+    }
+
     /// Returns the newest auth key from before the removal of a user's provider, if it has been removed.
     pub(crate) fn provider_removal(&self, user: &User) -> Option<AuthKeyId> {
         let registry = self.tables.providers.get(&())?;

@@ -102,7 +102,15 @@ impl Restoration {
 impl RestorationEdit {
     pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
-            Self::Begin { replica, source } => begin(txn, *replica, source),
+            Self::Begin { replica, source } => {
+                tailnets::apply::for_each(txn, &mut |txn| {
+                    let Edited { done, audit: note } = begin(txn, *replica, "a backup")?;
+                    let origin = Origin::new("a cluster operator", "the cluster");
+                    note.into_iter().for_each(|note| audit::record_note(txn, origin.clone(), note));
+                    Ok(done)
+                });
+                begin(txn, *replica, source)
+            }
             Self::ReportStranded(client) => {
                 if wants_report(txn, client) {
                     let (hostname, os) = (audit::sanitize(&client.hostname), audit::sanitize(&client.os));
@@ -117,7 +125,7 @@ impl RestorationEdit {
     }
 }
 
-fn begin(txn: &mut Transaction, replica: ReplicaId, source: &str) -> Result<Edited, Refused> {
+pub(crate) fn begin(txn: &mut Transaction, replica: ReplicaId, source: &str) -> Result<Edited, Refused> {
     let settings = txn.settings().cloned().ok_or(Refused::NotBootstrapped)?;
     let restoration = Restoration { time: txn.now(), data_time: txn.before().clock(), replica, has_served: false };
     let (v4, v6) = txn.tables.counters.get(&()).map(|last| (last.last_v4, last.last_v6)).unwrap_or_default();
@@ -127,7 +135,7 @@ fn begin(txn: &mut Transaction, replica: ReplicaId, source: &str) -> Result<Edit
         for id in [&mut last.users, &mut last.nodes, &mut last.pre_auth_keys, &mut last.api_keys, &mut last.webhooks] {
             *id += restoration.gap();
         }
-        (last.last_v4, last.last_v6) = (v4, v6);
+        (last.shares, last.last_v4, last.last_v6) = (last.shares + restoration.gap(), v4, v6);
     });
     txn.put::<RestorationTable>((), restoration);
     txn.tables.stranded_clients.clone().keys().for_each(|key| txn.delete::<StrandedClients>(key));

@@ -57,7 +57,7 @@ impl Scope {
     /// Returns true if the scope grants access to any operation on this server.
     pub fn is_of_use(&self) -> bool {
         let area = self.0.strip_suffix(READ).unwrap_or(&self.0);
-        area == "all" || Self::ASKED_FOR.contains(&area)
+        ["all", "tailnets", "device_invites"].contains(&area) || Self::ASKED_FOR.contains(&area)
     }
 
     /// Returns true if the scope allows creating keys or nodes, which need tags as their owner.

@@ -140,8 +140,9 @@ macro_rules! tables {
 
         /// Returns the name of the table that a stored key belongs to.
         pub(super) fn kind(key: &[u8]) -> &'static str {
-            match key.first() {
+            match tailnets::Directory::split_key(key).map_or(key, |(_, key)| key).first() {
                 $(Some($number) => stringify!($field),)*
+                Some(&tailnets::ROW_PREFIX) => "hosted_tailnets",
                 _ => "unknown",
             }
         }
@@ -259,6 +260,10 @@ tables! {
     109 DirectoryGroups directory_groups: ByKey<u64, people::directory::DirectoryGroup>, index::none, write_set::none;
     110 AuthKeyCreators auth_key_creators: ByKey<u64, UserId>, index::none, write_set::none;
     111 TaggedNodeCreators tagged_node_creators: ById<NodeId, UserId>, index::none, write_set::none;
+    112 TailnetTable tailnet: Single<(), tailnets::Tailnet>, index::none, write_set::settings;
+    113 Shares shares: ByKey<u64, sharing::Share>, index::none, write_set::none;
+    114 ReceivedShares received_shares: ByKey<(u64, u64), sharing::ReceivedShare>, index::none, write_set::none;
+    115 Guests guests: ById<NodeId, sharing::GuestAddresses>, sharing::reindex, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -18,20 +18,33 @@ use std::sync::Arc;
 pub struct State {
     pub(super) tables: Opaque<Tables>,
     pub(super) indexes: Opaque<Indexes>,
+    /// Empty except in the root.
+    pub(super) hosted: Opaque<tailnets::Directory>,
+    /// Maintained only in the root, where it includes the hosted tailnets.
     pub(super) state_hash: StateHash,
 }
 
 // Derived implementations are inlined, so every crate would compile them for all the tables.
 impl Clone for State {
     fn clone(&self) -> Self {
-        Self { tables: self.tables.clone(), indexes: self.indexes.clone(), state_hash: self.state_hash.clone() }
+        Self {
+            tables: self.tables.clone(),
+            indexes: self.indexes.clone(),
+            hosted: self.hosted.clone(),
+            state_hash: self.state_hash.clone(),
+        }
     }
 }
 
 #[allow(clippy::derivable_impls)]
 impl Default for State {
     fn default() -> Self {
-        Self { tables: Opaque::default(), indexes: Opaque::default(), state_hash: StateHash::default() }
+        Self {
+            tables: Opaque::default(),
+            indexes: Opaque::default(),
+            hosted: Opaque::default(),
+            state_hash: StateHash::default(),
+        }
     }
 }
 
@@ -72,25 +85,33 @@ pub struct LoadError {
 impl State {
     /// Applies the command at log position `index`, which must be higher than the last applied index.
     pub fn apply(&mut self, index: u64, proposal: &Proposal) -> Applied {
-        apply::apply(self, index, proposal)
+        apply::apply(self, index, proposal).0
     }
 
     /// Returns all records, sorted by key. This is the content of a snapshot.
     pub fn rows(&self) -> impl Iterator<Item = Row> + '_ {
-        self.tables.rows()
+        self.tables.rows().chain(self.hosted.rows())
     }
 
     /// Returns the rows that turn an earlier state into this one.
     #[doc(hidden)]
     pub fn rows_since(&self, earlier: &Self) -> Vec<Row> {
-        self.tables.rows_since(&earlier.tables)
+        [self.tables.rows_since(&earlier.tables), self.hosted.rows_since(&earlier.hosted)].concat()
     }
 
     /// Rebuilds a state from the output of [`State::rows`].
     pub fn load(rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Self, LoadError> {
-        let mut state = Self::default();
+        let (mut state, mut hosted) = (Self::default(), std::collections::BTreeMap::<_, Self>::new());
         for (key, value) in rows {
-            table::load_row(&mut state, &key, &value)?;
+            match tailnets::Directory::split_key(&key) {
+                Some((id, key)) => table::load_row(hosted.entry(id).or_default(), key, &value)?,
+                None => table::load_row(&mut state, &key, &value)?,
+            }
+        }
+        for (id, tailnet) in hosted {
+            for row in state.hosted.load(id, tailnet) {
+                state.state_hash.add(&row.key, &row.value.unwrap_or_default());
+            }
         }
         Ok(state)
     }
@@ -318,7 +339,7 @@ impl State {
     /// Returns true if this ID belonged to a node that has been deleted. IDs are never reused.
     pub fn is_deleted_node(&self, id: NodeId) -> bool {
         let last = self.tables.counters.get(&()).map_or(0, |counters| counters.nodes);
-        (1..=last).contains(&id.0) && self.node(id).is_none()
+        (self.tailnet_id().id_base() + 1..=last).contains(&id.0) && self.node(id).is_none()
     }
 
     /// Returns a machine's nodes, one for each user who has logged in on it.
@@ -335,7 +356,7 @@ impl State {
     pub fn requires_approval(&self) -> bool {
         match self.stored_setting("devices.approval") {
             Some(stored) => matches!(stored, super::StoredValue::Text(text) if text == "true"),
-            None => self.replicas().any(|replica| replica.device_approval),
+            None => self.tailnet().is_none() && self.replicas().any(|replica| replica.device_approval),
         }
     }
 
@@ -355,8 +376,12 @@ impl State {
         self.tables.sessions.keys().copied()
     }
 
-    /// Returns the number of nodes whose only sessions are on this incarnation of a replica.
+    /// Returns the number of nodes in all tailnets whose only sessions are on this incarnation of a replica.
     pub fn online_only_at(&self, replica: ReplicaId, incarnation: u64) -> usize {
+        self.all_tailnets().map(|tailnet| tailnet.own_nodes_only_at(replica, incarnation)).sum()
+    }
+
+    fn own_nodes_only_at(&self, replica: ReplicaId, incarnation: u64) -> usize {
         if !self.indexes.sessions_of_run.contains_key(&(replica, incarnation)) {
             return 0;
         }
@@ -365,9 +390,10 @@ impl State {
         sessions.chunk_by(|a, b| a.0 == b.0).filter(|of_node| of_node.iter().all(|(_, in_run)| *in_run)).count()
     }
 
-    /// Returns the replica ID and incarnation of each run that has open sessions.
+    /// Returns the replica ID and incarnation of each run that has open sessions in any tailnet.
     pub fn runs_with_sessions(&self) -> impl Iterator<Item = (ReplicaId, u64)> + '_ {
-        self.indexes.sessions_of_run.keys().copied()
+        let own = &self.indexes.sessions_of_run;
+        own.keys().copied().chain(self.hosted.runs_with_sessions().filter(|run| !own.contains_key(run)))
     }
 
     /// Returns true if the node has a session that is on an available replica and has not failed a probe.

@@ -240,7 +240,7 @@ impl HttpClient {
                 return origin.secure(Box::new(stream), &self.tls).await.map(Route::Server);
             };
             if let Some(guard) = &self.guard {
-                guard.check_proxied(origin.host).await.map_err(RequestError::Restricted)?;
+                guard.check_proxied(origin.host).await?;
             }
             let stream = proxy.connect(&origin, &self.tls).await?;
             match origin.is_https || proxy.is_socks() {

@@ -34,6 +34,8 @@ const METADATA_SERVICES: [IpAddr; 3] = [
 #[derive(Clone, Default)]
 pub struct Outbound {
     allowed: Live<Vec<IpNet>>,
+    /// Whether private networks are restricted too.
+    is_public_only: bool,
     /// Loaded on first use, because parsing the system's CA bundle is slow.
     tls: Arc<OnceLock<Arc<rustls::ClientConfig>>>,
 }
@@ -68,7 +70,12 @@ pub struct RestrictedAddress {
 impl Outbound {
     /// Creates a guard that allows the restricted addresses in `allowed`, which is read for each connection.
     pub fn new(allowed: Live<Vec<IpNet>>) -> Self {
-        Self { allowed, tls: Arc::default() }
+        Self { allowed, is_public_only: false, tls: Arc::default() }
+    }
+
+    /// Returns a guard for the admins of a hosted tailnet, who must not reach the replicas' private networks.
+    pub fn public_only(&self, allowed: Live<Vec<IpNet>>) -> Self {
+        Self { allowed, is_public_only: true, tls: self.tls.clone() }
     }
 
     /// Creates a guard that allows loopback addresses, for tests that start their own servers.
@@ -122,10 +129,14 @@ impl Outbound {
 
     /// Checks a host that a proxy will resolve. The proxy may choose any address, so all of them must be permitted. A
     /// name that doesn't resolve here is left to the proxy, because such networks often have no public DNS.
-    pub(crate) async fn check_proxied(&self, host: &str) -> Result<(), RestrictedAddress> {
+    pub(crate) async fn check_proxied(&self, host: &str) -> Result<(), RequestError> {
         let lookup = tokio::net::lookup_host((host.trim_end_matches('.'), 0));
         match tokio::time::timeout(PROXIED_LOOKUP_TIMEOUT, lookup).await {
-            Ok(Ok(mut resolved)) => resolved.try_for_each(|address| self.check_address(address.ip())),
+            Ok(Ok(mut resolved)) => {
+                resolved.try_for_each(|address| self.check_address(address.ip())).map_err(RequestError::Restricted)
+            }
+            // The proxy could resolve the name to a private address.
+            _ if self.is_public_only => Err(RequestError::Connect(std::io::Error::other("the name does not resolve"))),
             _ => Ok(()),
         }
     }
@@ -147,7 +158,7 @@ impl Outbound {
 
     fn check_address(&self, address: IpAddr) -> Result<(), RestrictedAddress> {
         let address = embedded_ipv4(address).map_or(address, IpAddr::V4);
-        match restriction(address) {
+        match restriction(address).or((self.is_public_only && is_private(address)).then_some("a private")) {
             Some(kind) if !self.allowed.get().iter().any(|network| network.contains(&address)) => {
                 Err(RestrictedAddress { address, kind })
             }
@@ -167,6 +178,17 @@ fn restriction(address: IpAddr) -> Option<&'static str> {
         IpAddr::V6(v6) if v6.is_unicast_link_local() => Some("a link-local"),
         _ if METADATA_SERVICES.contains(&address) => Some("a cloud metadata"),
         _ => None,
+    }
+}
+
+/// Returns true for an address that is not routed on the internet.
+fn is_private(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(v4) => {
+            v4.is_private()
+                || matches!(v4.octets(), [100, 64..=127, ..] | [198, 18 | 19, ..] | [192, 0, 0, _] | [224..=255, ..])
+        }
+        IpAddr::V6(v6) => v6.segments()[0] & 0xe000 != 0x2000,
     }
 }
 

@@ -81,6 +81,29 @@ impl Caller {
         Ok(caller)
     }
 
+    /// Returns the caller's identity in a hosted tailnet, or `None` if the caller is not a cluster operator.
+    pub fn as_visitor(&self) -> Option<Self> {
+        let principal = match (&self.principal, &self.credential) {
+            // The credential is unknown in that tailnet, so nothing there can depend on it.
+            (Principal::Operator(Operator { role: Role::Admin, .. }), Proof::Replicated(_)) => {
+                let owner = "cluster operator".into();
+                Principal::Operator(Operator { role: Role::Admin, owner, credential: Issuer::Socket, user: None })
+            }
+            (Principal::OauthClient(grant), Proof::Replicated(Credential::Token(token, _)))
+                if grant.has_all_tags && token.tailnet.is_some() =>
+            {
+                self.principal.clone()
+            }
+            _ => return None,
+        };
+        Some(Self {
+            principal,
+            credential: self.credential.clone(),
+            name: format!("cluster operator: {}", self.name),
+            actor: Actor::Operator(format!("cluster operator {}", self.actor)),
+        })
+    }
+
     /// Returns `None` if the token's client is not in `view`.
     fn with_token(view: &State, token: Token, grant: Grant) -> Option<Self> {
         let id = &token.client;

@@ -46,7 +46,7 @@ impl Lease {
     pub fn is_valid(&self) -> bool {
         let view = self.cluster.view();
         match &self.credential {
-            Proof::Replicated(credential) => credential.is_valid(&view, now(&self.cluster, &view)),
+            Proof::Replicated(credential) => view.is_active() && credential.is_valid(&view, now(&self.cluster, &view)),
             Proof::Outage(sessions, id) => sessions.contains(id, Time::cluster_now()),
         }
     }
@@ -56,6 +56,14 @@ impl Lease {
         match &self.credential {
             Proof::Replicated(credential) => quorumscale_cluster::with_credential(credential.clone(), request).await,
             // An outage session has no permission to write.
+            Proof::Outage(..) => request.await,
+        }
+    }
+
+    /// Like [`Self::run`], for a cluster operator's request in another tailnet.
+    pub async fn visit<T>(&self, request: impl Future<Output = T>) -> T {
+        match &self.credential {
+            Proof::Replicated(credential) => quorumscale_cluster::as_operator(Some(credential.clone()), request).await,
             Proof::Outage(..) => request.await,
         }
     }

@@ -2,6 +2,7 @@
 
 use super::credentials::{PresentedKey, presented};
 use crate::console;
+use crate::gateway::claim_of;
 use crate::rest::problem::ApiError;
 use crate::v2::{oauth, token_exchange};
 use axum::Router;
@@ -10,9 +11,11 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::Cluster;
+use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_state::SecretHash;
 use quorumscale_state::people::directory;
+use quorumscale_state::tailnets::Claim;
 use quorumscale_web::ClientIp;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -33,6 +36,11 @@ pub struct AuthAttempts {
 }
 
 impl AuthAttempts {
+    /// Returns true unless the address is over its limit.
+    pub fn remain(&self) -> bool {
+        self.keys.wait(self.source).is_none()
+    }
+
     /// Awaits the response and counts an authentication failure against the address. Returns 429 instead if the
     /// credential is unknown to this replica and the address is over its limit.
     pub async fn count(&self, is_known: bool, response: impl Future<Output = Response>) -> Response {
@@ -72,6 +80,12 @@ async fn count(State(failures): State<FailureLimiters>, mut request: Request, ne
 /// Returns whether this replica has the request's API key, session or OAuth client, or `None` if the request has no
 /// credential. An imported key counts as unknown until its first use, because each guess requires a slow hash.
 fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
+    let view = cluster.view();
+    let claim = view
+        .has_hosted()
+        .then(|| claim_of(headers).or_else(|| Some(Claim::ScimToken(SecretHash::of(&presented(headers)?).0))));
+    let home = claim.flatten().and_then(|claim| Some(Tailnets::of(cluster)?.open(view.claimant(&claim)?)));
+    let cluster = home.as_ref().filter(|home| home.view().is_active()).unwrap_or(cluster);
     if !headers.contains_key(header::AUTHORIZATION) {
         return console::is_known(&cluster.view(), headers);
     }

@@ -55,13 +55,15 @@ pub use outage::OutageSessions;
 pub use permission::Permission;
 pub use principal::Principal;
 
+use crate::gateway::{self, TailnetApi, Visit};
+use crate::rest::operation::Reach;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{AllowStale, RequestAuthor, SocketUser, peer_address};
-use crate::routing::permissions;
+use crate::routing::{permissions, reach};
 use crate::tailnet::events;
 use crate::{Options, ROOT, v2};
 use axum::body::HttpBody;
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{Extension, MatchedPath, Request, State};
 use axum::http::{Extensions, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
@@ -79,7 +81,7 @@ const STALE_AGE_HEADER: &str = "x-quorumscale-stale-age";
 
 /// The state of [`authorize`].
 pub struct Authorizer {
-    authenticator: Authenticator,
+    pub authenticator: Authenticator,
     members: MemberGuard,
     limiter: PrincipalLimiter,
     outage_sessions: OutageSessions,
@@ -87,14 +89,14 @@ pub struct Authorizer {
 }
 
 impl Authorizer {
-    pub fn new(authenticator: Authenticator, options: &Options) -> Arc<Self> {
-        Arc::new(Self {
-            authenticator,
+    pub fn new(options: &Options) -> Self {
+        Self {
+            authenticator: Authenticator::new(options.cluster.clone()),
             members: MemberGuard::new(options.cluster.clone()),
-            limiter: PrincipalLimiter::new(),
+            limiter: PrincipalLimiter::new(!options.cluster.tailnet().is_default()),
             outage_sessions: options.outage_sessions.clone(),
             journal: options.journal.clone(),
-        })
+        }
     }
 
     /// Returns the age of this replica's data if it has no quorum.
@@ -108,13 +110,23 @@ impl Authorizer {
 /// Middleware for API requests that arrive over the network. Authenticates each request, applies its limits, checks its
 /// permissions, and aborts it if its credential is revoked before it completes.
 pub async fn authorize(
-    State(authorizer): State<Arc<Authorizer>>,
+    Extension(api): Extension<Arc<TailnetApi>>,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
     let (mut parts, body) = request.into_parts();
-    let Caller { principal, credential, name, actor } =
-        Caller::of(&mut parts, &authorizer.authenticator, &authorizer.outage_sessions).await?;
+    let home = parts.extensions.remove::<Visit>().map(|visit| visit.0);
+    let authorizer = &home.as_ref().unwrap_or(&api).authorizer;
+    let mut caller = Caller::of(&mut parts, &authorizer.authenticator, &authorizer.outage_sessions).await?;
+    let mut is_visit = false;
+    if let Some(home) = &home {
+        let visitor = caller.as_visitor().ok_or_else(|| gateway::not_a_member(&parts.headers))?;
+        match reach(&parts) {
+            Reach::Session => home.enter(&mut parts.extensions),
+            _ => (caller, is_visit) = (visitor, true),
+        }
+    }
+    let Caller { principal, credential, name, actor } = caller;
     let is_outage_session = matches!(credential, Proof::Outage(..));
     // Without a matching path, the router responds with 404.
     let path = parts.extensions.get::<MatchedPath>().cloned();
@@ -140,7 +152,8 @@ pub async fn authorize(
         parts.extensions.insert(AllowStale(true));
     }
 
-    let mut response = lease.run(next.run(Request::from_parts(parts, lease.guard(body, EndMode::Abort)))).await;
+    let response = next.run(Request::from_parts(parts, lease.guard(body, EndMode::Abort)));
+    let mut response = if is_visit { lease.visit(response).await } else { lease.run(response).await };
     if let Some(age) = stale_age {
         response.headers_mut().insert(STALE_AGE_HEADER, age.as_secs().into());
     }

@@ -98,6 +98,11 @@ permissions! {
     InviteUsers         ALL    NO       NO       NO      None,                           "view or create invitations, or reset accounts";
     ManageAccess        ALL    NO       NO       NO      None,                           "decide access requests, merge or offboard users, or connect SCIM";
     ManageTrash         ALL    NO       NO       NO      None,                           "restore or purge deleted nodes, users or services";
+    ReadShares          ALL    ALL      ALL      NO      Some("device_invites:read"),    "view shared nodes";
+    ManageShares        ALL    NO       NO       NO      Some("device_invites"),         "share nodes, or accept or end shares";
+    ReadTailnets        ALL    NO       ALL      NO      Some("tailnets:read"),          "list the cluster's tailnets";
+    ManageTailnets      ALL    NO       NO       NO      Some("tailnets"),               "create tailnets";
+    DeleteOwnTailnet    ALL    NO       NO       NO      Some("all"),                    "delete this tailnet, unless it is the default";
     PlayRecordings      ALL    NO       NO       NO      None,                           "list or play SSH session recordings";
     TakeBackups         ALL    NO       NO       NO      None,                           "take backups, which contain the server's keys";
     Administer          ALL    NO       NO       NO      None,                           "create or rename users, or manage API keys, logins, the cluster or other settings";

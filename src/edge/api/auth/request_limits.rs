@@ -5,6 +5,7 @@ use axum::http::Method;
 use quorumscale_limits::{OverLimit, RequestLimiter, RequestLimits, RequestPermit};
 use quorumscale_state::Actor;
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
 /// Leaves room for bulk scripts, whose concurrent writes share a disk sync.
 pub const OPERATOR: RequestLimits = RequestLimits { per_minute: 60_000, concurrent: 256 };
@@ -15,19 +16,29 @@ const MEMBER: RequestLimits = RequestLimits { per_minute: 6_000, concurrent: 16 
 /// See [`Operation::expensive`](crate::rest::operation::Operation::expensive).
 pub const EXPENSIVE: RequestLimits = RequestLimits { per_minute: 600, concurrent: 4 };
 
+/// All callers in one hosted tailnet together. Its admins can create any number of principals.
+const HOSTED: RequestLimits = RequestLimits { per_minute: 12_000, concurrent: 16 };
+
+/// The operations that declare additional limits.
+static DECLARED: LazyLock<Vec<((String, Method), RequestLimits)>> = LazyLock::new(|| {
+    let declared = crate::routing::declared();
+    declared.filter_map(|(path, operation)| Some(((path, operation.method), operation.limits?))).collect()
+});
+
 /// Limits each principal, whichever of its sessions and tokens it uses.
 pub(super) struct PrincipalLimiter {
     operators: RequestLimiter,
     members: RequestLimiter,
+    tailnet: Option<RequestLimiter>,
     /// The additional limits that operations declare.
     operations: HashMap<(String, Method), RequestLimiter>,
 }
 
 impl PrincipalLimiter {
-    pub fn new() -> Self {
-        let limited = crate::routing::declared()
-            .filter_map(|(path, operation)| Some(((path, operation.method), RequestLimiter::new(operation.limits?))));
+    pub fn new(is_hosted: bool) -> Self {
+        let limited = DECLARED.iter().map(|(operation, limits)| (operation.clone(), RequestLimiter::new(*limits)));
         Self {
+            tailnet: is_hosted.then(|| RequestLimiter::new(HOSTED)),
             operators: RequestLimiter::new(OPERATOR),
             members: RequestLimiter::new(MEMBER),
             operations: limited.collect(),
@@ -42,6 +53,9 @@ impl PrincipalLimiter {
         // The operation's own limit comes first, so that its queue doesn't hold up the principal's other requests.
         for limiter in own.into_iter().chain([shared]) {
             permits.push(limiter.admit(actor.to_string()).await.map_err(|limit| refusal("you have", limit))?);
+        }
+        if let Some(limiter) = &self.tailnet {
+            permits.push(limiter.admit(()).await.map_err(|limit| refusal("this tailnet has", limit))?);
         }
         Ok(permits)
     }

@@ -35,7 +35,12 @@ pub fn read(cluster: &Cluster, text: &str) -> Option<Token> {
     if mac(cluster, claims) != Sensitive::new(presented) {
         return None;
     }
-    serde_json::from_slice(&BASE64.decode(claims).ok()?).ok()
+    peek(text)
+}
+
+/// Decodes a token without verifying it, to find the tailnet that can.
+pub fn peek(text: &str) -> Option<Token> {
+    serde_json::from_slice(&BASE64.decode(text.strip_prefix(PREFIX)?.split_once('.')?.0).ok()?).ok()
 }
 
 fn mac(cluster: &Cluster, claims: &str) -> Sensitive<[u8; 32]> {
@@ -57,6 +62,7 @@ mod tests {
             scopes: Some(["auth_keys:read".parse().unwrap()].into()),
             tags: None,
             workload: None,
+            tailnet: None,
         };
         let text = write(&token, &cluster);
         assert_eq!(read(&cluster, &text), Some(token.clone()));

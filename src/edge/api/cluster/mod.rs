@@ -13,9 +13,10 @@ use crate::audit::admin_actions::AdminActions;
 use crate::auth::{Permission, Principal};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
-use crate::rest::operation::Operation;
+use crate::rest::operation::{Operation, Reach, within};
 use crate::rest::problem::ApiError;
 use crate::rest::request::{AllowStale, ReadState, WriteContext, id};
+use crate::tailnets::CurrentTailnet;
 use crate::{Options, types};
 use axum::body::Body as Bytes;
 use axum::extract::{Path, State};
@@ -32,14 +33,23 @@ use std::sync::Arc;
 
 /// Returns the operations on the cluster. A change that the cluster refuses returns 409 with the reason.
 pub fn operations() -> Vec<Operation> {
-    vec![
+    let in_any_tailnet = [
         Operation::get(
             "/cluster",
             "getCluster",
             "Shows the health of each replica and the cluster's failure tolerance",
             status,
         )
-        .description("Works without a quorum."),
+        .description("Works without a quorum. In a hosted tailnet, the response omits the replicas."),
+        Operation::get(
+            "/network",
+            "getNetwork",
+            "Shows the DNS and relay settings that clients receive",
+            network::show,
+        )
+        .description("Each value includes its source."),
+    ];
+    let others = vec![
         Operation::get("/cluster/events", "listClusterEvents", "Lists cluster events", history::list)
             .description("Includes events that the responding replica has not replicated yet. Works without a quorum."),
         Operation::get(
@@ -49,13 +59,6 @@ pub fn operations() -> Vec<Operation> {
             activity::show,
         )
         .description("Includes nodes online, write latency and relay traffic. Works without a quorum."),
-        Operation::get(
-            "/network",
-            "getNetwork",
-            "Shows the DNS and relay settings that clients receive",
-            network::show,
-        )
-        .description("Each value includes its source."),
         Operation::get("/cluster/debug-bundle", "getDebugBundle", "Collects a debug bundle", debug_bundle::collect)
             .expensive()
             .description(
@@ -86,7 +89,8 @@ pub fn operations() -> Vec<Operation> {
                 "The file has the same format as the output of `cluster snapshot save`, and is verified before it is \
                  sent.",
             ),
-    ]
+    ];
+    in_any_tailnet.into_iter().chain(within(Reach::CLUSTER, others)).collect()
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -138,6 +142,9 @@ struct ClusterAnswer {
     pending: usize,
     /// The direct URL of each replica. Omits replicas that browsers can reach only through the shared name.
     urls: Vec<ReplicaUrl>,
+    /// The tailnet of the request, if the cluster has several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tailnet: Option<CurrentTailnet>,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -158,7 +165,10 @@ async fn status(
         let own = view.certificates().filter(|(id, _)| id.host_name.eq_ignore_ascii_case(host));
         own.filter_map(|(_, certificate)| Some(certificate.issued.as_ref()?.not_after)).max()
     };
-    let (mut status, archive) = tokio::join!(options.cluster.status(), archive::status(&options.cluster));
+    let (mut status, archive) = match options.cluster.hosted_status() {
+        Some(status) => (status, None),
+        None => tokio::join!(options.cluster.status(), archive::status(&options.cluster)),
+    };
     status.warnings.extend(local.as_ref().and_then(|local| local.delegation_problem.borrow().clone()));
     let end = local.and_then(|Extension(local)| (local.certificate_end)()).or_else(from_ca);
     let now = Time::cluster_now().max(view.clock());
@@ -177,6 +187,7 @@ async fn status(
             + view.pending_ssh_checks(now).count()
             + view.nodes_awaiting_approval().count(),
         urls: view.replicas().filter_map(|replica| own_url(&url, replica)).collect(),
+        tailnet: CurrentTailnet::of(&view, &principal),
     })
 }
 

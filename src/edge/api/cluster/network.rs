@@ -35,7 +35,7 @@ pub(super) async fn show(
             others.map(|region| external_region(region, source(&view, &["derp.urls", "derp.map"]))).collect();
         relays.extend(others);
     }
-    let differences = view.replicas().flat_map(|replica| {
+    let differences = view.replicas().filter(|_| view.tailnet().is_none()).flat_map(|replica| {
         let texts = replica.config_differs.iter();
         texts.map(|text| SettingDifference { replica: replica.id.0, text: text.clone() })
     });

@@ -10,12 +10,13 @@ mod outage;
 use crate::auth::{
     AuthAttempts, Authenticator, Caller, CurrentSession, Permission, PresentedKey, Principal, key_in_cookie, now,
 };
+use crate::gateway::TailnetApi;
 use crate::keys::apikeys::{checked_owner, checked_role, revoked_everywhere};
 use crate::openapi::{Describe, Draft};
 use crate::people::sign_in::AccountRules;
 use crate::rest::body::{OptionalBody, read_up_to};
 use crate::rest::formats;
-use crate::rest::operation::Operation;
+use crate::rest::operation::{Operation, Reach};
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext, peer_address};
 use crate::{Options, types};
@@ -45,9 +46,11 @@ const MAX_SIGN_IN: usize = 1 << 10;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/console/session", "getConsoleSession", "Shows the current console session", current)
-            .needs(Permission::OwnSession),
+            .needs(Permission::OwnSession)
+            .reach(Reach::Session),
         Operation::delete("/console/session", "signOut", "Signs out of the current console session", sign_out)
-            .needs(Permission::OwnSession),
+            .needs(Permission::OwnSession)
+            .reach(Reach::Session),
         Operation::get("/console/sessions", "listConsoleSessions", "Lists console sessions", list),
         Operation::delete("/console/sessions/{id}", "endConsoleSession", "Revokes a console session", end)
             .description("The request completes once no replica accepts the credential."),
@@ -66,8 +69,8 @@ pub fn operations() -> Vec<Operation> {
 }
 
 /// Returns the routes that require no authentication.
-pub fn router(options: Options, authenticator: Authenticator) -> Router {
-    Router::new().route(SIGN_IN_PATH, post(sign_in).get(sign_in_methods)).with_state((Arc::new(options), authenticator))
+pub fn router() -> Router {
+    Router::new().route(SIGN_IN_PATH, post(sign_in).get(sign_in_methods))
 }
 
 pub fn render_session(options: &Options, session: &ConsoleSession) -> types::ConsoleSession {
@@ -176,14 +179,14 @@ async fn link(
     let (key, link) = match started.await {
         Err(WriteError::Unavailable(
             reason @ (Unavailable::NoQuorum | Unavailable::Timeout(_) | Unavailable::Refused(_)),
-        )) if creator.credential == Issuer::Socket => {
+        )) if creator.credential == Issuer::Socket && options.cluster.tailnet().is_default() => {
             return outage::create_link(&options, origin, owner, reason.to_string()).await.map(Json);
         }
         started => started.map_err(|error| ApiError::write(ACTION, error))?,
     };
     let expiration = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?.expires.to_string();
-    let url = link_url(&options.server_url.get(), &key.text());
-    let other_urls = fallback_url(&options).iter().map(|server| link_url(server, &key.text())).collect();
+    let url = link_url(&options, &options.server_url.get(), &key.text());
+    let other_urls = fallback_url(&options).iter().map(|server| link_url(&options, server, &key.text())).collect();
     Ok(Json(types::ConsoleLink { url, other_urls, key: key.text(), expiration, read_only_reason: None }))
 }
 
@@ -196,8 +199,8 @@ fn fallback_url(options: &Options) -> Option<String> {
     crate::cluster::own_url(&shared, view.replica(id)?).filter(|_| is_another).map(|own| own.url)
 }
 
-fn link_url(server_url: &str, key: &str) -> String {
-    format!("{}/console/#signin={key}", server_url.trim_end_matches('/'))
+fn link_url(options: &Options, server_url: &str, key: &str) -> String {
+    format!("{}{}#signin={key}", server_url.trim_end_matches('/'), options.cluster.view().console_path())
 }
 
 #[derive(Deserialize)]
@@ -217,14 +220,14 @@ struct SignInMethods {
     accounts: AccountRules,
 }
 
-async fn sign_in_methods(State((options, _)): State<(Arc<Options>, Authenticator)>) -> Json<SignInMethods> {
+async fn sign_in_methods(Extension(options): Extension<Arc<Options>>) -> Json<SignInMethods> {
     let quorum = *options.cluster.quorum().borrow();
     Json(SignInMethods { provider: options.has_provider.get(), quorum, accounts: AccountRules::of(&options) })
 }
 
 /// Starts a session from a sign-in link or an API key. Failures count toward the address's rate limit.
 async fn sign_in(
-    State((options, authenticator)): State<(Arc<Options>, Authenticator)>,
+    Extension(api): Extension<Arc<TailnetApi>>,
     attempts: Option<Extension<AuthAttempts>>,
     request: Request,
 ) -> Response {
@@ -233,7 +236,7 @@ async fn sign_in(
         let body = read_up_to(MAX_SIGN_IN, request).await?;
         let body: SignIn =
             serde_json::from_slice(&body).map_err(|error| ApiError::bad_request("signing in").because(error))?;
-        start(&options, &authenticator, body.key.trim(), &from).await
+        start(&api.options, &api.authorizer.authenticator, body.key.trim(), &from).await
     };
     let response =
         async { response.await.map_or_else(IntoResponse::into_response, |cookie| cookie.response(&headers)) };

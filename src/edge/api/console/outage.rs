@@ -29,9 +29,9 @@ pub(super) async fn create_link(
     }
     let Issued { key, session } = options.outage_sessions.create_link(owner, LINK_LIFETIME, Time::cluster_now());
     audit(options, origin, "console.link", &session).await;
-    let mut urls = server_urls(options).into_iter().map(|server| link_url(&server, &key));
+    let mut urls = server_urls(options).into_iter().map(|server| link_url(options, &server, &key));
     Ok(types::ConsoleLink {
-        url: urls.next().unwrap_or_else(|| link_url(&options.server_url.get(), &key)),
+        url: urls.next().unwrap_or_else(|| link_url(options, &options.server_url.get(), &key)),
         other_urls: urls.collect(),
         key: key.to_string(),
         expiration: session.expires.to_string(),

@@ -15,6 +15,7 @@
 mod checks;
 mod context;
 mod destination;
+mod guest;
 mod path;
 mod plan;
 mod policy;
@@ -96,6 +97,10 @@ async fn diagnose(
         ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
     })?;
 
+    let relay_name = |region| region_name(&view, local.as_deref(), region);
+    if let Some(diagnosis) = guest::diagnose(&options, &view, &source, &question, member.is_some(), &relay_name).await {
+        return Ok(Json(diagnosis));
+    }
     let cluster = &options.cluster;
     let (preferences, source_health) =
         tokio::join!(probes::preferences(cluster, &source), probes::health(cluster, Some(&source)));
@@ -107,7 +112,6 @@ async fn diagnose(
     });
     let plan = plan.await?;
     let (hop_health, pings) = tokio::join!(probes::health(cluster, plan.hop()), probes::ping(cluster, plan.pings()));
-    let relay_name = |region| region_name(&view, local.as_deref(), region);
     Ok(Json(plan.finish(source_health, hop_health, pings, &relay_name)))
 }
 

@@ -1,5 +1,6 @@
 //! Runs the checks that need only the state, and completes them with the nodes' responses.
 
+use super::DiagnosedPath;
 use super::context::Context;
 use super::destination::{self, Destination, Way};
 use super::path::Link;
@@ -130,7 +131,27 @@ impl Plan {
         self.conclude(findings, path)
     }
 
-    fn conclude(self, mut findings: Vec<Finding>, path: Option<super::DiagnosedPath>) -> Diagnosis {
+    fn conclude(self, findings: Vec<Finding>, path: Option<DiagnosedPath>) -> Diagnosis {
+        let diagnosis = Diagnosis::conclude(&self.source, self.end, &self.traffic, findings, path);
+        let via = self.destination.as_ref().and_then(|destination| destination.role().zip(destination.hop()));
+        Diagnosis {
+            via: via.map(|(_, hop)| DiagnosedEnd::of(hop)),
+            via_role: via.map(|(role, _)| role),
+            not_checked: if diagnosis.verdict == Reachability::Blocked { Vec::new() } else { self.not_checked },
+            ..diagnosis
+        }
+    }
+}
+
+impl Diagnosis {
+    /// Derives the verdict for a direct connection from the findings.
+    pub(super) fn conclude(
+        node: &Node,
+        end: DiagnosedEnd,
+        traffic: &str,
+        mut findings: Vec<Finding>,
+        path: Option<DiagnosedPath>,
+    ) -> Self {
         let missing = Stage::ALL.into_iter().filter(|stage| findings.iter().all(|finding| finding.stage != *stage));
         let skipped: Vec<Finding> = missing.map(Stage::skipped).collect();
         findings.extend(skipped);
@@ -139,7 +160,7 @@ impl Plan {
         // A successful ping makes up for unknown settings and warnings.
         let unknown =
             findings.iter().find(|finding| finding.status == FindingStatus::Unknown && finding.stage != Stage::Clients);
-        let (source, destination) = (&self.source.given_name, format!("{}{}", self.end.name, self.traffic));
+        let (source, destination) = (&node.given_name, format!("{}{traffic}", end.name));
         let (verdict, summary) = match (failed, unknown) {
             (Some(_), _) => (Reachability::Blocked, format!("{source} cannot reach {destination}.")),
             (None, Some(_)) => {
@@ -147,17 +168,16 @@ impl Plan {
             }
             (None, None) => (Reachability::Reachable, format!("{source} can reach {destination}.")),
         };
-        let via = self.destination.as_ref().and_then(|destination| destination.role().zip(destination.hop()));
-        Diagnosis {
+        Self {
             verdict,
             summary,
             cause: failed.or(unknown).cloned(),
-            source: DiagnosedEnd::of(&self.source),
-            via: via.map(|(_, hop)| DiagnosedEnd::of(hop)),
-            via_role: via.map(|(role, _)| role),
-            destination: self.end,
+            source: DiagnosedEnd::of(node),
+            via: None,
+            via_role: None,
+            destination: end,
             path,
-            not_checked: if verdict == Reachability::Blocked { Vec::new() } else { self.not_checked },
+            not_checked: Vec::new(),
             findings,
         }
     }

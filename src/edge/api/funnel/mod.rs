@@ -32,6 +32,10 @@ use setup::Setup;
 use std::sync::Arc;
 use types::FunnelStatus;
 
+/// The reason why hosted tailnets have no Funnel.
+pub const ONLY_DEFAULT: &str = "Funnel is only available in the default tailnet, because each replica runs one ingress \
+    node, which can be in only one tailnet: publish the service through your own reverse proxy";
+
 /// Returns the operations on Funnel.
 pub fn operations() -> Vec<Operation> {
     vec![

@@ -114,6 +114,14 @@ pub async fn register(
 ) -> Result<Json<NodeAnswer>, ApiError> {
     const ACTION: &str = "registering node";
     let auth_id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
+    // Without a tailnet in its system policy, a client's login starts in the default tailnet.
+    if options.cluster.view().tailnet().is_some() {
+        let view = options.cluster.linearizable().await?;
+        if options.cluster.is_unassigned_login(&auth_id) {
+            find_user(&view, principal, user, user_id)?;
+            options.cluster.adopt_login(&auth_id).await.map_err(|error| ApiError::write(ACTION, error))?;
+        }
+    }
     let seed = quorumscale_operations::secret::seed(&options.cluster, "registration", &ctx.0);
     let registrant = |view: &View| find_user(view, principal, user, user_id).ok();
     let permitted = permit_takeover(&options.cluster, &options.policies, &auth_id, registrant).await;

@@ -6,7 +6,7 @@ use quorumscale_accounts::mail::{Mailer, Security};
 use quorumscale_state::User;
 use quorumscale_util::sensitive::Sensitive;
 
-pub(super) fn mailer(options: &Options) -> Option<Mailer> {
+pub(crate) fn mailer(options: &Options) -> Option<Mailer> {
     let text = |key| setting(options, key).as_str().unwrap_or_default().to_owned();
     Some(Mailer {
         host: Some(text("smtp.host")).filter(|host| !host.is_empty())?,

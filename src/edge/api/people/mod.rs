@@ -6,7 +6,7 @@ mod attempts;
 pub mod invites;
 pub mod lifecycle;
 pub(crate) mod logins;
-mod mail;
+pub(crate) mod mail;
 mod methods;
 mod proof;
 pub(crate) mod reachable;
@@ -82,7 +82,7 @@ pub(crate) fn setting(options: &Options, key: &str) -> serde_json::Value {
 }
 
 fn console_url(options: &Options, fragment: &str) -> String {
-    format!("{}/console/#{fragment}", options.server_url.get().trim_end_matches('/'))
+    format!("{}{}#{fragment}", options.server_url.get().trim_end_matches('/'), options.cluster.view().console_path())
 }
 
 fn user(view: &View, id: UserId) -> Result<Arc<User>, ApiError> {

@@ -11,7 +11,7 @@ use crate::console::{COOKIE, SESSION_LIFETIME, SESSION_PREFIX, with_cookie};
 use crate::rest::body::Body;
 use crate::rest::problem::ApiError;
 use crate::rest::request::peer_address;
-use axum::extract::{Request, State};
+use axum::extract::{Extension, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::middleware::Next;
@@ -34,7 +34,7 @@ pub const ROOT: &str = "/api/v1/console/account/";
 /// The limit for each address at one replica. Passwords have lower limits, which the replicas share.
 const REQUESTS_PER_MINUTE: u32 = 300;
 
-pub fn router(options: Options) -> Router {
+pub fn router() -> Router {
     let routes = [
         ("challenge", post(challenge)),
         ("totp", post(new_totp)),
@@ -45,7 +45,7 @@ pub fn router(options: Options) -> Router {
     let router =
         routes.into_iter().fold(Router::new(), |router, (name, route)| router.route(&format!("{ROOT}{name}"), route));
     let limiter = Arc::new(FailureLimiter::new(REQUESTS_PER_MINUTE));
-    router.route_layer(axum::middleware::from_fn_with_state(limiter, limit)).with_state(Arc::new(options))
+    router.route_layer(axum::middleware::from_fn_with_state(limiter, limit))
 }
 
 async fn limit(
@@ -79,7 +79,7 @@ impl AccountRules {
     }
 }
 
-async fn challenge(State(options): State<Arc<Options>>) -> Json<Value> {
+async fn challenge(Extension(options): Extension<Arc<Options>>) -> Json<Value> {
     Json(json!({"challenge": methods::new_challenge(&options)}))
 }
 
@@ -101,7 +101,7 @@ struct Acceptance {
 }
 
 async fn invitation(
-    State(options): State<Arc<Options>>,
+    Extension(options): Extension<Arc<Options>>,
     Body(body): Body<Acceptance, MAX_BODY>,
 ) -> Result<Json<Value>, ApiError> {
     let (handle, user) = invites::open(&options, &body.key).await?;
@@ -109,7 +109,7 @@ async fn invitation(
 }
 
 async fn accept(
-    State(options): State<Arc<Options>>,
+    Extension(options): Extension<Arc<Options>>,
     parts: Parts,
     Body(Acceptance { key, methods: new }): Body<Acceptance, MAX_BODY>,
 ) -> Result<Response, ApiError> {
@@ -136,7 +136,7 @@ struct SignIn {
 }
 
 async fn sign_in(
-    State(options): State<Arc<Options>>,
+    Extension(options): Extension<Arc<Options>>,
     parts: Parts,
     Body(SignIn { credentials, totp_secret }): Body<SignIn, MAX_BODY>,
 ) -> Result<Response, ApiError> {

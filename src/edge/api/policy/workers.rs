@@ -6,15 +6,22 @@
 use crate::rest::problem::ApiError;
 use crate::rest::task;
 use axum::http::StatusCode;
+use quorumscale_limits::{FairQueue, Pacer};
 use quorumscale_policy::{Budget, Cancellation};
-use quorumscale_state::State as View;
-use std::sync::Arc;
+use quorumscale_state::{State as View, TailnetId};
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
 /// Workers for checks, tests, comparisons, explanations and diffs, which require only read access.
 pub static READS: Workers = Workers::new(2, 32);
 /// Workers that validate policy writes. They are separate from `READS` so that reads cannot delay a policy change.
 pub static WRITES: Workers = Workers::new(1, 32);
+
+/// The workers of all hosted tailnets, which take turns and cannot delay the default tailnet.
+static HOSTED: Workers = Workers::new(2, 32);
+static HOSTED_TURNS: LazyLock<FairQueue<TailnetId>> = LazyLock::new(|| FairQueue::new(2, 1));
+static HOSTED_TIME: LazyLock<Pacer<TailnetId>> = LazyLock::new(|| Pacer::new(Duration::from_secs(60)));
 
 /// A queue in front of a fixed number of threads.
 pub struct Workers {
@@ -36,7 +43,25 @@ impl Workers {
         view: Arc<View>,
         work: impl FnOnce(&View, &Budget) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
-        self.spawn(move |cancellation| work(&view, &Budget::new(&view, cancellation))).await
+        let Some(tailnet) = view.tailnet() else {
+            return self.spawn(move |cancellation| work(&view, &Budget::new(&view, cancellation))).await;
+        };
+        let (id, quota) = (tailnet.id, tailnet.quotas.policy_seconds_per_minute);
+        let turn = HOSTED_TURNS.enter(id).await;
+        let charge = move |time: Duration, max_wait| {
+            HOSTED_TIME.reserve(id, time.as_secs_f64(), f64::from(quota) / 60.0, max_wait)
+        };
+        if !quorumscale_cluster::tailnets::is_operator() {
+            let limit = format!("this tailnet is limited to {quota} seconds of policy checks per minute");
+            charge(Duration::ZERO, Duration::ZERO).map_err(|wait| ApiError::too_many_requests(&limit, wait))?;
+        }
+        let timed = move |cancellation| {
+            let (started, _turn) = (Instant::now(), turn);
+            let result = work(&view, &Budget::new(&view, cancellation));
+            _ = charge(started.elapsed(), Duration::MAX);
+            result
+        };
+        HOSTED.spawn(timed).await
     }
 
     async fn spawn<T: Send + 'static>(

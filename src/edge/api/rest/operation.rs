@@ -4,12 +4,14 @@
 use crate::Options;
 use crate::auth::{Permission, request_limits};
 use crate::openapi::{Describe, Draft};
-use axum::extract::{FromRequest, FromRequestParts, Request, State};
+use crate::rest::problem::ApiError;
+use axum::extract::{Extension, FromRequest, FromRequestParts, Request};
 use axum::http::Method;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use futures::future::BoxFuture;
+use quorumscale_cluster::tailnets;
 use quorumscale_limits::RequestLimits;
 use std::sync::Arc;
 
@@ -32,7 +34,9 @@ pub struct Operation {
     /// Error statuses that cannot be derived from the handler's signature.
     pub errors: &'static [u16],
     pub describe: fn(&mut Draft),
-    pub route: MethodRouter<Arc<Options>>,
+    pub reach: Reach,
+    method_filter: MethodFilter,
+    handler: ErasedHandler,
 }
 
 /// A step of a request, which may end it with an error response.
@@ -40,9 +44,33 @@ type Fallible<'a, T> = BoxFuture<'a, Result<T, Response>>;
 
 type ErasedHandler = Arc<dyn Fn(Request, Arc<Options>) -> Fallible<'static, Response> + Send + Sync>;
 
-/// Routes a method to a handler. Erasing the handler's type keeps axum's services from being compiled for each one.
-fn route(method: MethodFilter, handler: ErasedHandler) -> MethodRouter<Arc<Options>> {
-    on(method, move |State(options): State<Arc<Options>>, request: Request| handler(request, options))
+/// The tailnets in which an operation is available.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    Any,
+    /// Only the default tailnet, for this reason.
+    Default(&'static str),
+    /// Any tailnet, but in a hosted one only for cluster operators.
+    Operator,
+    /// The tailnet of the caller's session, even during a visit to another.
+    Session,
+}
+
+impl Reach {
+    pub const CLUSTER: Self = Self::Default(
+        "this applies to the whole cluster: a cluster operator can do it in the default tailnet, without --tailnet",
+    );
+
+    fn check(self, options: &Options) -> Result<(), ApiError> {
+        match self {
+            _ if options.cluster.tailnet().is_default() => Ok(()),
+            Self::Default(reason) => Err(ApiError::forbidden(reason)),
+            Self::Operator if !tailnets::is_operator() => {
+                Err(ApiError::forbidden("only a cluster operator can do this: ask one"))
+            }
+            Self::Any | Self::Operator | Self::Session => Ok(()),
+        }
+    }
 }
 
 macro_rules! methods {
@@ -61,10 +89,9 @@ macro_rules! methods {
                     limits: None,
                     errors: &[],
                     describe: H::describe,
-                    route: route(
-                        MethodFilter::$method,
-                        Arc::new(move |request, options| handler.clone().call(request, options)),
-                    ),
+                    reach: Reach::Any,
+                    method_filter: MethodFilter::$method,
+                    handler: Arc::new(move |request, options| handler.clone().call(request, options)),
                 }
             }
         )*
@@ -96,6 +123,22 @@ impl Operation {
         Self { limits: Some(request_limits::EXPENSIVE), ..self }
     }
 
+    /// Restricts the operation to some tailnets.
+    pub fn reach(self, reach: Reach) -> Self {
+        Self { reach, ..self }
+    }
+
+    /// Returns the route. Erasing the handler's type keeps axum's services from being compiled for each one.
+    pub fn into_route(self) -> MethodRouter {
+        let Self { reach, method_filter, handler, .. } = self;
+        on(method_filter, move |Extension(options): Extension<Arc<Options>>, request: Request| {
+            match reach.check(&options) {
+                Ok(()) => handler(request, options),
+                Err(error) => Box::pin(std::future::ready(Err(error.into_response()))),
+            }
+        })
+    }
+
     /// Documents additional error statuses.
     pub fn errors(self, errors: &'static [u16]) -> Self {
         Self { errors, ..self }
@@ -116,6 +159,11 @@ pub fn group(operations: Vec<Operation>, read: Permission, write: Permission) ->
         (true, false) => operation.needs(write),
     };
     operations.into_iter().map(complete).collect()
+}
+
+/// Sets the reach of all operations.
+pub fn within(reach: Reach, operations: Vec<Operation>) -> Vec<Operation> {
+    operations.into_iter().map(|operation| operation.reach(reach)).collect()
 }
 
 /// A handler whose request and response types can be described in OpenAPI.

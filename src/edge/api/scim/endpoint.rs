@@ -3,12 +3,13 @@
 use super::resources::{Resources, select};
 use crate::Options;
 use crate::auth::presented;
+use crate::gateway::TailnetApi;
 use crate::nodes::listing::scan;
 use crate::rest::body::read_up_to;
 use crate::rest::problem::ApiError;
 use crate::rest::request::peer_address;
 use axum::Router;
-use axum::extract::{Path, Request, State};
+use axum::extract::{Extension, Path, Request};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::WriteError;
@@ -19,29 +20,21 @@ use quorumscale_state::people::directory::{self, DirectoryEdit, Provision};
 use quorumscale_state::{Done, FeatureEdit, Origin, Refused, SecretHash};
 use serde_json::Value;
 use std::sync::Arc;
-use tokio::sync::Mutex;
 
 const ROOT: &str = "/scim/v2";
 const MAX_BODY: usize = 2 << 20;
 /// How often a change is recomputed after another replica has changed the same resource.
 const ATTEMPTS: usize = 10;
 
-struct Endpoint {
-    options: Options,
-    /// Clients change a group's members in parallel, and those writes would keep invalidating each other.
-    group_writes: Mutex<()>,
-}
-
 /// An authenticated request.
 struct Call {
-    endpoint: Arc<Endpoint>,
+    endpoint: Arc<TailnetApi>,
     token: SecretHash,
     from: String,
 }
 
-pub fn router(options: Options) -> Router {
-    let endpoint = Arc::new(Endpoint { options, group_writes: Mutex::default() });
-    Router::new().route(&format!("{ROOT}/{{*path}}"), axum::routing::any(serve)).with_state(endpoint)
+pub fn router() -> Router {
+    Router::new().route(&format!("{ROOT}/{{*path}}"), axum::routing::any(serve))
 }
 
 pub(super) fn base_url(options: &Options) -> String {
@@ -54,7 +47,11 @@ impl From<ApiError> for Error {
     }
 }
 
-async fn serve(State(endpoint): State<Arc<Endpoint>>, Path(path): Path<String>, request: Request) -> Response {
+async fn serve(
+    Extension(endpoint): Extension<Arc<TailnetApi>>,
+    Path(path): Path<String>,
+    request: Request,
+) -> Response {
     let (status, body) =
         respond(endpoint, &path, request).await.unwrap_or_else(|error| (error.status, error.to_json()));
     let text = if body.is_null() { String::new() } else { body.to_string() };
@@ -72,7 +69,7 @@ fn unauthorized() -> Error {
     Error::new(401, "the bearer token is missing or invalid: create one with \"quorumscale scim connect\"")
 }
 
-async fn respond(endpoint: Arc<Endpoint>, path: &str, request: Request) -> Result<(u16, Value), Error> {
+async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Result<(u16, Value), Error> {
     let token = SecretHash::of(&presented(request.headers()).ok_or_else(unauthorized)?);
     let call = Call { endpoint, token, from: peer_address(request.extensions()) };
     let (resources, method) = (call.resources().await?, request.method().clone());

@@ -1,12 +1,12 @@
 //! Streams change notifications, so that clients such as the console do not have to poll.
 
-use crate::Options;
 use crate::auth::Principal;
+use crate::gateway::TailnetApi;
 use crate::rest::problem::ApiError;
 use crate::rest::task;
 use crate::types::ChangeEvent;
 use axum::body::{Body, Bytes};
-use axum::extract::{Extension, State};
+use axum::extract::Extension;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::{Cluster, FeedEvent, Subscription};
@@ -68,12 +68,11 @@ impl Streams {
 
 /// Sends server-sent events ([`ChangeEvent`]) until the connection closes or the credential is revoked.
 pub async fn watch(
-    State(options): State<Arc<Options>>,
-    Extension(streams): Extension<Streams>,
+    Extension(api): Extension<Arc<TailnetApi>>,
     Extension(origin): Extension<Origin>,
     principal: Principal,
 ) -> Result<Response, ApiError> {
-    let permit = streams.acquire(origin.actor)?;
+    let (permit, options) = (api.streams.acquire(origin.actor)?, api.options.clone());
     let changes = options.cluster.changes();
     let reader = Reader::new(&options.cluster.view(), principal.member());
     let (send, events) = mpsc::channel::<Result<Bytes, std::convert::Infallible>>(1);

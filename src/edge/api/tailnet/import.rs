@@ -53,7 +53,10 @@ async fn import(
     let after = dry_run_result(&view, &command)?;
     let mut response = ImportAnswer { applied: false, repeated: view.imported().is_some(), notes: Vec::new() };
     if !response.repeated {
-        response.notes = settings(&view, &content.settings);
+        response.notes = match view.tailnet() {
+            None => settings(&view, &content.settings),
+            Some(_) => hosted_notes(&options, &view, &content),
+        };
         check_policy(&options, &content, &after, &mut response.notes)?;
     }
     if request.dry_run || response.repeated {
@@ -141,6 +144,18 @@ fn check_policy(options: &Options, content: &Import, after: &View, notes: &mut V
     let policy = policy.map_err(|error| ApiError::conflict("the imported policy is invalid").because(error))?;
     notes.extend(policy.warnings().iter().map(|warning| format!("policy: {warning}")));
     Ok(())
+}
+
+/// Describes how an import into a hosted tailnet differs from the source.
+fn hosted_notes(options: &Options, view: &View, content: &Import) -> Vec<String> {
+    let has_same_key = options.cluster.noise_key().is_some_and(|key| MachineKey(key.public()) == content.noise_public);
+    let login = format!(
+        "every client must log in again, because a cluster has only one server key: run \"tailscale login \
+         --login-server {}\" on each. A machine keeps its name and addresses if the same user logs in",
+        options.server_url.get()
+    );
+    let names = format!("nodes and users get new IDs, and the nodes' names end in {}", view.base_domain());
+    [names].into_iter().chain((!has_same_key).then_some(login)).collect()
 }
 
 /// Describes the settings that the import changes.

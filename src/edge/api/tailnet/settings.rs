@@ -4,15 +4,17 @@ use super::nameservers;
 use crate::Options;
 use crate::auth::{Permission, Principal};
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::operation::Operation;
+use crate::rest::operation::{Operation, Reach};
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_cluster::tailnets::is_operator;
 use quorumscale_config::settings::{Access, DefaultValue, Kind, SECTIONS, Setting, ValueSource};
 use quorumscale_dns::Certificates;
 use quorumscale_settings::{ChangeError, Changes, CurrentValue};
 use quorumscale_state::State as View;
+use quorumscale_state::tailnets::SettingScope;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -80,7 +82,8 @@ pub(crate) fn operations() -> Vec<Operation> {
             "Imports tailnet-wide settings from this replica's configuration file",
             import,
         )
-        .description("Values that the cluster already has are kept."),
+        .description("Values that the cluster already has are kept.")
+        .reach(Reach::CLUSTER),
     ]
 }
 
@@ -113,6 +116,9 @@ async fn change(
 ) -> Result<Json<SettingList>, ApiError> {
     let changes = Changes::parse(body.values).map_err(refusal)?;
     changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
+    if let Some(reason) = changes.settings().find_map(|setting| scope_refusal(&options, setting)) {
+        return Err(ApiError::forbidden(reason));
+    }
     if changes.settings().any(|setting| setting.key == BASE_DOMAIN) {
         check_domain_change(&options, &principal, &*options.cluster.linearizable().await?, &changes)?;
     }
@@ -154,6 +160,10 @@ pub(crate) fn check_domain_change(
     Ok(())
 }
 
+fn scope_refusal(options: &Options, setting: &Setting) -> Option<String> {
+    SettingScope::refusal(setting.key, is_operator()).filter(|_| !options.cluster.tailnet().is_default())
+}
+
 fn permission(setting: &Setting) -> Permission {
     match setting.access() {
         Access::Features => Permission::ManageSettings,
@@ -173,15 +183,18 @@ fn describe_all(options: &Options, principal: &Principal, view: &View, warnings:
     let titles = SECTIONS.iter().flat_map(|section| section.settings.iter().map(|_| section.title));
     let entries = options.settings.list(view).into_iter().zip(titles);
     let settings = entries
+        .filter(|((setting, _), _)| view.tailnet().is_none() || SettingScope::of(setting.key) != SettingScope::Cluster)
         .map(|((setting, current), title)| {
-            describe(setting, title, nameservers::complete(&options.settings, view, setting.key, current), principal)
+            let current = nameservers::complete(&options.settings, view, setting.key, current);
+            let editable = principal.has(permission(setting)) && scope_refusal(options, setting).is_none();
+            describe(setting, title, current, editable)
         })
         .collect();
     let warnings = warnings.iter().map(|warning| quorumscale_util::redact::text(warning).into()).collect();
     SettingList { version: view.settings_version(), settings, warnings }
 }
 
-fn describe(setting: &Setting, section: &str, current: CurrentValue, principal: &Principal) -> SettingEntry {
+fn describe(setting: &Setting, section: &str, current: CurrentValue, editable: bool) -> SettingEntry {
     let (kind, choices): (_, &[&str]) = match setting.kind {
         Kind::Boolean => ("boolean", &[]),
         Kind::Number => ("number", &[]),
@@ -215,6 +228,6 @@ fn describe(setting: &Setting, section: &str, current: CurrentValue, principal: 
         source: current.source,
         overridden: current.overridden.map(|value| setting.display(&value)),
         secret,
-        editable: principal.has(permission(setting)),
+        editable,
     }
 }

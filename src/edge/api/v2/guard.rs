@@ -1,9 +1,9 @@
 //! The checks that all operations share: the tailnet in the path, and the names of the query parameters.
 
-use super::{TAILNET_ID, VERSION};
+use super::VERSION;
 use crate::Options;
 use crate::rest::problem::ApiError;
-use axum::extract::{MatchedPath, RawPathParams, Request, State};
+use axum::extract::{Extension, MatchedPath, RawPathParams, Request};
 use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::Response;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// Middleware that rejects requests for another tailnet, and parameters that the operation would ignore.
 pub async fn check(
-    State(options): State<Arc<Options>>,
+    Extension(options): Extension<Arc<Options>>,
     path: MatchedPath,
     segments: Result<RawPathParams, axum::extract::rejection::RawPathParamsRejection>,
     request: Request,
@@ -33,8 +33,7 @@ pub async fn check(
 }
 
 async fn check_tailnet(options: &Options, tailnet: &str) -> Result<(), ApiError> {
-    let is_ours =
-        |view: &View| ["-", TAILNET_ID].contains(&tailnet) || tailnet.eq_ignore_ascii_case(view.base_domain());
+    let is_ours = |view: &View| tailnet == "-" || view.is_named(tailnet);
     // This replica may not have applied a change of the base domain yet.
     if is_ours(&options.cluster.view()) || is_ours(&*options.cluster.linearizable().await?) {
         return Ok(());

@@ -1,6 +1,6 @@
 //! `/api/v2`: Tailscale's API, as its Terraform provider, GitOps tool, Kubernetes operator and Go client use it.
 //!
-//! - The tailnet in a path is `-`, the base domain or [`TAILNET_ID`].
+//! - The tailnet in a path is `-`, or its ID, name or base domain.
 //! - A parameter or field that would have no effect is an error, and an unsupported operation returns 501 (`guard`).
 //! - The credential is sent as a bearer token or as the Basic authentication user name. It is either an API key or an
 //!   OAuth token (see `oauth`) with one of the operation's scopes.
@@ -12,6 +12,7 @@ mod acl_queries;
 mod attributes;
 mod device;
 mod device_filter;
+mod device_invites;
 mod devices;
 mod dns;
 mod federated;
@@ -20,11 +21,13 @@ mod hujson;
 mod key;
 mod key_request;
 mod keys;
+mod list_body;
 mod logging;
 pub mod oauth;
 mod oauth_settings;
 mod services;
 mod settings;
+mod tailnets;
 pub mod token_exchange;
 mod user_invites;
 mod users;
@@ -41,9 +44,6 @@ use std::sync::OnceLock;
 
 /// The base path of this API.
 pub const ROOT: &str = "/api/v2";
-
-/// The ID of the only tailnet.
-const TAILNET_ID: &str = quorumscale_log_stream::TAILNET_ID;
 
 pub static VERSION: Version = Version {
     root: ROOT,
@@ -66,6 +66,8 @@ pub fn operations() -> Vec<Operation> {
         group(services::operations(), ReadServices, ManageServices),
         group(users::operations(), ReadUsers, ManageUsers),
         group(user_invites::operations(), InviteUsers, InviteUsers),
+        group(device_invites::operations(), ReadShares, ManageShares),
+        group(tailnets::operations(), ReadTailnets, ManageTailnets),
         keys::operations(),
         group(webhooks::operations(), ReadWebhooks, ManageWebhooks),
         logging::operations(),

@@ -3,19 +3,21 @@
 
 use crate::auth::token::{LIFETIME, Token, Workload};
 use crate::auth::{AuthAttempts, Authenticator, ClientSecret, basic};
+use crate::gateway::TailnetApi;
 use crate::rest::body::read_up_to;
 use crate::rest::problem::ApiError;
-use axum::extract::{Extension, Request, State};
+use axum::extract::{Extension, Request};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{Scope, Tag};
+use quorumscale_state::{Scope, Tag, TailnetId};
 use quorumscale_util::request_id::TraceId;
 use quorumscale_util::sensitive::Sensitive;
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The path of the token endpoint.
 pub const PATH: &str = "/api/v2/oauth/token";
@@ -27,8 +29,8 @@ const MAX_FORM: usize = 8 << 10;
 const NO_STORE: [(header::HeaderName, &str); 2] = [(header::CACHE_CONTROL, "no-store"), (header::PRAGMA, "no-cache")];
 
 /// Returns the token endpoint, which authenticates with the client secret instead of an API key.
-pub fn router(authenticator: Authenticator) -> Router {
-    Router::new().route(PATH, post(issue_token)).with_state(authenticator)
+pub fn router() -> Router {
+    Router::new().route(PATH, post(issue_token))
 }
 
 /// The error response to a token request.
@@ -78,15 +80,16 @@ impl IntoResponse for TokenError {
 /// Issues a token. Clients known to this replica are never rate-limited; other requests are limited by source address.
 /// An imported client counts as unknown until its first use, because each guess requires a slow hash.
 async fn issue_token(
-    State(authenticator): State<Authenticator>,
+    Extension(api): Extension<Arc<TailnetApi>>,
     attempts: Option<Extension<AuthAttempts>>,
     request: Request,
 ) -> Result<Response, TokenError> {
     let form = TokenRequest::read(MAX_FORM, request).await?;
+    let authenticator = &api.authorizer.authenticator;
     let view = authenticator.cluster().view();
     let client = form.secret().and_then(|secret| view.oauth_client(&secret.id));
     let is_known = client.is_some_and(|client| client.hash.slow().is_none());
-    Ok(respond(attempts, is_known, form.exchange(&authenticator)).await)
+    Ok(respond(attempts, is_known, form.exchange(authenticator)).await)
 }
 
 /// Awaits an exchange, and counts a failure against the request's source address. See [`AuthAttempts::count`].
@@ -113,6 +116,8 @@ pub(super) struct TokenRequest {
     pub jwt: Sensitive<String>,
     scope: String,
     tags: String,
+    /// The hosted tailnet for which a cluster operator's client requests the token.
+    tailnet: String,
 }
 
 impl TokenRequest {
@@ -130,6 +135,7 @@ impl TokenRequest {
                 "jwt" => &mut *form.jwt,
                 "scope" => &mut form.scope,
                 "tags" => &mut form.tags,
+                "tailnet" => &mut form.tailnet,
                 // RFC 6749, section 3.2, requires unknown parameters to be ignored.
                 _ => continue,
             };
@@ -176,12 +182,29 @@ impl TokenRequest {
             scopes: self.scopes(scopes)?,
             tags: self.tags(scopes, tags)?,
             workload,
+            tailnet: self.tailnet(cluster, scopes)?,
         };
         let scope = token.scopes.as_ref().unwrap_or(scopes).iter().map(Scope::as_str).collect::<Vec<_>>().join(" ");
         let text = crate::auth::token::write(&token, cluster);
         let body =
             json!({"access_token": *text, "token_type": "Bearer", "expires_in": LIFETIME.as_secs(), "scope": scope});
         Ok((NO_STORE, Json(body)).into_response())
+    }
+
+    /// Returns the requested tailnet, unless it is the client's own.
+    fn tailnet(&self, cluster: &Cluster, own_scopes: &BTreeSet<Scope>) -> Result<Option<TailnetId>, TokenError> {
+        let (view, name) = (cluster.view(), self.tailnet.as_str());
+        if ["", "-"].contains(&name) || view.is_named(name) {
+            return Ok(None);
+        }
+        let is_unlimited = own_scopes.iter().any(|scope| scope.as_str() == "all")
+            && ["", "all"].contains(&self.scope.as_str())
+            && self.tags.is_empty();
+        if !is_unlimited {
+            return Err(TokenError::bad_request("invalid_scope", "a token for another tailnet needs the scope all"));
+        }
+        let unknown = || TokenError::bad_request("invalid_target", crate::tailnets::not_found(name).to_string());
+        view.find_tailnet(name).ok_or_else(unknown).map(Some)
     }
 
     /// Returns the requested scopes, each of which must be covered by one of the client's scopes.

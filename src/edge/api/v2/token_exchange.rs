@@ -4,11 +4,11 @@
 //! an empty name and password.
 
 use super::oauth::{TokenError, TokenRequest, respond};
-use crate::Options;
 use crate::auth::token::Workload;
 use crate::auth::{AuthAttempts, Authenticator, WorkloadError, WorkloadVerifier};
+use crate::gateway::TailnetApi;
 use axum::Router;
-use axum::extract::{Extension, Request, State};
+use axum::extract::{Extension, Request};
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::post;
@@ -21,30 +21,30 @@ pub const PATH: &str = "/api/v2/oauth/token-exchange";
 /// The maximum size of the form, in bytes. Tokens with many groups take several kilobytes.
 const MAX_FORM: usize = 32 << 10;
 
-struct Exchanger {
-    authenticator: Authenticator,
-    verifier: WorkloadVerifier,
+struct Exchanger<'a> {
+    authenticator: &'a Authenticator,
+    verifier: &'a WorkloadVerifier,
 }
 
 /// Returns a router for the endpoint.
-pub fn router(authenticator: Authenticator, options: &Options) -> Router {
-    let verifier = WorkloadVerifier::new(options.cluster.clone(), options.outbound.clone());
-    Router::new().route(PATH, post(endpoint)).with_state(Arc::new(Exchanger { authenticator, verifier }))
+pub fn router() -> Router {
+    Router::new().route(PATH, post(endpoint))
 }
 
 /// Exchanges a token. Failures are rate-limited by source address, but valid tokens are exempt, because many jobs may
 /// share an address.
 async fn endpoint(
-    State(exchanger): State<Arc<Exchanger>>,
+    Extension(api): Extension<Arc<TailnetApi>>,
     attempts: Option<Extension<AuthAttempts>>,
     request: Request,
 ) -> Result<Response, TokenError> {
     let form = TokenRequest::read(MAX_FORM, request).await?;
+    let exchanger = Exchanger { authenticator: &api.authorizer.authenticator, verifier: &api.verifier };
     let is_known = exchanger.authenticator.cluster().view().federated_identity(&form.client_id).is_some();
     Ok(respond(attempts, is_known, exchanger.exchange(&form)).await)
 }
 
-impl Exchanger {
+impl Exchanger<'_> {
     async fn exchange(&self, form: &TokenRequest) -> Result<Response, TokenError> {
         // `tailscale up` sends the token as an authorization code grant without a code.
         if !["", "authorization_code"].contains(&form.grant_type.as_str()) {

@@ -1,21 +1,18 @@
 //! Invitations in Tailscale's format.
 
+use super::list_body::ListBody;
 use crate::Options;
 use crate::auth::Principal;
-use crate::openapi::{Describe, Draft};
 use crate::people::invites::{self, InviteRequest};
-use crate::rest::body::{Body, read_up_to};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use crate::types::Empty;
 use axum::Json;
-use axum::extract::{FromRequest, Path, Request, State};
+use axum::extract::{Path, State};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-
-const MAX_INVITES: usize = 100;
 
 pub fn operations() -> Vec<Operation> {
     vec![
@@ -43,12 +40,12 @@ struct UserInvite {
     invite_url: String,
 }
 
-impl From<invites::UserInvite> for UserInvite {
-    fn from(invite: invites::UserInvite) -> Self {
+impl UserInvite {
+    fn new(options: &Options, invite: invites::UserInvite) -> Self {
         Self {
             id: invite.id,
             role: invite.role,
-            tailnet_id: 1,
+            tailnet_id: options.cluster.tailnet().0,
             inviter_id: invite.inviter_id.and_then(|id| id.parse().ok()).unwrap_or_default(),
             email: invite.email,
             last_email_sent_at: invite.emailed_at.filter(|_| invite.email_error.is_none()),
@@ -67,46 +64,25 @@ struct Invitee {
     email: String,
 }
 
-/// Unlike other bodies, this is a list.
-struct Invitees(Vec<Invitee>);
-
-impl<S: Send + Sync> FromRequest<S> for Invitees {
-    type Rejection = ApiError;
-
-    async fn from_request(request: Request, _: &S) -> Result<Self, ApiError> {
-        let invalid =
-            || ApiError::bad_request(format!("expected a list of 1 to {MAX_INVITES} objects with role and email"));
-        // Serde would also read a struct from an array.
-        let objects = serde_json::from_slice::<Vec<serde_json::Map<_, _>>>(&read_up_to(64 << 10, request).await?);
-        let all: Vec<_> =
-            objects.and_then(|all| serde_json::from_value(all.into())).map_err(|error| invalid().because(error))?;
-        (1..=MAX_INVITES).contains(&all.len()).then_some(Self(all)).ok_or_else(invalid)
-    }
-}
-
-impl Describe for Invitees {
-    fn describe(draft: &mut Draft) {
-        Body::<Invitee>::describe(draft);
-        draft.body = draft
-            .body
-            .take()
-            .map(|item| serde_json::json!({"type": "array", "items": item, "minItems": 1, "maxItems": MAX_INVITES}));
-    }
-}
-
 async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<Vec<UserInvite>> {
-    Json(invites::all(&options, &view).into_iter().map(Into::into).collect())
+    Json(invites::all(&options, &view).into_iter().map(|invite| UserInvite::new(&options, invite)).collect())
 }
 
 async fn create(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ctx: WriteContext,
-    Invitees(all): Invitees,
+    ListBody(all): ListBody<Invitee>,
 ) -> Result<Json<Vec<UserInvite>>, ApiError> {
     let request = |Invitee { role, email }| InviteRequest { name: email.clone(), email, role, reset: false };
     let requests: Vec<_> = all.into_iter().map(request).collect();
-    Ok(Json(invites::create(&options, &principal, ctx, &requests).await?.into_iter().map(Into::into).collect()))
+    Ok(Json(
+        invites::create(&options, &principal, ctx, &requests)
+            .await?
+            .into_iter()
+            .map(|invite| UserInvite::new(&options, invite))
+            .collect(),
+    ))
 }
 
 async fn show(
@@ -114,7 +90,7 @@ async fn show(
     Path(id): Path<String>,
     ReadState(view): ReadState,
 ) -> Result<Json<UserInvite>, ApiError> {
-    Ok(Json(invites::get(&options, &view, &id)?.into()))
+    Ok(Json(UserInvite::new(&options, invites::get(&options, &view, &id)?)))
 }
 
 async fn delete(

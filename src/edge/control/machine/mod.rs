@@ -7,6 +7,7 @@
 mod audit_log;
 mod auth_key;
 mod c2n;
+mod dispatch;
 mod error_text;
 mod feature;
 mod home_relay;
@@ -34,6 +35,7 @@ mod stranded;
 mod stream_limiter;
 mod tka;
 
+pub(super) use dispatch::Dispatcher;
 pub(super) use tka::extra_body_size;
 
 use super::Options;

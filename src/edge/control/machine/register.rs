@@ -20,6 +20,7 @@ use quorumscale_cluster::first_use;
 use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{
     AdoptedKey, AuthId, Command, Done, FEATURE_FORMAT, FeatureCommand, LoginDecision, MAX_LOGINS,
     MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin, Owner, PendingLogin, Refused, Registration, State, Tag, Time,
@@ -149,6 +150,12 @@ impl Registrar {
             && let Some(response) = self.follow_up(peer, &request.node_key, url).await?
         {
             return Ok(response);
+        }
+        let followup = request.followup.as_deref().and_then(auth_id);
+        let login_tailnet = followup.and_then(|id| self.cluster.view().claimant(&Claim::Request(id)));
+        if login_tailnet.is_some_and(|id| id != self.cluster.tailnet()) {
+            // The dispatcher repeats the request there.
+            return Err(RegisterError::Unavailable("the login has moved to another tailnet".into()));
         }
         match request.auth_key.clone() {
             Some(key) => self.with_key(peer, request, &key).await,
@@ -557,7 +564,7 @@ fn origin(peer: &ClientMachine, actor: String) -> RequestContext {
 }
 
 /// Extracts the auth ID from a login URL issued by any replica.
-fn auth_id(url: &str) -> Option<AuthId> {
+pub(super) fn auth_id(url: &str) -> Option<AuthId> {
     let path = url.split(['?', '#']).next()?;
     path.trim_end_matches('/').rsplit('/').next()?.parse().ok()
 }

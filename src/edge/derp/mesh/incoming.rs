@@ -50,6 +50,7 @@ async fn deliver_packets(
             let Message::Packet { from, to, frame, is_detour } = wire::read(&mut reader).await? else { continue };
             let dropped = match relay.registry.active(&to) {
                 _ if !has_access(&from) => None,
+                Some(client) if client.tailnet != relay.tailnet_of(&from) && !relay.may_cross(&from, &to) => None,
                 Some(client) => Some(relay.registry.send(&client, frame)),
                 None if is_detour => relay.routes.forward(&to, &frame),
                 None => None,

@@ -79,7 +79,7 @@ pub fn run_mesh(relay: Relay, cluster: Cluster, verifies: bool) -> BoxFuture<'st
 fn access_check(cluster: Cluster, verifies: bool) -> impl Fn(&NodeKey) -> bool {
     move |key| {
         let view = cluster.view();
-        !verifies || view.node_by_key(key).is_some_and(|node| view.applied_node_access(node).is_granted())
+        !verifies || view.locate_node(key).is_some_and(|(state, node)| state.applied_node_access(node).is_granted())
     }
 }
 

@@ -27,7 +27,11 @@ fn link(from: &Relay, to: &Relay, id: u64) {
 
 fn connect(relay: &Relay, key: u8) -> Arc<RelayClient> {
     let info = ClientInfo { can_ack_pings: true, ..ClientInfo::default() };
-    relay.inner.registry.add(NodeKey([key; 32]), [127, 0, 0, 1].into(), info).unwrap()
+    relay
+        .inner
+        .registry
+        .add(NodeKey([key; 32]), quorumscale_state::TailnetId::DEFAULT, [127, 0, 0, 1].into(), info)
+        .unwrap()
 }
 
 fn packet(from: u8, len: usize) -> Bytes {

@@ -73,7 +73,8 @@ impl Renderer {
         // `tailscale status` also shows only the profiles that the client had when it last rebuilt its map.
         add_profiles(&context, changes, sent, &mut message);
         super::groups::add(&context, may_differ || !changes.users.is_empty(), sent, &mut message);
-        with_dns |= !message.profiles.is_empty() || message.owner_returned;
+        super::guests::add_changes(&context, sent, &mut message);
+        with_dns |= !message.profiles.is_empty() || message.owner_returned || message.guests_changed;
         if changes.derp_map || changes.replicas || options_changed {
             self.add_replicas(&context, sent, &mut message);
         }

@@ -56,9 +56,13 @@ impl DnsConfigCache {
             for (domain, addresses) in &connectors {
                 config.routes.insert(domain.to_string(), addresses.iter().map(resolver).collect());
             }
+            // The operating system only sends these names to the client's resolver if they have a route.
+            for guest in context.guests().iter().filter(|guest| cached.merged.magic_dns && !guest.outbound.is_empty()) {
+                config.routes.entry(guest.peer.name.clone()).or_default();
+            }
             to_json(&config)
         };
-        let is_common = connectors.is_empty() && !cached.merged.differs_by_node();
+        let is_common = connectors.is_empty() && context.guests.is_none() && !cached.merged.differs_by_node();
         let config = if is_common { cached.json.get_or_init(render).clone() } else { render() };
         let domains = (cached.merged.certificates != Certificates::Nowhere).then(|| certificate_domains(context));
         // Append the viewer-specific fields without rendering the shared part again.

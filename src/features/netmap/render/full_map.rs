@@ -60,7 +60,8 @@ impl Renderer {
         let (mut message, peers, new) = self.full_message(state, viewer, options, sent.messages)?;
         if peers.is_empty() {
             // Clients treat an empty peer list as unchanged, so the peers must be removed explicitly.
-            message.removed = sent.peers.iter().collect();
+            let guests = sent.guests.iter().flat_map(|guests| guests.iter()).map(|guest| guest.id().0);
+            message.removed = sent.peers.iter().chain(guests).collect();
         }
         if new.dial_plan.is_none() && sent.dial_plan.is_some() {
             message.dial_plan = Some(Default::default());
@@ -91,6 +92,7 @@ impl Renderer {
             expired: IdSet::default(),
             exits: IdSet::default(),
             ingresses: Box::default(),
+            guests: context.guests.clone(),
             users: IdSet::default(),
             groups: Default::default(),
             own_fingerprint: node::own_fingerprint(&fields, &visibility, features, &attributes, &own_services),
@@ -114,7 +116,7 @@ impl Renderer {
         }
         let blocks = self.peers(&context, &mut sent);
         let blocks = self.with_service_routes(&context, &sent, blocks);
-        let blocks = self.with_funnel_peers(&context, &mut sent, blocks);
+        let mut blocks = self.with_funnel_peers(&context, &mut sent, blocks);
         sent.peers.shrink();
         let mut message = Message {
             node: Some(own),
@@ -129,6 +131,7 @@ impl Renderer {
             ..Message::default()
         };
         super::groups::add(&context, false, &mut sent, &mut message);
+        super::guests::add_all(&context, &mut blocks, &mut message);
         self.add_display_messages(&context, &mut sent, &mut message);
         Some((message, blocks, sent))
     }

@@ -4,10 +4,9 @@
 use super::delta::remove_peer;
 use super::message::Message;
 use super::peer_blocks::PeerBlock;
-use super::sent_state::{SentState, fingerprint};
+use super::sent_state::SentState;
 use super::{RenderContext, Renderer};
 use crate::mailbox::RECORD;
-use quorumscale_policy::PacketFilter;
 use quorumscale_state::{Node, NodeId};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -30,19 +29,9 @@ impl RenderContext<'_> {
         nodes
     }
 
-    /// Returns the packet filter of a viewer that publishes.
-    pub(super) fn funnel_filter(&self) -> PacketFilter {
-        self.policy.funnel_filter(self.viewer.id, &self.ingress_addresses())
-    }
-
-    /// Returns a hash that changes whenever [`Self::funnel_filter`] does.
-    pub(super) fn funnel_filter_fingerprint(&self) -> u64 {
-        let viewer = self.viewer;
-        fingerprint((self.policy.filter_fingerprint(viewer), viewer.ipv4, viewer.ipv6, self.ingress_addresses()))
-    }
-
-    fn ingress_addresses(&self) -> Vec<IpAddr> {
-        self.state.ingress_nodes().flat_map(|node| node.addresses()).collect()
+    /// Returns the addresses of the ingresses if the viewer publishes.
+    pub(super) fn ingress_addresses(&self) -> Vec<IpAddr> {
+        self.state.ingress_nodes().filter(|_| self.publishes).flat_map(|node| node.addresses()).collect()
     }
 
     /// Returns the ingresses in the viewer's map. Unhealthy ones are included, because resolvers may have cached their

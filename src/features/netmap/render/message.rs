@@ -37,6 +37,8 @@ pub struct Message {
     pub exits_changed: bool,
     /// True if a new peer's owner may be missing from the client's map, although the profile was sent. Not sent.
     pub owner_returned: bool,
+    /// True if a peer in another tailnet was removed, along with its DNS route. Not sent.
+    pub guests_changed: bool,
 }
 
 /// The settings that are sent only in full maps.

@@ -8,6 +8,7 @@ mod frame_cache;
 mod full_map;
 mod funnel;
 mod groups;
+mod guests;
 mod message;
 mod node;
 mod node_cache;
@@ -40,6 +41,7 @@ use peer_blocks::PeerBlockCache;
 use peer_list::PeerListCache;
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_policy::client_messages::MessageSettings;
+use quorumscale_policy::sharing::Guest;
 use quorumscale_policy::{Attributes, CompiledPolicies, NetworkOptions, PacketFilter, PeerVisibility, PolicyView};
 use quorumscale_state::{Node, NodeId, Service, State};
 use quorumscale_tailcfg::DerpMap;
@@ -82,6 +84,8 @@ struct RenderContext<'a> {
     has_access: bool,
     /// Whether the viewer runs a Funnel and is allowed to, which implies `has_access`.
     publishes: bool,
+    /// The viewer's peers in other tailnets.
+    guests: Option<Arc<[Guest]>>,
 }
 
 /// Renders a dial plan that sends a client to another replica.
@@ -165,7 +169,8 @@ impl Renderer {
         let has_access = state.applied_node_access(viewer).is_granted();
         let policy = self.policies.in_force(state);
         let publishes = policy.publishes(state, viewer);
-        Some(RenderContext { state, viewer, policy, options, has_access, publishes })
+        let guests = self.policies.guests_of(viewer.id).filter(|_| has_access && !options.omit_peers);
+        Some(RenderContext { state, viewer, policy, options, has_access, publishes, guests })
     }
 
     pub fn relay_map(&self, state: &Arc<State>) -> Json {
@@ -209,21 +214,29 @@ impl RenderContext<'_> {
     }
 
     fn filter(&self) -> PacketFilter {
-        if self.publishes {
-            return self.funnel_filter();
+        if self.publishes || self.guests.is_some() {
+            return self.policy.filter_with_guests(self.viewer.id, &self.ingress_addresses(), self.guests());
         }
         if self.has_access { self.policy.filter_parts(self.viewer.id) } else { PacketFilter::default() }
     }
 
     fn filter_fingerprint(&self) -> u64 {
-        if self.publishes {
-            return self.funnel_filter_fingerprint();
+        if self.publishes || self.guests.is_some() {
+            let (viewer, guests) = (self.viewer, self.guests().iter().map(|guest| (guest.addresses, &guest.inbound)));
+            let own = (viewer.ipv4, viewer.ipv6, self.state.effective_routes(viewer));
+            let outsiders = (self.ingress_addresses(), guests.collect::<Vec<_>>());
+            return sent_state::fingerprint((self.policy.filter_fingerprint(viewer), own, outsiders));
         }
         if self.has_access { self.policy.filter_fingerprint(self.viewer) } else { 0 }
     }
 
     fn attributes(&self) -> Attributes {
-        if self.has_access { self.policy.client_attributes(self.state, self.viewer) } else { Attributes::new() }
+        let mut attributes =
+            if self.has_access { self.policy.client_attributes(self.state, self.viewer) } else { Attributes::new() };
+        // `tailscale switch --list` shows this name.
+        let name = self.state.tailnet().map(|tailnet| vec![tailnet.display_name.as_str().into()]);
+        attributes.extend(name.map(|name| ("tailnet-display-name".into(), name)));
+        attributes
     }
 
     /// Returns the viewer-specific details of a peer.

@@ -23,6 +23,8 @@ pub struct SentState {
     pub exits: IdSet,
     /// The peers that are Funnel ingresses.
     pub ingresses: Box<[NodeId]>,
+    /// The peers in other tailnets, which are not in `peers`.
+    pub guests: Option<Arc<[quorumscale_policy::sharing::Guest]>>,
     /// The users whose profiles were sent. Between messages, the stream's mailbox holds this set.
     pub users: IdSet,
     /// The fingerprints of the groups in those profiles that have any.

@@ -15,7 +15,7 @@
 
 mod well_known;
 
-pub use well_known::router;
+pub use well_known::{hosted_router, router};
 
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_jwt::{SigningError, SigningKey};
@@ -105,6 +105,10 @@ impl Issuer {
 /// same only if the cluster stores that setting.
 pub fn url(view: &State, server_url: String) -> String {
     match view.id_token_key() {
+        // A service that trusts one tailnet's issuer must not accept another's tokens.
+        key if view.tailnet().is_some() => {
+            format!("{}/tailnets/{}", key.map_or(&server_url, |key| &key.server_url), view.tailnet_id())
+        }
         Some(key) if view.stored_setting("server_url").is_none() => key.server_url.clone(),
         _ => server_url,
     }

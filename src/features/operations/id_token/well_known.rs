@@ -2,12 +2,14 @@
 //! can still be verified while the cluster has no quorum.
 
 use super::{Issuer, Signer};
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use quorumscale_cluster::tailnets::Opener;
 use quorumscale_jwt::discovery;
+use quorumscale_state::TailnetId;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -39,6 +41,22 @@ pub fn router(issuer: Arc<Issuer>) -> Router {
         .route(discovery::PATH, get(async |State(issuer): State<Arc<Issuer>>| respond(&issuer, metadata).await))
         .route(KEYS_PATH, get(async |State(issuer): State<Arc<Issuer>>| respond(&issuer, key_set).await))
         .with_state(issuer)
+}
+
+/// Like [`router`], for hosted tailnets. Each is an issuer of its own, at `/tailnets/ID`.
+pub fn hosted_router(issuers: Opener<Arc<Issuer>>) -> Router {
+    let document = |render: fn(&Signer) -> Value| {
+        get(async move |State(issuers): State<Opener<Arc<Issuer>>>, Path(id): Path<u64>| {
+            match issuers(TailnetId(id)).await {
+                Some(issuer) => respond(&issuer, render).await,
+                None => StatusCode::NOT_FOUND.into_response(),
+            }
+        })
+    };
+    Router::new()
+        .route(&format!("/tailnets/{{id}}{}", discovery::PATH), document(metadata))
+        .route(&format!("/tailnets/{{id}}{KEYS_PATH}"), document(key_set))
+        .with_state(issuers)
 }
 
 fn metadata(Signer { url, key }: &Signer) -> Value {

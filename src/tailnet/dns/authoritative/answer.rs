@@ -112,7 +112,11 @@ fn respond(zone_data: &ZoneData, request: &Message) -> Message {
     response.queries.clone_from(&request.queries);
     response.metadata.response_code = match &request.queries[..] {
         _ if request.version() > 0 => ResponseCode::BADVERS,
-        [query] => fill(zone_data, query, &mut response),
+        [query] => {
+            let name = query.name().to_ascii().to_ascii_lowercase();
+            let state = zone_data.state.hosted_zone(name.trim_end_matches('.')).map_or(zone_data.state, AsRef::as_ref);
+            fill(&ZoneData { state, ..*zone_data }, query, &mut response)
+        }
         _ => ResponseCode::FormErr,
     };
     response

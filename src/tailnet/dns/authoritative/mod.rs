@@ -6,8 +6,8 @@
 //!
 //! # Protection
 //!
-//! - The server is authoritative only for `dns.base_domain`, and never performs recursive lookups. Each source network
-//!   is limited to 600 UDP responses per minute. Above that limit, every second query gets a truncated response that is
+//! - The server is authoritative only for each tailnet's `dns.base_domain`, and never performs recursive lookups.
+//!   Each source network is limited to 600 UDP responses per minute. Above that limit, every second query gets a truncated response that is
 //!   no larger than the query, so the port cannot be used for amplification attacks.
 //! - A node with access can publish ACME challenges only for its own name: up to 8 at a time, each for an hour.
 //! - A node cannot get a certificate for the name of a DNS record, or for a name that other software trusts, such as

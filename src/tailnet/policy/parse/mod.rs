@@ -9,6 +9,7 @@ mod attrs;
 mod connectors;
 mod derp_map;
 mod expansion;
+mod external;
 mod fields;
 mod ipsets;
 mod names;
@@ -79,7 +80,7 @@ fn sections<'a>(
     mut sections: Fields<'_, '_, 'a>,
     expansion: &mut Expansion,
 ) -> Result<Policy, Stopped> {
-    sections.added_after_0_2(&["derpMap", "OneCGNATRoute", "extraDNSRecords", "attrConfig"]);
+    sections.added_after_0_2(&["derpMap", "OneCGNATRoute", "extraDNSRecords", "attrConfig", "externalTailnets"]);
     let mut policy = Policy::default();
     // Parse the definitions first, because rules refer to them.
     let mut names = Names::default();
@@ -107,6 +108,9 @@ fn sections<'a>(
     if let Some(value) = sections.take("tagOwners") {
         policy.tag_owners = owners::tag_owners(document, &mut names, value);
     }
+    if let Some(value) = sections.take("externalTailnets") {
+        names.external = external::tailnets(document, value);
+    }
     if let Some(value) = sections.take("acls") {
         policy.rules = Some(rules::acls(document, &names, value, expansion)?);
     }
@@ -132,7 +136,6 @@ fn sections<'a>(
     policy.disable_ipv4 = sections.flag("disableIPv4");
     policy.options = Arc::new(network_options::options(document, &mut sections));
     sections.ignore("services", "define services with \"services create\" or the API");
-    sections.ignore("externalTailnets", "nodes cannot be shared with other tailnets");
     sections.finish();
     let postures = policy.rules.iter().flatten().map(|rule| &rule.postures);
     policy.has_postures = postures.chain(policy.ssh.iter().map(|rule| &rule.postures)).any(|list| !list.is_empty());

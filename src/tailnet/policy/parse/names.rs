@@ -74,9 +74,8 @@ pub(super) fn hint(document: &Document, names: &Names, text: &str) -> String {
 /// Warns about a valid group or autogroup that cannot have members on this server.
 pub(super) fn check_members(document: &Document, names: &Names, text: &str, span: &Value) {
     let reason = match text.strip_prefix("autogroup:") {
-        Some("owner") => return document.uses_new_syntax(span, text),
+        Some("owner" | SHARED) => return document.uses_new_syntax(span, text),
         Some("it-admin" | "billing-admin") => "the available roles are admin, network-admin and auditor",
-        Some(SHARED) => "nodes cannot be shared with other tailnets",
         None if is_synced_group(text) && !names.groups.contains_key(text) => {
             return document.uses_new_syntax(span, text);
         }

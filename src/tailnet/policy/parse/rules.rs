@@ -8,7 +8,7 @@ use super::expansion::{Expansion, TooLarge, text_entries};
 use super::fields::Fields;
 use super::names::{hint, resolve};
 use super::ports::{self, PortError};
-use super::{Stopped, postures};
+use super::{Stopped, external, postures};
 use jsonc_parser::ast::Value;
 use quorumscale_state::Tag;
 use std::borrow::Cow;
@@ -105,6 +105,7 @@ fn acl<'a>(
     let protocol = document.ok(span, ports::protocol(protocol_name)).flatten();
     let (src, dst) = (fields.either("src", "users"), fields.either("dst", "ports"));
     let (src, dst) = required_lists(document, value, &mut fields, [src, dst]);
+    let external = external::sources(document, names, &src);
     let sources = sources(document, names, src, expansion);
     let mut destinations = Vec::new();
     for (text, span) in without_repeated_sets(dst) {
@@ -126,7 +127,9 @@ fn acl<'a>(
     }
     expansion.add_sources(&sources, &postures).map_err(too_large)?;
     let access = vec![Access { protocol, destinations }];
-    Ok(Rule { number: ("acls", number), sources, access, postures, ..Rule::default() })
+    let rule = Rule { number: ("acls", number), sources, external, access, postures, ..Rule::default() };
+    external::check(document, &rule, value);
+    Ok(rule)
 }
 
 /// Strings and their locations.
@@ -228,8 +231,9 @@ fn grant<'a>(
 ) -> Result<Rule, Stopped> {
     let Some(mut fields) = Fields::of(document, value, "a rule in \"grants\"") else { return Ok(Rule::default()) };
     let (src, dst) = required_lists(document, value, &mut fields, ["src", "dst"]);
+    let external = external::sources(document, names, &src);
     let sources = sources(document, names, src, expansion);
-    let mut rule = Rule { number: ("grants", number), sources, ..Rule::default() };
+    let mut rule = Rule { number: ("grants", number), sources, external, ..Rule::default() };
     let routers = fields.texts("via").into_iter();
     rule.via = routers.filter_map(|entry| resolve(document, names, entry, via)).collect();
     let destinations = grant_destinations(document, names, dst, !rule.via.is_empty());
@@ -263,6 +267,7 @@ fn grant<'a>(
     if !rule.app.is_empty() {
         rule.app_destinations = destinations;
     }
+    external::check(document, &rule, value);
     Ok(rule)
 }
 
@@ -402,7 +407,7 @@ fn via(names: &Names, text: &str) -> Result<Tag, RuleError> {
 
 fn sources(document: &Document, names: &Names, texts: Texts, expansion: &mut Expansion) -> Arc<[Alias]> {
     let (mut key, mut sources) = (Vec::new(), Vec::new());
-    for (text, span) in without_repeated_sets(texts) {
+    for (text, span) in without_repeated_sets(texts).filter(|(text, _)| !external::is_reference(names, text)) {
         key.push(text.to_owned());
         sources.extend(resolve(document, names, (text, span), source).flatten());
     }

@@ -31,14 +31,20 @@ pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done) {
 
 /// Records a change that a tick made. Ticks have no origin of their own.
 pub(crate) fn record_timer(txn: &mut Transaction, action: &str, subject: String) {
+    let note = AdminAction { action: action.into(), subject, detail: String::new() };
+    record_note(txn, Origin::new("the cluster", "timer"), note);
+}
+
+/// Records a change that came from outside this tailnet's own commands.
+pub(crate) fn record_note(txn: &mut Transaction, origin: Origin, note: AdminAction) {
     let proposal = Proposal {
         format: FEATURE_FORMAT,
         request: RequestId { incarnation: 0, sequence: 0, acknowledged: 0 },
         deadline: txn.now(),
         time: txn.now(),
         idempotency_key: None,
-        origin: Some(Origin::new("the cluster", "timer")),
-        command: Command::Note(AdminAction { action: action.into(), subject, detail: String::new() }),
+        origin: Some(origin),
+        command: Command::Note(note),
     };
     record(txn, &proposal, &Done::Nothing);
 }

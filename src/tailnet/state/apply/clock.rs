@@ -14,7 +14,7 @@ const KEPT: usize = 16;
 
 /// Starts the history, or adds a jump if this command is much later than the previous one.
 pub(super) fn record_jump(txn: &mut Transaction) {
-    if !txn.has_feature_format() {
+    if !txn.has_feature_format() || txn.tailnet().is_some() {
         return;
     }
     let to = txn.now();
@@ -40,13 +40,24 @@ pub(super) fn correct(txn: &mut Transaction, to: Time, observer: ReplicaId) -> O
     if rewind.amount() <= CLOCK_TOLERANCE {
         return Ok(Done::Nothing);
     }
+    tailnets::apply::for_each(txn, &mut |txn| rewind_tailnet(txn, &rewind, observer));
+    rewind_tailnet(txn, &rewind, observer)
+}
+
+fn rewind_tailnet(txn: &mut Transaction, rewind: &Rewind, observer: ReplicaId) -> Outcome {
+    let to = rewind.to;
     txn.rewind_clock(to);
-    let restored_nodes = rewind_nodes(txn, &rewind);
-    rewind_credentials(txn, &rewind);
+    let restored_nodes = rewind_nodes(txn, rewind);
+    rewind_credentials(txn, rewind);
     restoration::rewind(txn);
+    sharing::rewind(txn);
+    if let Some(mut tailnet) = txn.tailnet().cloned() {
+        tailnet.deletion.iter_mut().for_each(|deletion| deletion.time = rewind.past(deletion.time));
+        txn.put::<TailnetTable>((), tailnet);
+    }
     people::rewind(txn, &|issued, expiry| rewind.expiry(issued, expiry));
-    rewind_timers(txn, &rewind);
-    rewind_histories(txn, &rewind);
+    rewind_timers(txn, rewind);
+    rewind_histories(txn, rewind);
     super::alerts::publish(txn, &Alert::new(to, AlertKind::ClockCorrected, &[("seconds", &rewind.amount().as_secs())]));
     let correction = ClockCorrection { time: to, amount: rewind.amount(), observer, restored_nodes };
     edit_history(txn, |history| {

@@ -29,6 +29,8 @@ pub(super) fn import(txn: &mut Transaction, content: &PackedImport, options: &Im
     }
     check_empty(txn)?;
     check(import).map_err(|error| Refused::ImportInvalid(error.to_string()))?;
+    let renumbered = txn.tailnet().is_some().then(|| import.for_hosted(txn)).transpose()?;
+    let import = renumbered.as_ref().unwrap_or(import);
 
     import_settings(txn, import, options.sealed)?;
     for user in &import.users {
@@ -95,6 +97,10 @@ fn check_empty(txn: &Transaction) -> Result<(), Refused> {
 }
 
 fn import_settings(txn: &mut Transaction, import: &Import, sealed: &str) -> Result<(), Refused> {
+    if txn.tailnet().is_some() {
+        txn.put::<SettingsTable>((), import.settings.clone());
+        return Ok(());
+    }
     let keys = txn.server_keys().cloned().ok_or(Refused::NotBootstrapped)?;
     txn.put::<SettingsTable>((), import.settings.clone());
     if keys.noise_public == import.noise_public {

@@ -114,7 +114,7 @@ pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool) -> Outco
     Ok(Done::Nothing)
 }
 
-pub(super) fn waiting(txn: &Transaction, id: &AuthId) -> Result<Arc<PendingLogin>, Refused> {
+pub(crate) fn waiting(txn: &Transaction, id: &AuthId) -> Result<Arc<PendingLogin>, Refused> {
     let login = txn.login(id).filter(|login| login.deadline > txn.now()).ok_or(Refused::LoginNotFound)?;
     if login.verdict != LoginDecision::Waiting {
         return Err(Refused::LoginDecided);

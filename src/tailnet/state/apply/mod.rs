@@ -34,7 +34,7 @@ mod lock;
 mod lock_audit;
 mod lock_nodes;
 mod log_stream;
-mod login;
+pub(super) mod login;
 mod login_retry;
 mod member_rules;
 pub(super) mod nodes;
@@ -49,7 +49,7 @@ pub(super) mod routes;
 mod self_service;
 pub(super) mod service_hosts;
 pub(super) mod services;
-mod session;
+pub(super) mod session;
 mod settings;
 mod ssh;
 mod stateful_set;
@@ -65,13 +65,14 @@ use super::*;
 pub use invitation::INVITATION_KEPT;
 pub use keys::REVOKED_KEPT;
 pub use login::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE};
+use tailnets::HostedChanges;
 use transaction::Caller;
-pub(crate) use transaction::Transaction;
+pub(crate) use transaction::{Transaction, Write};
 pub use webhooks::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
 
 /// See [`State::apply`].
-pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Applied {
-    apply_as(state, index, proposal, None)
+pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> (Applied, HostedChanges) {
+    transact(state, index, proposal, |txn| run_core(txn, proposal, None))
 }
 
 /// The result of a feature's command.
@@ -92,15 +93,13 @@ impl Edited {
     }
 }
 
-fn apply_as(state: &mut State, index: u64, proposal: &Proposal, credential: Option<&Credential>) -> Applied {
+pub(crate) fn run_core(txn: &mut Transaction, proposal: &Proposal, credential: Option<&Credential>) -> Outcome {
     let fingerprint = || dedupe::fingerprint(&proposal.command);
-    transact(state, index, proposal, |txn| {
-        run_request(txn, proposal, credential, fingerprint, |txn| {
-            if let Some(member) = credential.and_then(|credential| credential.member(txn)) {
-                member_rules::check(txn, member, &proposal.command)?;
-            }
-            run_with_effects(txn, proposal)
-        })
+    run_request(txn, proposal, credential, fingerprint, |txn| {
+        if let Some(member) = credential.and_then(|credential| credential.member(txn)) {
+            member_rules::check(txn, member, &proposal.command)?;
+        }
+        run_with_effects(txn, proposal)
     })
 }
 
@@ -131,17 +130,28 @@ fn run_edit(txn: &mut Transaction, header: &Proposal<()>, edit: &FeatureEdit) ->
 }
 
 /// See [`State::apply_any`].
-pub(super) fn apply_feature(state: &mut State, index: u64, header: Proposal<()>, command: FeatureCommand) -> Applied {
-    let mut run =
-        |change: &dyn Fn(&mut Transaction) -> Outcome| transact(state, index, &header, |txn| txn.attempt(change));
+pub(super) fn apply_feature(
+    state: &mut State,
+    index: u64,
+    header: &Proposal<()>,
+    command: FeatureCommand,
+) -> (Applied, HostedChanges) {
+    transact(state, index, header, |txn| run_feature(txn, header, command))
+}
+
+pub(crate) fn run_feature(txn: &mut Transaction, header: &Proposal<()>, command: FeatureCommand) -> Outcome {
+    let mut run = |change: &dyn Fn(&mut Transaction) -> Outcome| txn.attempt(change);
     match command {
         FeatureCommand::AsCaller { credential, command } => {
-            apply_as(state, index, &header.with_command(*command).0, Some(&credential))
+            run_core(txn, &header.clone().with_command(*command).0, Some(&credential))
         }
-        FeatureCommand::Edit { credential, edit } => transact(state, index, &header, |txn| {
-            let fingerprint = || edit.fingerprint();
-            run_request(txn, &header, credential.as_ref(), fingerprint, |txn| run_edit(txn, &header, &edit))
-        }),
+        FeatureCommand::Edit { credential, edit } => {
+            run_request(txn, header, credential.as_ref(), || edit.fingerprint(), |txn| run_edit(txn, header, &edit))
+        }
+        FeatureCommand::InTailnet { tailnet, operator, command } => {
+            txn.attempt(|txn| tailnets::apply::run(txn, header, tailnet, operator.as_ref(), *command))
+        }
+        FeatureCommand::MoveLogin { auth_id, to } => run(&|txn| tailnets::apply::move_login(txn, &auth_id, to)),
         FeatureCommand::WithOwnedTags { policy_version, command } => {
             let proposal = header.clone().with_command(*command).0;
             run(&|txn| {
@@ -154,9 +164,10 @@ pub(super) fn apply_feature(state: &mut State, index: u64, header: Proposal<()>,
         }
         FeatureCommand::RecordPublicAddresses(addresses) => run(&|txn| posture::record_addresses(txn, &addresses)),
         FeatureCommand::CorrectClock { observer } => run(&|txn| clock::correct(txn, header.time, observer)),
-        FeatureCommand::SetWithdrawal { replica, withdrawal } => {
-            run(&|txn| client_access::withdraw(txn, replica, &withdrawal))
-        }
+        FeatureCommand::SetWithdrawal { replica, withdrawal } => run(&|txn| {
+            tailnets::apply::for_each(txn, &mut |txn| client_access::withdraw(txn, replica, &withdrawal));
+            client_access::withdraw(txn, replica, &withdrawal)
+        }),
         FeatureCommand::ReportConditions { group, begun, ended } => {
             run(&|txn| alerts::report(txn, group, &begun, &ended))
         }
@@ -175,15 +186,18 @@ fn transact<C>(
     index: u64,
     proposal: &Proposal<C>,
     run: impl FnOnce(&mut Transaction) -> Outcome,
-) -> Applied {
+) -> (Applied, HostedChanges) {
     assert!(index > state.index(), "command {index} applied after {}", state.index());
     let mut txn = Transaction::begin(state, index, proposal.time, proposal.format);
     let outcome = dedupe::apply_once(&mut txn, proposal, run);
     txn.finish(outcome)
 }
 
-fn run_with_effects(txn: &mut Transaction, proposal: &Proposal) -> Outcome {
+pub(crate) fn run_with_effects(txn: &mut Transaction, proposal: &Proposal) -> Outcome {
     let done = run(txn, &proposal.command)?;
+    if txn.has_hosted() {
+        tailnets::apply::follow(txn, proposal);
+    }
     add_effects(txn, proposal, done)
 }
 
@@ -201,6 +215,13 @@ fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done) -> Outcom
         }
         if txn.touched().policy {
             retired_tags::reconcile(txn);
+        }
+        sharing::reconcile(txn);
+        if txn.has_hosted() {
+            tailnets::apply::check_claims(txn)?;
+        }
+        if txn.tailnet().is_none() {
+            sharing::deliver(txn)?;
         }
     }
     if txn.has_strict_access() {

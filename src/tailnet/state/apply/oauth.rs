@@ -7,7 +7,7 @@ use super::transaction::Transaction;
 use std::collections::BTreeSet;
 
 /// Stores `client` with the current time as its creation time.
-pub(super) fn create(txn: &mut Transaction, client: OauthClient) -> Outcome {
+pub(crate) fn create(txn: &mut Transaction, client: OauthClient) -> Outcome {
     if txn.oauth_client(&client.id).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }

@@ -32,7 +32,7 @@ pub(super) fn close_all_of(txn: &mut Transaction, replica: ReplicaId, incarnatio
 }
 
 /// Closes the sessions for which `should_close` returns true.
-pub(super) fn close_where(txn: &mut Transaction, should_close: impl Fn(&SessionId) -> bool) {
+pub(crate) fn close_where(txn: &mut Transaction, should_close: impl Fn(&SessionId) -> bool) {
     let sessions: Vec<_> = txn.sessions().filter(should_close).collect();
     for session in sessions {
         close(txn, session);

@@ -23,6 +23,10 @@ pub(super) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
             None => txn.delete::<StoredSettings>(key),
         }
     }
+    // A hosted tailnet has no file whose names the replicas would report.
+    if txn.tailnet().is_some() && edit.values.contains_key("dns.extra_records") {
+        txn.tables.configured_dns_names.clone().keys().for_each(|key| txn.delete::<table::ConfiguredDnsNames>(key));
+    }
     if let Some(Some(StoredValue::Json(records))) = edit.values.get("dns.extra_records")
         && txn.has_feature_format()
     {

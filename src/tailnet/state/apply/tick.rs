@@ -83,6 +83,7 @@ pub(crate) fn next_due(state: &State) -> Option<Time> {
         ix.incarnation.get_min().map(|(time, _)| *time),
         ix.remembered_request.get_min().map(|(at, _)| *at + IDEMPOTENCY_AGE),
         trash::next_due(state),
+        state.hosted.next_due(),
         ix.access_end.get_min().map(|(time, _)| *time),
         super::lock::next_due(state),
         super::webhook_events::next_due(state),

@@ -4,6 +4,7 @@ use super::super::bookkeeping::{Clock, Counters};
 use super::super::table::{
     ClockTable, CountersTable, Nodes, RefreshTokens, RowKey, Sessions, Table, stored_key, stored_value,
 };
+use super::super::tailnets::{Directory, HostedChanges};
 use super::super::view::session_range;
 use super::super::write_set::WriteSet;
 use super::super::*;
@@ -30,6 +31,29 @@ pub(crate) struct Transaction<'a> {
     pub credential: Option<Credential>,
     /// See [`FeatureCommand::WithOwnedTags`].
     pub owns_requested_tags: bool,
+    /// The changes that other tailnets have yet to follow.
+    pub share_events: Vec<sharing::ShareEvent>,
+    hosted_writes: Vec<Write>,
+    hosted_changes: HostedChanges,
+}
+
+/// A stored record before and after a write. `None` means that the record is absent.
+pub(crate) struct Write {
+    pub key: Vec<u8>,
+    pub before: Option<Vec<u8>>,
+    pub after: Option<Vec<u8>>,
+}
+
+impl Write {
+    pub fn inserting(row: Row) -> Self {
+        Self { key: row.key, before: None, after: row.value }
+    }
+
+    /// Returns the change in stored bytes.
+    pub fn growth(&self) -> i64 {
+        let size = |value: &Option<Vec<u8>>| value.as_ref().map_or(0, |value| (self.key.len() + value.len()) as i64);
+        size(&self.after) - size(&self.before)
+    }
 }
 
 /// The kinds of callers that the state's rules distinguish.
@@ -92,6 +116,9 @@ impl<'a> Transaction<'a> {
             caller: Caller::Other,
             credential: None,
             owns_requested_tags: false,
+            share_events: Vec::new(),
+            hosted_writes: Vec::new(),
+            hosted_changes: Vec::new(),
         };
         txn.advance_clock();
         txn
@@ -105,6 +132,18 @@ impl<'a> Transaction<'a> {
     /// Returns the cluster's time for this command.
     pub fn now(&self) -> Time {
         self.clock.time
+    }
+
+    /// Replaces the hosted tailnets after a change to one of them.
+    pub fn replace_hosted(
+        &mut self,
+        directory: Directory,
+        writes: impl Iterator<Item = Write>,
+        changes: (TailnetId, Vec<Change>),
+    ) {
+        self.undo.add_hosted(std::mem::replace(&mut *self.state.hosted, directory));
+        self.hosted_writes.extend(writes);
+        self.hosted_changes.push(changes);
     }
 
     /// Moves the clock back. The leader clock is unaffected, so inactivity timers keep their remaining time.
@@ -128,6 +167,7 @@ impl<'a> Transaction<'a> {
         if outcome.is_err() {
             *self.state = self.before().clone();
             self.written.clear();
+            (self.share_events, self.hosted_writes, self.hosted_changes) = Default::default();
             self.touched = WriteSet::default();
             self.advance_clock();
         }
@@ -222,6 +262,11 @@ impl<'a> Transaction<'a> {
         keys.filter_map(RowKey::read)
     }
 
+    /// Returns the stored keys of the records that this command has written so far.
+    pub fn written_rows(&self) -> impl Iterator<Item = &[u8]> {
+        self.written.keys().map(Vec::as_slice)
+    }
+
     /// Returns the nodes whose records or sessions this command wrote.
     pub fn touched_nodes(&self) -> Vec<NodeId> {
         self.touched.nodes.iter().copied().collect()
@@ -262,28 +307,45 @@ impl<'a> Transaction<'a> {
         self.touched.nodes.insert(id);
     }
 
+    /// Marks all nodes as possibly changed.
+    pub fn touch_all_nodes(&mut self) {
+        self.touched.nodes.extend(self.state.tables.nodes.keys());
+    }
+
     /// Reports a [`Change::FunnelChanged`] if Funnel is enabled, even if none of its records was written.
     pub fn touch_funnel(&mut self) {
         self.touched.funnel |= self.state.is_funnel_enabled();
     }
 
-    /// Elects primary routers and service hosts, updates the state hash, and returns the changes and the rows to store.
-    pub fn finish(mut self, outcome: Outcome) -> Applied {
-        routes::elect(&mut self);
-        service_hosts::reconcile(&mut self);
-        let changes = self.changes();
-        let mut rows = Vec::with_capacity(self.written.len());
-        for (key, WrittenRecord { before, now }) in self.written {
-            let value = now.map(|record| record.value());
-            if let Some(before) = before {
-                self.state.state_hash.remove(&key, &before.value());
+    /// Updates the state hash, and returns the changes and the rows to store.
+    pub fn finish(mut self, outcome: Outcome) -> (Applied, HostedChanges) {
+        let (writes, changes) = self.settle();
+        let mut rows = Vec::with_capacity(writes.len() + self.hosted_writes.len());
+        for Write { key, before, after } in writes.into_iter().chain(self.hosted_writes) {
+            if let Some(before) = &before {
+                self.state.state_hash.remove(&key, before);
             }
-            if let Some(value) = &value {
-                self.state.state_hash.add(&key, value);
+            if let Some(after) = &after {
+                self.state.state_hash.add(&key, after);
             }
-            rows.push(Row { key, value });
+            rows.push(Row { key, value: after });
         }
-        Applied { outcome, changes, rows }
+        (Applied { outcome, changes, rows }, self.hosted_changes)
+    }
+
+    /// Completes a transaction in a hosted tailnet, whose records the root stores.
+    pub fn into_writes(mut self) -> (Vec<Write>, Vec<Change>) {
+        self.settle()
+    }
+
+    /// Elects primary routers and service hosts, and returns all writes and changes.
+    fn settle(&mut self) -> (Vec<Write>, Vec<Change>) {
+        routes::elect(self);
+        service_hosts::reconcile(self);
+        let changes = self.changes();
+        let encode = |record: Option<Arc<dyn StoredRecord>>| record.map(|record| record.value());
+        let write = |(key, WrittenRecord { before, now })| Write { key, before: encode(before), after: encode(now) };
+        (std::mem::take(&mut self.written).into_iter().map(write).collect(), changes)
     }
 
     fn changes(&mut self) -> Vec<Change> {

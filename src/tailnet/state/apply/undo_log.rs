@@ -16,6 +16,7 @@ type Undo = Box<dyn Fn(&mut State)>;
 pub(super) struct UndoLog {
     /// Oldest first. Writes are no longer recorded once `before` is initialized.
     writes: Vec<Undo>,
+    has_hosted: bool,
     before: OnceCell<State>,
 }
 
@@ -25,6 +26,14 @@ impl UndoLog {
         if self.before.get().is_none() {
             let (key, old, new) = (key.clone(), old.clone(), new.clone());
             self.writes.push(Box::new(move |state| T::replace(state, key.clone(), new.as_deref(), old.clone())));
+        }
+    }
+
+    /// Records the hosted tailnets before they are replaced.
+    pub fn add_hosted(&mut self, old: crate::tailnets::Directory) {
+        // The first record is undone last, so later ones would have no effect.
+        if self.before.get().is_none() && !std::mem::replace(&mut self.has_hosted, true) {
+            self.writes.push(Box::new(move |state| *state.hosted = old.clone()));
         }
     }
 

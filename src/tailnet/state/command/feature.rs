@@ -33,6 +33,10 @@ pub enum FeatureCommand {
     RecordPublicAddresses(Vec<(NodeId, std::net::IpAddr)>),
     /// Applies a feature's own command, with the same credential check, effects and audit entry as a [`Command`].
     Edit { credential: Option<Credential>, edit: FeatureEdit },
+    /// Applies a command in a hosted tailnet.
+    InTailnet { tailnet: TailnetId, operator: Option<tailnets::OperatorAccess>, command: Box<tailnets::TailnetCommand> },
+    /// Hands a pending login to the tailnet that its user has chosen.
+    MoveLogin { auth_id: AuthId, to: TailnetId },
 }
 
 /// The commands that features define in their own modules.
@@ -41,6 +45,8 @@ pub enum FeatureEdit {
     Trash(trash::TrashEdit),
     Restoration(restoration::RestorationEdit),
     People(people::PeopleEdit),
+    Tailnet(tailnets::TailnetEdit),
+    Share(sharing::ShareEdit),
     /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
     DelayWebhook {
         id: u64,
@@ -61,6 +67,8 @@ impl FeatureEdit {
             Self::Trash(edit) => edit.apply(txn),
             Self::Restoration(edit) => edit.apply(txn),
             Self::People(edit) => edit.apply(txn),
+            Self::Tailnet(edit) => edit.apply(txn),
+            Self::Share(edit) => edit.apply(txn),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::Salted { salt, edit, .. } => {
                 Ok(apply::Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? })
@@ -72,6 +80,9 @@ impl FeatureEdit {
     pub(crate) fn fingerprint(&self) -> SecretHash {
         match self {
             Self::Salted { request, .. } => *request,
+            Self::Tailnet(edit) => {
+                SecretHash::of(&String::from_utf8_lossy(&table::stored_value(&edit.without_random_values())))
+            }
             _ => SecretHash::of(&String::from_utf8_lossy(&table::stored_value(self))),
         }
     }
@@ -93,6 +104,15 @@ impl FeatureCommand {
     /// The names of all variants.
     pub const NAMES: &[&str] = <Self as strum::VariantNames>::VARIANTS;
 
+    /// See [`Command::name`].
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            Self::AsCaller { command, .. } => command.name(),
+            Self::InTailnet { command, .. } => command.name(),
+            command => command.into(),
+        }
+    }
+
     /// See [`Command::format`].
     fn format(&self) -> u32 {
         match self {
@@ -106,6 +126,8 @@ impl FeatureCommand {
             | Self::WithOwnedTags { .. }
             | Self::RecordPublicAddresses(_)
             | Self::Edit { .. }
+            | Self::InTailnet { .. }
+            | Self::MoveLogin { .. }
             | Self::AsCaller { .. } => 11,
         }
     }
@@ -124,8 +146,7 @@ impl AnyCommand {
     pub fn name(&self) -> &'static str {
         match self {
             Self::Core(command) => command.name(),
-            Self::Feature(FeatureCommand::AsCaller { command, .. }) => command.name(),
-            Self::Feature(command) => command.into(),
+            Self::Feature(command) => command.name(),
         }
     }
 }
@@ -173,9 +194,14 @@ impl AnyProposal {
 impl State {
     /// Applies any command, like [`State::apply`].
     pub fn apply_any(&mut self, index: u64, proposal: AnyProposal) -> Applied {
+        self.apply_with_hosted(index, proposal).0
+    }
+
+    /// Like [`State::apply_any`], and also returns the changes in hosted tailnets.
+    pub fn apply_with_hosted(&mut self, index: u64, proposal: AnyProposal) -> (Applied, tailnets::HostedChanges) {
         match proposal.with_command(()) {
-            (header, AnyCommand::Core(command)) => self.apply(index, &header.with_command(command).0),
-            (header, AnyCommand::Feature(command)) => apply::apply_feature(self, index, header, command),
+            (header, AnyCommand::Core(command)) => apply::apply(self, index, &header.with_command(command).0),
+            (header, AnyCommand::Feature(command)) => apply::apply_feature(self, index, &header, command),
         }
     }
 

@@ -9,8 +9,8 @@ use std::sync::Arc;
 /// The number of conflicts that an error lists.
 const MAX_LISTED: usize = 10;
 
-/// A change to the trash. A target is a deletion's ID, a name, `node:ID`, `node:NAME`, `user:ID` or `user:NAME`. A
-/// user includes the nodes that were deleted with them.
+/// A change to the trash. A target is a deletion's ID, a name, `node:ID`, `node:NAME`, `user:ID`, `user:NAME`,
+/// `tailnet:ID` or `tailnet:NAME`. A user includes the nodes that were deleted with them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum TrashEdit {
     /// Restores the latest item for each target, or nothing if any of them has a conflict.
@@ -23,16 +23,37 @@ pub enum TrashEdit {
 
 type Items = BTreeMap<ItemKey, Arc<TrashItem>>;
 
+/// Returns the IDs or names of the tailnets among the targets, and the other targets.
+fn split_tailnets(targets: &[String]) -> (Vec<&str>, Vec<String>) {
+    const PREFIX: &str = "tailnet:";
+    let others = targets.iter().filter(|target| !target.starts_with(PREFIX)).cloned().collect();
+    (targets.iter().filter_map(|target| target.strip_prefix(PREFIX)).collect(), others)
+}
+
 impl TrashEdit {
     pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        let mut labels = Vec::new();
         let (action, items) = match self {
             Self::Restore(targets) => {
-                let items = select(txn, targets, 1)?;
+                let (tailnets, targets) = split_tailnets(targets);
+                for target in tailnets {
+                    labels.extend(tailnets::restore_deleted(txn, target)?);
+                }
+                let items = select(txn, &targets, 1)?;
                 restore(txn, &items)?;
                 ("trash.restore", items)
             }
-            Self::Purge(targets) => ("trash.purge", select(txn, targets, usize::MAX)?),
-            Self::Empty => ("trash.purge", txn.tables.trash.clone().into_iter().collect()),
+            Self::Purge(targets) => {
+                let (tailnets, targets) = split_tailnets(targets);
+                for target in tailnets {
+                    labels.extend(tailnets::purge_deleted(txn, Some(target))?);
+                }
+                ("trash.purge", select(txn, &targets, usize::MAX)?)
+            }
+            Self::Empty => {
+                labels = tailnets::purge_deleted(txn, None)?;
+                ("trash.purge", txn.tables.trash.clone().into_iter().collect())
+            }
             Self::SetLimits(limits) => {
                 txn.put::<TrashLimitsTable>((), *limits);
                 if limits.retention.is_zero() {
@@ -44,7 +65,7 @@ impl TrashEdit {
             }
         };
         items.keys().for_each(|key| txn.delete::<TrashItems>(key));
-        let labels: Vec<_> = items.values().map(|item| label(&item.content)).collect();
+        labels.extend(items.values().map(|item| label(&item.content)));
         let (subject, detail) = match &labels[..] {
             [only] => (only.clone(), String::new()),
             all => (format!("{} items", all.len()), all.join(", ")),

@@ -150,7 +150,11 @@ pub fn limits(state: &State) -> TrashLimits {
 
 /// Returns when an item is purged. Jumps in cluster time don't count, so that a wrong clock cannot empty the trash.
 pub fn expiry(state: &State, item: &TrashItem) -> Time {
+    end_of(state, item.deleted, limits(state).retention)
+}
+
+pub(crate) fn end_of(state: &State, deleted: Time, retention: Duration) -> Time {
     let jumps = state.tables.clock_history.get(&()).into_iter().flat_map(|history| &history.jumps);
-    let skipped: Duration = jumps.filter(|jump| jump.from >= item.deleted).map(|jump| jump.to.since(jump.from)).sum();
-    item.deleted + limits(state).retention + skipped
+    let skipped: Duration = jumps.filter(|jump| jump.from >= deleted).map(|jump| jump.to.since(jump.from)).sum();
+    deleted + retention + skipped
 }

@@ -29,9 +29,13 @@ pub(crate) fn extra_body_size(cluster: &Cluster, machine: &MachineKey, path: &st
     if path != FINISH_PATH {
         return 0;
     }
-    let view = cluster.view();
-    let has_begun = view.nodes_of_machine(machine).any(|node| pending_genesis(&view, node.id).is_ok());
-    if has_begun { (view.node_count().min(MAX_NODES) * BYTES_PER_SIGNATURE) as u32 } else { 0 }
+    let has_begun = |view: &&quorumscale_state::State| {
+        view.nodes_of_machine(machine).any(|node| pending_genesis(view, node.id).is_ok())
+    };
+    let root = cluster.view();
+    let tailnets = root.tailnets_of_machine(machine).filter_map(|id| root.of_tailnet(id));
+    let nodes = tailnets.filter(has_begun).map(|view| view.node_count()).max().unwrap_or(0);
+    (nodes.min(MAX_NODES) * BYTES_PER_SIGNATURE) as u32
 }
 
 /// Stores the first entry of the log as pending, and lists the nodes to sign.

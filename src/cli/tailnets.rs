@@ -1,0 +1,277 @@
+//! The `tailnets` commands.
+
+use super::client::segment;
+use super::cluster::encryption::EncryptionArgs;
+use super::context::Context;
+use super::error::Error;
+use super::table::{Cell, Table, sanitize};
+use clap::{Args, Subcommand};
+use quorumscale_api::tailnets::{TailnetExport, TailnetList, TailnetQuotas, TailnetSummary};
+use quorumscale_cluster::ClusterStatus;
+use quorumscale_cluster::tailnets::export_file;
+use quorumscale_util::sensitive::Sensitive;
+use serde_json::{Value, json};
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const PATH: &str = "/api/v1/tailnets";
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(120);
+
+#[derive(Debug, Args)]
+pub(super) struct Group {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Create a tailnet
+    Create {
+        #[arg(value_name = "NAME")]
+        name: String,
+        /// Domain of the nodes' MagicDNS names (default: NAME.internal)
+        #[arg(long, value_name = "string")]
+        domain: Option<String>,
+        #[command(flatten)]
+        quotas: QuotaArgs,
+    },
+    /// List tailnets and their usage
+    #[command(visible_alias = "ls")]
+    List,
+    /// Rename a tailnet, keeping its ID and its domain
+    Rename {
+        #[arg(value_name = "NAME")]
+        name: String,
+        #[arg(value_name = "NEW_NAME")]
+        new_name: String,
+    },
+    /// Show or change a tailnet's quotas
+    #[command(visible_alias = "quotas")]
+    Quota {
+        #[arg(value_name = "NAME")]
+        name: String,
+        #[command(flatten)]
+        quotas: QuotaArgs,
+    },
+    /// Disconnect a tailnet's nodes and lock out its admins, but keep its data
+    Suspend {
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+    /// Reactivate a suspended tailnet
+    Resume {
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+    /// Save one tailnet to an encrypted file
+    Export {
+        #[arg(value_name = "NAME")]
+        name: String,
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+        #[command(flatten)]
+        encryption: EncryptionArgs,
+    },
+    /// Move a tailnet to the trash
+    ///
+    /// Its nodes are disconnected immediately. To undo this, run "trash restore tailnet:NAME".
+    Delete {
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+    /// Restore an exported tailnet, or add it to another cluster
+    Import {
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+        /// Name to use instead of the exported one
+        #[arg(long, value_name = "string")]
+        name: Option<String>,
+        /// Replace the tailnet's current data, if it is on this cluster or in its trash
+        #[arg(long)]
+        replace: bool,
+        #[command(flatten)]
+        encryption: EncryptionArgs,
+    },
+}
+
+#[derive(Debug, Args)]
+struct QuotaArgs {
+    /// Maximum number of nodes
+    #[arg(long, value_name = "int")]
+    nodes: Option<u32>,
+    /// Maximum size of the stored data, in MiB
+    #[arg(long, value_name = "int")]
+    storage_mib: Option<u32>,
+    /// Writes per second, on each replica
+    #[arg(long, value_name = "int")]
+    writes_per_second: Option<u32>,
+    /// Seconds of policy checks per minute, on each replica
+    #[arg(long, value_name = "int")]
+    policy_seconds_per_minute: Option<u32>,
+    /// Relayed traffic in Mbit/s, on each replica
+    #[arg(long, value_name = "int")]
+    relay_mbit_per_second: Option<u32>,
+}
+
+impl From<QuotaArgs> for TailnetQuotas {
+    fn from(args: QuotaArgs) -> Self {
+        let QuotaArgs { nodes, storage_mib, writes_per_second, policy_seconds_per_minute, relay_mbit_per_second } =
+            args;
+        Self { nodes, storage_mib, writes_per_second, policy_seconds_per_minute, relay_mbit_per_second }
+    }
+}
+
+pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
+    match group.command {
+        Command::Create { name, domain, quotas } => {
+            let body = json!({"name": name, "domain": domain, "quotas": TailnetQuotas::from(quotas)});
+            let new: TailnetSummary = context.client()?.post("creating the tailnet", PATH, &body).await?;
+            let (TailnetSummary { name, id, domain, .. }, program) = (&new, context.invocation());
+            let text = format!(
+                "Created tailnet {name} (ID {id}), with the domain {domain}. Next, add a user or open its console:\n\n  \
+                 {program} --tailnet {name} users create USERNAME\n  {program} --tailnet {name} console"
+            );
+            context.show(text, &new)
+        }
+        Command::List => list(context).await,
+        Command::Rename { name, new_name } => {
+            let tailnet = update(context, &name, json!({"name": new_name})).await?;
+            context.show(
+                format!("Renamed the tailnet to {}. Its domain is still {}.", tailnet.name, tailnet.domain),
+                &tailnet,
+            )
+        }
+        Command::Quota { name, quotas } => {
+            let tailnet = update(context, &name, json!({"quotas": TailnetQuotas::from(quotas)})).await?;
+            context.show(quota_table(&tailnet).render(context.terminal.style()), &tailnet)
+        }
+        Command::Suspend { name } => {
+            confirm(context, "Suspend", &name).await?;
+            let tailnet = update(context, &name, json!({"isSuspended": true})).await?;
+            let undo = format!("{} tailnets resume {}", context.invocation(), tailnet.name);
+            context.show(format!("Suspended {}. To undo this, run \"{undo}\".", tailnet.name), &tailnet)
+        }
+        Command::Resume { name } => {
+            let tailnet = update(context, &name, json!({"isSuspended": false})).await?;
+            context.show(format!("{} is active.", tailnet.name), &tailnet)
+        }
+        Command::Delete { name } => {
+            let tailnet = confirm(context, "Delete", &name).await?;
+            let _: Value = context.client()?.delete("deleting the tailnet", &path(&tailnet.id)).await?;
+            let undo = format!("{} trash restore tailnet:{}", context.invocation(), tailnet.name);
+            context.show(format!("Moved {} to the trash. To undo this, run \"{undo}\".", tailnet.name), &tailnet)
+        }
+        Command::Export { name, file, encryption } => export(context, &name, &file, &encryption).await,
+        Command::Import { file, name, replace, encryption } => import(context, &file, name, replace, &encryption).await,
+    }
+}
+
+fn path(name: &str) -> String {
+    format!("{PATH}/{}", segment(name))
+}
+
+async fn update(context: &Context<'_>, name: &str, body: Value) -> Result<TailnetSummary, Error> {
+    context.client()?.patch("changing the tailnet", &path(name), &body).await
+}
+
+/// Shows how many nodes an action disconnects, and asks for confirmation.
+async fn confirm(context: &mut Context<'_>, verb: &str, name: &str) -> Result<TailnetSummary, Error> {
+    let tailnet = update(context, name, json!({})).await?;
+    let TailnetSummary { name, nodes, nodes_online, .. } = &tailnet;
+    context
+        .require_confirmation(&format!("{verb} {name}, and disconnect its nodes ({nodes}, {nodes_online} online)?"))?;
+    Ok(tailnet)
+}
+
+fn mebibytes(bytes: Option<u64>) -> String {
+    bytes.map(|bytes| format!("{:.1}", bytes as f64 / f64::from(1 << 20))).unwrap_or_default()
+}
+
+async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let TailnetList { tailnets } = context.client()?.get("listing tailnets", PATH).await?;
+    let mut table = Table::new(&["ID", "Name", "Domain", "Status", "Users", "Nodes", "Online", "Stored (MiB)"]);
+    for tailnet in &tailnets {
+        let quotas = tailnet.quotas.unwrap_or_default();
+        let usage = |used: String, quota: Option<u32>| quota.map_or(used.clone(), |quota| format!("{used} of {quota}"));
+        table.row(vec![
+            tailnet.id.as_str().into(),
+            tailnet.name.as_str().into(),
+            tailnet.domain.as_str().into(),
+            Cell::good(if tailnet.is_suspended { "suspended" } else { "active" }, !tailnet.is_suspended),
+            tailnet.users.to_string().into(),
+            usage(tailnet.nodes.to_string(), quotas.nodes).into(),
+            tailnet.nodes_online.to_string().into(),
+            usage(mebibytes(tailnet.stored_bytes), quotas.storage_mib).into(),
+        ]);
+    }
+    context.show(table.render(context.terminal.style()), &tailnets)
+}
+
+fn quota_table(tailnet: &TailnetSummary) -> Table {
+    let (quotas, mut table) = (tailnet.quotas.unwrap_or_default(), Table::new(&["Quota", "Limit", "Used"]));
+    for (name, limit, used) in [
+        ("nodes", quotas.nodes, tailnet.nodes.to_string()),
+        ("storage-mib", quotas.storage_mib, mebibytes(tailnet.stored_bytes)),
+        ("writes-per-second", quotas.writes_per_second, String::new()),
+        ("policy-seconds-per-minute", quotas.policy_seconds_per_minute, String::new()),
+        ("relay-mbit-per-second", quotas.relay_mbit_per_second, String::new()),
+    ] {
+        table.row(vec![name.into(), limit.unwrap_or_default().to_string().into(), used.into()]);
+    }
+    table
+}
+
+async fn export(context: &mut Context<'_>, name: &str, file: &Path, encryption: &EncryptionArgs) -> Result<(), Error> {
+    let client = context.client()?.with_min_timeout(TRANSFER_TIMEOUT);
+    client.must_be_private()?;
+    if file.exists() {
+        return Err(Error::message(format!("{} already exists: choose another file", file.display())));
+    }
+    let key = encryption.new_key(context)?;
+    let export: TailnetExport = client.get("exporting the tailnet", &format!("{}/export", path(name))).await?;
+    let content = Sensitive::new(json!(export).to_string());
+    let failed = |error| Error::message(format!("writing {}: {error}", file.display()));
+    let written = export_file::write(File::create_new(file).map_err(failed)?, content.as_bytes(), &key);
+    written.and_then(|file| file.sync_all()).inspect_err(|_| _ = std::fs::remove_file(file)).map_err(failed)?;
+    context.show(format!("Exported {} to {}", sanitize(name), file.display()), &json!({ "file": file }))
+}
+
+async fn import(
+    context: &mut Context<'_>,
+    file: &Path,
+    name: Option<String>,
+    replace: bool,
+    encryption: &EncryptionArgs,
+) -> Result<(), Error> {
+    let client = context.client()?.with_min_timeout(TRANSFER_TIMEOUT);
+    client.must_be_private()?;
+    let failed = |error: &dyn std::fmt::Display| Error::message(format!("reading {}: {error}", file.display()));
+    let opened = File::open(file).map_err(|error| failed(&error))?;
+    let content = export_file::read(opened, file, &encryption.key(context)?).map_err(|error| failed(&error))?;
+    let export: TailnetExport = serde_json::from_slice(&content).map_err(|error| failed(&error))?;
+    let state = export.content.open().map_err(|error| failed(&error))?;
+    if replace {
+        let (name, time) = (state.tailnet_name(), state.clock());
+        context.require_confirmation(&format!("Discard all changes to the tailnet {name} since {time}?"))?;
+    }
+    let body = json!({"export": export, "name": name, "replace": replace});
+    let tailnet: TailnetSummary = client.post("importing the tailnet", "/api/v1/import/tailnet", &body).await?;
+    let text = format!(
+        "Imported {} (users: {}, nodes: {}).\nClients that joined after the export must log in again. So must all \
+         clients if the export is from another cluster.",
+        tailnet.name, tailnet.users, tailnet.nodes
+    );
+    context.show(text, &tailnet)
+}
+
+/// Shows `cluster status` in a hosted tailnet, where it has no replicas.
+pub(super) fn show_status(context: &mut Context<'_>, status: &ClusterStatus) -> Result<(), Error> {
+    let state = match status.has_quorum {
+        true => "The cluster is serving this tailnet. Only cluster operators can see the replicas.",
+        false => "The cluster has no quorum. Existing connections continue, but logins and changes fail.",
+    };
+    let warnings = status.warnings.iter().map(|warning| format!("\nWarning: {}", sanitize(warning)));
+    context.show(warnings.fold(state.to_owned(), |text, warning| text + &warning), status)?;
+    if status.has_quorum { Ok(()) } else { Err(Error::Shown) }
+}

@@ -1,0 +1,290 @@
+//! Shares nodes with other tailnets by invitation, and lists all connections between tailnets.
+
+use crate::Options;
+use crate::auth::{Permission, Principal, now};
+use crate::keys::apikeys::revoked_everywhere;
+use crate::people::mail;
+use crate::rest::body::Body;
+use crate::rest::formats;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::request::{ReadState, WriteContext, id};
+use crate::types::Empty;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use quorumscale_cluster::tailnets::Offer;
+use quorumscale_policy::sharing::Reason;
+use quorumscale_state::sharing::{self, INVITATION_LIFETIME, Share, ShareEdit, Terms, login_name};
+use quorumscale_state::{Done, FeatureEdit, NodeId, State as View, TailnetId, UserId};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub(crate) fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/shares", "listShares", "Lists the shares with other tailnets", list),
+        Operation::post("/shares", "createShare", "Creates an invitation to use a node", create).errors(&[404, 409]),
+        Operation::post("/shares/accept", "acceptShare", "Accepts another tailnet's invitation", accept)
+            .errors(&[404, 409]),
+        Operation::delete("/shares/{id}", "endShare", "Ends a share, from either side", end).errors(&[404]),
+    ]
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ShareList {
+    /// The value for `externalID` in another tailnet's policy.
+    pub tailnet_id: String,
+    pub sent: Vec<SentShare>,
+    pub received: Vec<ReceivedShare>,
+    /// The nodes of other tailnets that are connected with this one, through invitations or the policies.
+    pub guests: Vec<GuestNode>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SentShare {
+    pub id: String,
+    pub node_id: String,
+    pub node: String,
+    pub is_multi_use: bool,
+    pub allows_exit_node: bool,
+    pub created_at: String,
+    /// When the invitation can no longer be accepted. Accepted shares don't expire.
+    pub expires_at: String,
+    pub is_open: bool,
+    /// The secret with which the other tailnet accepts. It is `null` unless the invitation is open and the caller may
+    /// share nodes.
+    pub code: Option<String>,
+    /// A link to the console that contains the code.
+    pub url: Option<String>,
+    /// The login names of the users who have accepted.
+    pub recipients: Vec<String>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct ReceivedShare {
+    pub id: String,
+    /// The node's full name.
+    pub node: String,
+    /// The user whose nodes can reach it.
+    pub user: String,
+}
+
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct GuestNode {
+    /// The full name in its own tailnet.
+    pub name: String,
+    /// Its addresses in this tailnet.
+    pub addresses: Vec<String>,
+    pub is_online: bool,
+    /// The nodes of this tailnet that it can connect to.
+    pub reaches: Vec<String>,
+    /// The nodes of this tailnet that can connect to it.
+    pub reached_by: Vec<String>,
+    /// Whether `externalTailnets` allows any of those connections.
+    pub by_policy: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct NewShare {
+    #[schemars(with = "formats::Id")]
+    node_id: String,
+    /// Whether several users can accept the invitation.
+    #[serde(default)]
+    is_multi_use: bool,
+    #[serde(default)]
+    allows_exit_node: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct AcceptShare {
+    /// The invitation's code or link.
+    code: String,
+    /// The user whose nodes get access.
+    #[schemars(with = "formats::Id")]
+    user_id: String,
+}
+
+/// Returns the code and the link of an invitation, if the caller may pass them on.
+pub(crate) fn secrets(
+    options: &Options,
+    principal: &Principal,
+    view: &View,
+    share: &Share,
+) -> Option<(String, String)> {
+    let is_shown = principal.has(Permission::ManageShares) && share.is_open(now(&options.cluster, view));
+    let code = options.cluster.share_code(share.id).filter(|_| is_shown)?.to_string();
+    // The recipient's session decides the tailnet.
+    let url = format!("{}/console/#/shares/accept/{code}", options.server_url.get().trim_end_matches('/'));
+    Some((code, url))
+}
+
+fn node_name(view: &View, id: NodeId) -> String {
+    view.node(id).map(|node| node.given_name.clone()).unwrap_or_default()
+}
+
+impl SentShare {
+    fn of(options: &Options, principal: &Principal, view: &View, share: &Share) -> Self {
+        let (code, url) = secrets(options, principal, view, share).unzip();
+        Self {
+            id: share.id.to_string(),
+            node_id: share.terms.node.to_string(),
+            node: node_name(view, share.terms.node),
+            is_multi_use: share.terms.is_multi_use,
+            allows_exit_node: share.terms.allows_exit_node,
+            created_at: share.created.to_string(),
+            expires_at: (share.created + INVITATION_LIFETIME).to_string(),
+            is_open: share.is_open(now(&options.cluster, view)),
+            code,
+            url,
+            recipients: share.recipients.iter().map(|(_, name)| name.clone()).collect(),
+        }
+    }
+}
+
+impl ReceivedShare {
+    fn of(view: &View, received: &sharing::ReceivedShare) -> Self {
+        let user = view.user(received.user).map_or("", |user| login_name(user)).into();
+        Self { id: received.share.to_string(), node: received.name.clone(), user }
+    }
+}
+
+pub(crate) fn not_found(id: &str) -> ApiError {
+    ApiError::not_found(format!("share {id:?} not found: see \"quorumscale shares list\""))
+}
+
+async fn write(options: &Options, ctx: WriteContext, action: &str, edit: ShareEdit) -> Result<Done, ApiError> {
+    options.cluster.edit(ctx.0, FeatureEdit::Share(edit)).await.map_err(|error| ApiError::write(action, error))
+}
+
+fn check_unlocked(view: &View) -> Result<(), ApiError> {
+    match view.lock_log() {
+        None => Ok(()),
+        Some(_) => Err(ApiError::conflict(
+            "nodes cannot be shared under tailnet lock, because clients drop the unsigned nodes of other tailnets: \
+             disable the lock first",
+        )),
+    }
+}
+
+/// Creates invitations, and returns them with the state that has them.
+pub(crate) async fn invite(
+    options: &Options,
+    ctx: WriteContext,
+    all: Vec<Terms>,
+) -> Result<(Arc<View>, Vec<Share>), ApiError> {
+    const ACTION: &str = "sharing the node";
+    let view = options.cluster.linearizable().await?;
+    check_unlocked(&view)?;
+    for terms in all.iter().filter(|terms| terms.allows_exit_node) {
+        let routes = view.node(terms.node).map(|node| view.effective_routes(node));
+        if routes.is_some_and(|routes| routes.iter().all(|route| route.prefix_len() > 0)) {
+            let name = node_name(&view, terms.node);
+            return Err(ApiError::conflict(format!("{name} is not an approved exit node: approve it first")));
+        }
+    }
+    let done = write(options, ctx, ACTION, ShareEdit::Invite(all)).await?;
+    let (Done::Changes(ids), view) = (&done, options.cluster.view()) else { return Err(unexpected(ACTION, &done)) };
+    let find = |id: &String| id.parse().ok().and_then(|id| view.share(id)).cloned().ok_or_else(|| not_found(id));
+    let shares = ids.iter().map(find).collect::<Result<_, _>>()?;
+    Ok((view, shares))
+}
+
+/// Sends an invitation's link to the address that it was created for.
+pub(crate) async fn email(options: &Options, view: &View, share: &Share, url: &str) -> Result<(), ApiError> {
+    let mailer = mail::mailer(options).filter(|_| !share.terms.email.is_empty());
+    let mailer = mailer.ok_or_else(no_mailer)?;
+    let text = format!(
+        "You have been invited to use the machine {}. An admin of your tailnet can accept the invitation here:\n\n{url}\n",
+        node_name(view, share.terms.node)
+    );
+    let sent = mailer.send(&share.terms.email, "A machine was shared with you", &text).await;
+    sent.map_err(|error| ApiError::new(StatusCode::BAD_GATEWAY, error.to_string()))
+}
+
+pub(crate) fn no_mailer() -> ApiError {
+    ApiError::conflict("email needs smtp.host and an address: send the link yourself")
+}
+
+/// Accepts an invitation for a user.
+pub(crate) async fn redeem(options: &Options, ctx: WriteContext, code: &str, user: UserId) -> Result<Offer, ApiError> {
+    const ACTION: &str = "accepting the invitation";
+    let offer = options.cluster.open_share(code).await?;
+    let offer = offer.ok_or_else(|| ApiError::refused(ACTION, &sharing::invalid_invitation()))?;
+    check_unlocked(&options.cluster.view())?;
+    let received = sharing::ReceivedShare { share: offer.share, user, node: offer.node, name: offer.full_name.clone() };
+    write(options, ctx, ACTION, ShareEdit::Accept(received)).await?;
+    Ok(offer)
+}
+
+/// Revokes one of this tailnet's invitations, or leaves another tailnet's share.
+pub(crate) async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<Json<Empty>, ApiError> {
+    let id = text.parse().map_err(|_| not_found(text))?;
+    let is_own = TailnetId::owning(id) == options.cluster.tailnet();
+    let edit = if is_own { ShareEdit::Revoke { id } } else { ShareEdit::Leave { id } };
+    write(options, ctx, "ending the share", edit).await?;
+    revoked_everywhere(options).await;
+    Ok(Json(Empty {}))
+}
+
+async fn list(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ReadState(view): ReadState,
+) -> Json<ShareList> {
+    let mut guests = BTreeMap::<_, GuestNode>::new();
+    for (viewer, guest) in options.policies.guests().iter() {
+        let entry = guests.entry(guest.id()).or_insert_with(|| GuestNode {
+            name: guest.peer.name.clone(),
+            addresses: guest.addresses.iter().map(|address| address.to_string()).collect(),
+            is_online: guest.peer.is_online,
+            ..GuestNode::default()
+        });
+        entry.reaches.extend(guest.inbound.first().map(|_| node_name(&view, viewer)));
+        entry.reached_by.extend(guest.outbound.first().map(|_| node_name(&view, viewer)));
+        entry.by_policy |= guest.inbound.iter().chain(&guest.outbound).any(|permit| permit.reason == Reason::Rule);
+    }
+    guests.values_mut().flat_map(|guest| [&mut guest.reaches, &mut guest.reached_by]).for_each(|names| names.sort());
+    Json(ShareList {
+        tailnet_id: view.tailnet_id().to_string(),
+        sent: view.shares().map(|share| SentShare::of(&options, &principal, &view, share)).collect(),
+        received: view.received_shares().map(|received| ReceivedShare::of(&view, received)).collect(),
+        guests: guests.into_values().collect(),
+    })
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Body(NewShare { node_id, is_multi_use, allows_exit_node }): Body<NewShare>,
+) -> Result<Json<SentShare>, ApiError> {
+    let (node, sharer) = (id("invalid node id", &node_id)?, principal.user(&options.cluster.view()));
+    let terms = Terms { node, is_multi_use, allows_exit_node, email: String::new(), sharer };
+    let (view, shares) = invite(&options, ctx, vec![terms]).await?;
+    Ok(Json(SentShare::of(&options, &principal, &view, shares.first().ok_or_else(|| not_found(""))?)))
+}
+
+async fn accept(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(body): Body<AcceptShare>,
+) -> Result<Json<ReceivedShare>, ApiError> {
+    let user = id("invalid user id", &body.user_id)?;
+    let Offer { share, node, full_name: name, .. } = redeem(&options, ctx, &body.code, user).await?;
+    Ok(Json(ReceivedShare::of(&options.cluster.view(), &sharing::ReceivedShare { share, user, node, name })))
+}
+
+async fn end(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(id): Path<String>,
+) -> Result<Json<Empty>, ApiError> {
+    finish(&options, ctx, &id).await
+}

@@ -1,0 +1,343 @@
+//! The operations with which cluster operators manage hosted tailnets.
+
+use crate::Options;
+use crate::audit::admin_action;
+use crate::audit::admin_actions::AdminActions;
+use crate::auth::{CLIENT_PREFIX, Permission, Principal, REVOKED_EVERYWHERE};
+use crate::import::MAX_IMPORT;
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
+use crate::rest::task;
+use crate::types::Empty;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use quorumscale_cluster::tailnets::{Tailnets, is_operator};
+use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit};
+use quorumscale_state::{Done, FeatureEdit, SecretHash, State as View, TailnetId};
+use quorumscale_util::sensitive::Sensitive;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const MAX_QUOTA: u32 = 1_000_000;
+
+pub(crate) fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/tailnets", "listTailnets", "Lists the tailnets, with their quotas and usage", list),
+        Operation::post("/tailnets", "createTailnet", "Creates a tailnet", create).errors(&[409]),
+        Operation::patch("/tailnets/{name}", "updateTailnet", "Renames or suspends a tailnet, or sets quotas", update)
+            .errors(&[404, 409]),
+        Operation::delete("/tailnets/{name}", "deleteTailnet", "Moves a tailnet to the trash", delete)
+            .errors(&[404, 409]),
+        Operation::get("/tailnets/{name}/export", "exportTailnet", "Exports a tailnet", export)
+            .description("The export is not encrypted, and contains the key for the tailnet's secrets.")
+            .needs(Permission::TakeBackups)
+            .errors(&[404, 409])
+            .expensive(),
+        Operation::post("/import/tailnet", "importTailnet", "Imports an exported tailnet", import)
+            .errors(&[409])
+            .expensive(),
+    ]
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct TailnetList {
+    pub tailnets: Vec<TailnetSummary>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TailnetSummary {
+    pub id: String,
+    pub name: String,
+    /// The base domain of MagicDNS names.
+    pub domain: String,
+    pub is_suspended: bool,
+    pub users: usize,
+    pub nodes: usize,
+    pub nodes_online: usize,
+    /// This field and the following ones are `null` for the default tailnet.
+    pub created_at: Option<String>,
+    pub stored_bytes: Option<u64>,
+    pub quotas: Option<TailnetQuotas>,
+}
+
+/// The limits of a tailnet. Each replica applies the rates to its own work. A request may omit any of them.
+#[derive(Clone, Copy, Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct TailnetQuotas {
+    #[schemars(range(min = 1, max = MAX_QUOTA))]
+    pub nodes: Option<u32>,
+    #[schemars(range(min = 1, max = MAX_QUOTA))]
+    pub storage_mib: Option<u32>,
+    #[schemars(range(min = 1, max = MAX_QUOTA))]
+    pub writes_per_second: Option<u32>,
+    #[schemars(range(min = 1, max = MAX_QUOTA))]
+    pub policy_seconds_per_minute: Option<u32>,
+    #[schemars(range(min = 1, max = MAX_QUOTA))]
+    pub relay_mbit_per_second: Option<u32>,
+}
+
+/// The tailnet of a request.
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct CurrentTailnet {
+    pub id: String,
+    pub name: String,
+    pub is_suspended: bool,
+    /// Whether the caller is a cluster operator.
+    pub is_operator: bool,
+    /// `null` for the default tailnet.
+    pub quotas: Option<TailnetQuotas>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct TailnetExport {
+    /// The records, in an internal format that later releases also read.
+    #[schemars(with = "String")]
+    pub content: PackedTailnet,
+    /// The key for the tailnet's secrets, in hexadecimal.
+    pub key: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct CreateTailnet {
+    /// Up to 50 lowercase letters, digits and hyphens, starting with a letter.
+    name: String,
+    /// The base domain of MagicDNS names. The default is `NAME.internal`.
+    domain: Option<String>,
+    #[serde(default)]
+    quotas: TailnetQuotas,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+struct UpdateTailnet {
+    name: Option<String>,
+    is_suspended: Option<bool>,
+    quotas: Option<TailnetQuotas>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct ImportTailnet {
+    export: TailnetExport,
+    /// Replaces the name in the export.
+    name: Option<String>,
+    /// Whether the export may replace the data of the same tailnet on this cluster.
+    #[serde(default)]
+    replace: bool,
+}
+
+impl From<Quotas> for TailnetQuotas {
+    fn from(quotas: Quotas) -> Self {
+        Self {
+            nodes: Some(quotas.nodes),
+            storage_mib: Some(quotas.storage_mib),
+            writes_per_second: Some(quotas.writes_per_second),
+            policy_seconds_per_minute: Some(quotas.policy_seconds_per_minute),
+            relay_mbit_per_second: Some(quotas.relay_mbit_per_second),
+        }
+    }
+}
+
+impl TailnetQuotas {
+    fn over(self, old: Quotas) -> Result<Quotas, ApiError> {
+        let choose = |new: Option<u32>, old| match new.unwrap_or(old) {
+            value @ 1..=MAX_QUOTA => Ok(value),
+            value => Err(ApiError::bad_request(format!("invalid quota {value}: use a number from 1 to {MAX_QUOTA}"))),
+        };
+        Ok(Quotas {
+            nodes: choose(self.nodes, old.nodes)?,
+            storage_mib: choose(self.storage_mib, old.storage_mib)?,
+            writes_per_second: choose(self.writes_per_second, old.writes_per_second)?,
+            policy_seconds_per_minute: choose(self.policy_seconds_per_minute, old.policy_seconds_per_minute)?,
+            relay_mbit_per_second: choose(self.relay_mbit_per_second, old.relay_mbit_per_second)?,
+        })
+    }
+}
+
+impl TailnetSummary {
+    fn of(root: &View, state: &View) -> Self {
+        let tailnet = state.tailnet();
+        Self {
+            id: state.tailnet_id().to_string(),
+            name: state.tailnet_name().into(),
+            domain: state.base_domain().into(),
+            is_suspended: !state.is_active(),
+            users: state.users().count(),
+            nodes: state.node_count(),
+            nodes_online: state.online_count(),
+            created_at: tailnet.map(|tailnet| tailnet.created.to_string()),
+            stored_bytes: tailnet.map(|tailnet| root.stored_bytes(tailnet.id)),
+            quotas: tailnet.map(|tailnet| tailnet.quotas.into()),
+        }
+    }
+}
+
+impl CurrentTailnet {
+    /// Returns `None` if the cluster has only one tailnet.
+    pub(crate) fn of(view: &View, principal: &Principal) -> Option<Self> {
+        (view.tailnet().is_some() || view.has_hosted()).then(|| Self {
+            id: view.tailnet_id().to_string(),
+            name: view.tailnet_name().into(),
+            is_suspended: !view.is_active(),
+            is_operator: if view.has_hosted() { principal.has(Permission::Administer) } else { is_operator() },
+            quotas: view.tailnet().map(|tailnet| tailnet.quotas.into()),
+        })
+    }
+}
+
+pub(crate) fn not_found(name: &str) -> ApiError {
+    let name: String = name.chars().take(80).collect();
+    ApiError::not_found(format!("tailnet {name:?} not found: a cluster operator can run \"quorumscale tailnets list\""))
+}
+
+/// Returns the tailnets outside the trash: the default one, and then the others by name.
+pub(crate) fn all(root: &View) -> Vec<&View> {
+    let mut all: Vec<_> = root.all_tailnets().filter(|state| state.purge_time().is_none()).collect();
+    all[1..].sort_by_key(|state| state.tailnet_name());
+    all
+}
+
+fn find<'v>(root: &'v View, name: &str) -> Result<&'v View, ApiError> {
+    root.find_tailnet(name).and_then(|id| root.of_tailnet(id)).ok_or_else(|| not_found(name))
+}
+
+fn summary(options: &Options, id: TailnetId) -> Result<Json<TailnetSummary>, ApiError> {
+    let root = options.cluster.view();
+    Ok(Json(TailnetSummary::of(&root, find(&root, &id.to_string())?)))
+}
+
+fn seal(options: &Options, key: &[u8; 32]) -> Result<String, ApiError> {
+    let sealed = Tailnets::of(&options.cluster).and_then(|tailnets| tailnets.seal_key(key));
+    sealed.ok_or_else(|| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "this replica is still starting: try again"))
+}
+
+/// Writes an edit, and returns the IDs of the tailnet and of its new OAuth client.
+async fn write(
+    options: &Options,
+    ctx: WriteContext,
+    action: &str,
+    edit: TailnetEdit,
+) -> Result<(TailnetId, Option<String>), ApiError> {
+    let written = options.cluster.edit(ctx.0, FeatureEdit::Tailnet(edit)).await;
+    let done = written.map_err(|error| ApiError::write(action, error))?;
+    let Done::Changes(ids) = &done else { return Err(unexpected(action, &done)) };
+    let id = ids.first().and_then(|id| id.parse().ok()).ok_or_else(|| unexpected(action, &done))?;
+    // Replicas route requests by their own state, and a suspension is a revocation.
+    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
+    Ok((TailnetId(id), ids.get(1).cloned()))
+}
+
+/// A tailnet to create.
+pub(crate) struct Draft {
+    pub name: String,
+    pub display_name: String,
+    pub domain: Option<String>,
+    pub quotas: Quotas,
+    pub has_client: bool,
+}
+
+/// Creates a tailnet, and returns its ID with the ID and the secret of its OAuth client.
+pub(crate) async fn add(
+    options: &Options,
+    ctx: WriteContext,
+    Draft { name, display_name, domain, quotas, has_client }: Draft,
+) -> Result<(TailnetId, Option<(String, String)>), ApiError> {
+    // A retry gets the first request's client ID, from which it derives the same secret.
+    let request = ctx.0.idempotency_key.clone().unwrap_or_else(|| hex::encode(rand::random::<[u8; 32]>()));
+    let secret = |id: &str| hex::encode(options.cluster.derive("new tailnet", format!("{id} {request}").as_bytes()));
+    let client = has_client.then(|| hex::encode(rand::random::<[u8; 6]>()));
+    let new = NewTailnet {
+        domain: domain.unwrap_or_else(|| format!("{name}.internal")),
+        name,
+        display_name,
+        quotas,
+        seed: rand::random(),
+        sealed_key: seal(options, &Sensitive::new(rand::random()))?,
+        client: client.map(|id| (id.clone(), SecretHash::of(&secret(&id)))),
+    };
+    let (id, client) = write(options, ctx, "creating the tailnet", TailnetEdit::Create(Box::new(new))).await?;
+    Ok((id, client.map(|id| (id.clone(), format!("{CLIENT_PREFIX}{id}-{}", secret(&id))))))
+}
+
+async fn list(ReadState(root): ReadState) -> Json<TailnetList> {
+    Json(TailnetList { tailnets: all(&root).into_iter().map(|state| TailnetSummary::of(&root, state)).collect() })
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(CreateTailnet { name, domain, quotas }): Body<CreateTailnet>,
+) -> Result<Json<TailnetSummary>, ApiError> {
+    let quotas = quotas.over(Quotas::default())?;
+    let (id, _) =
+        add(&options, ctx, Draft { display_name: name.clone(), name, domain, quotas, has_client: false }).await?;
+    summary(&options, id)
+}
+
+async fn update(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(target): Path<String>,
+    Body(UpdateTailnet { name, is_suspended, quotas }): Body<UpdateTailnet>,
+) -> Result<Json<TailnetSummary>, ApiError> {
+    let root = options.cluster.linearizable().await?;
+    let state = find(&root, &target)?;
+    let old = state.tailnet().map(|tailnet| tailnet.quotas).unwrap_or_default();
+    let (id, quotas) = (state.tailnet_id(), quotas.map(|quotas| quotas.over(old)).transpose()?);
+    if id.is_default() || name.is_some() || is_suspended.is_some() || quotas.is_some_and(|quotas| quotas != old) {
+        write(&options, ctx, "changing the tailnet", TailnetEdit::Update { id, name, is_suspended, quotas }).await?;
+    }
+    summary(&options, id)
+}
+
+async fn delete(
+    State(options): State<Arc<Options>>,
+    RequestAuthor(by): RequestAuthor,
+    ctx: WriteContext,
+    Path(name): Path<String>,
+) -> Result<Json<Empty>, ApiError> {
+    let id = find(&*options.cluster.linearizable().await?, &name)?.tailnet_id();
+    write(&options, ctx, "deleting the tailnet", TailnetEdit::Delete { id, by }).await.map(|_| Json(Empty {}))
+}
+
+async fn export(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(name): Path<String>,
+) -> Result<Json<TailnetExport>, ApiError> {
+    let root = options.cluster.linearizable().await?;
+    let id = find(&root, &name)?.tailnet_id();
+    let state = root.hosted(id).cloned().ok_or_else(|| {
+        ApiError::conflict("the default tailnet cannot be exported alone: use \"quorumscale cluster snapshot save\"")
+    })?;
+    let failed = || ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "exporting the tailnet failed; see the log");
+    let key = Tailnets::of(&options.cluster).and_then(|tailnets| tailnets.key_of(&state)).ok_or_else(failed)?;
+    let subject = format!("tailnet {id} ({})", state.tailnet_name());
+    AdminActions::record_or_fail(&options, &ctx, admin_action("tailnet.export", subject, "")).await?;
+    let content = task::spawn_blocking(move || PackedTailnet::of(&state)).await.map_err(|_| failed())?;
+    Ok(Json(TailnetExport { content, key: hex::encode(*key) }))
+}
+
+async fn import(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(ImportTailnet { export, name, replace }): Body<ImportTailnet, MAX_IMPORT>,
+) -> Result<Json<TailnetSummary>, ApiError> {
+    const ACTION: &str = "importing the tailnet";
+    let mut key = Sensitive::new([0; 32]);
+    hex::decode_to_slice(&export.key, &mut *key)
+        .map_err(|_| ApiError::conflict("the export's key is not 64 hexadecimal digits: export the tailnet again"))?;
+    // Invalid content is rejected here, so that it doesn't take up space in the log.
+    let checked = task::spawn_blocking(move || export.content.open().map(|_| export.content)).await;
+    let content = checked.map_err(|error| error.to_string()).flatten();
+    let content = content.map_err(|reason| ApiError::conflict(ACTION).because(reason))?;
+    let edit = TailnetEdit::Import { content, sealed_key: seal(&options, &key)?, name, replace };
+    summary(&options, write(&options, ctx, ACTION, edit).await?.0)
+}

@@ -1,0 +1,152 @@
+//! Passes each request to the endpoints of its tailnet.
+//!
+//! A machine uses one key in all its tailnets, so the connection doesn't identify one. The request's node key, auth key
+//! or login does. The endpoints then verify it as usual, so a wrong choice grants nothing.
+
+use super::ClientMachine;
+use super::auth_key::AuthKey;
+use super::register::auth_id;
+use super::register_error::refusal;
+use axum::Router;
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use http::{Request, StatusCode};
+use quorumscale_cluster::Cluster;
+use quorumscale_cluster::tailnets::Opener;
+use quorumscale_state::tailnets::Claim;
+use quorumscale_state::{State, TailnetId};
+use quorumscale_tailcfg::{AuthKeyText, NodeKey};
+use serde::Deserialize;
+use std::sync::Arc;
+use tower::ServiceExt;
+
+const REGISTER: &str = "/machine/register";
+
+pub(crate) struct Dispatcher {
+    pub cluster: Cluster,
+    pub default: Router,
+    pub hosted: Option<Opener<Router>>,
+}
+
+/// The fields that identify a request's tailnet.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Hints {
+    node_key: Option<NodeKey>,
+    old_node_key: Option<NodeKey>,
+    auth: Option<Auth>,
+    followup: Option<String>,
+    /// The client's system policy: a name, or `required:NAME`.
+    tailnet: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Auth {
+    #[serde(rename = "AuthKey", default)]
+    key: String,
+}
+
+impl Dispatcher {
+    pub fn handle(self: &Arc<Self>, peer: ClientMachine, request: Request<Bytes>) -> BoxFuture<'static, Response> {
+        if self.hosted.is_some() && self.cluster.view().has_hosted() {
+            return self.clone().route(peer, request).boxed();
+        }
+        self.default.clone().oneshot(request.map(Body::from)).map(|Ok(response)| response).boxed()
+    }
+
+    async fn route(self: Arc<Self>, peer: ClientMachine, request: Request<Bytes>) -> Response {
+        let path = request.uri().path();
+        let own: Vec<_> = self.cluster.view().tailnets_of_machine(&peer.machine_key).collect();
+        if path.starts_with("/machine/ping/") || path.starts_with("/machine/c2n/") {
+            return self.first_found(&own, request).await;
+        }
+        let in_path = path.strip_prefix("/machine/ssh/").and_then(|rest| rest.rsplit('/').next()?.parse().ok());
+        if let Some(node) = in_path {
+            return self.call(TailnetId::owning(node), request).await;
+        }
+        let hints: Hints = serde_json::from_slice(request.body()).unwrap_or_default();
+        let known = hints.tailnet(&self.cluster.view());
+        if let Some(problem) = hints.violation(&self.cluster.view(), known) {
+            return refusal(&problem);
+        }
+        let first = match known {
+            Some(id) if hints.followup.as_deref().is_none_or(str::is_empty) => return self.call(id, request).await,
+            Some(id) => id,
+            None if path == REGISTER => hints.suggestion(&self.cluster.view()),
+            None => own.first().copied().unwrap_or(TailnetId::DEFAULT),
+        };
+        // The endpoint consults the leader about an unknown key, and a pending login can move while it waits.
+        let response = self.call(first, request.clone()).await;
+        let view = self.cluster.view();
+        match hints.tailnet(&view).filter(|id| *id != first) {
+            None => response,
+            Some(id) => match hints.violation(&view, Some(id)) {
+                Some(problem) => refusal(&problem),
+                None => self.call(id, request).await,
+            },
+        }
+    }
+
+    /// Delivers a client's response to the tailnet that is waiting for it.
+    async fn first_found(&self, tailnets: &[TailnetId], request: Request<Bytes>) -> Response {
+        for id in tailnets {
+            let response = self.call(*id, request.clone()).await;
+            if response.status() != StatusCode::NOT_FOUND {
+                return response;
+            }
+        }
+        StatusCode::NOT_FOUND.into_response()
+    }
+
+    async fn call(&self, id: TailnetId, request: Request<Bytes>) -> Response {
+        let hosted = match self.hosted.as_ref().filter(|_| !id.is_default()) {
+            Some(open) => open(id).await,
+            None => None,
+        };
+        let Ok(response) = hosted.unwrap_or_else(|| self.default.clone()).oneshot(request.map(Body::from)).await;
+        response
+    }
+}
+
+impl Hints {
+    /// Returns the tailnet that has the node, the auth key or the login.
+    fn tailnet(&self, view: &State) -> Option<TailnetId> {
+        let of_key = || {
+            let key = AuthKey::parse(&AuthKeyText::new(self.auth.as_ref()?.key.clone())).ok()?;
+            let claimant = |key: &AuthKey| view.claimant(&Claim::AuthKey(key.prefix.clone()));
+            claimant(&key).or_else(|| claimant(&key.as_migrated()?))
+        };
+        let of_login = || view.claimant(&Claim::Request(auth_id(self.followup.as_deref()?)?));
+        self.node_key.and_then(|key| view.claimant(&Claim::NodeKey(key))).or_else(of_key).or_else(of_login)
+    }
+
+    /// Returns the tailnet in which a new login starts.
+    fn suggestion(&self, view: &State) -> TailnetId {
+        let named = || view.find_tailnet(self.required().or(self.tailnet.as_deref())?);
+        let previous = || view.claimant(&Claim::NodeKey(self.old_node_key?));
+        // A node of a deleted tailnet has to be able to join another.
+        let exists = |id: &TailnetId| view.of_tailnet(*id).is_some_and(|state| state.purge_time().is_none());
+        named().or_else(|| previous().filter(exists)).unwrap_or(TailnetId::DEFAULT)
+    }
+
+    fn required(&self) -> Option<&str> {
+        self.tailnet.as_deref()?.strip_prefix("required:")
+    }
+
+    /// Returns the refusal if the client's system policy doesn't allow its tailnet. Clients don't check this.
+    fn violation(&self, view: &State, tailnet: Option<TailnetId>) -> Option<String> {
+        let name = self.required()?;
+        let is_registered = self.node_key.is_some_and(|key| view.locate_node(&key).is_some());
+        let problem = match view.find_tailnet(name) {
+            // Such a value had no effect while the cluster had only one tailnet.
+            None if is_registered => return None,
+            None => "this server doesn't have it",
+            Some(required) if tailnet.is_none_or(|id| id == required) => return None,
+            Some(_) => "this login or key is for another one",
+        };
+        Some(format!("this machine's system policy requires the tailnet {name:.64}, but {problem}: ask an admin"))
+    }
+}

@@ -1,0 +1,379 @@
+//! Nodes that are shared with another tailnet.
+//!
+//! An invitation is a [`Share`] in the node's tailnet. Accepting it adds a [`ReceivedShare`] to the recipient's. Each
+//! side only writes its own records, and a [`ShareEvent`] updates the other side in the same command.
+//!
+//! Both tailnets may use the same addresses, so a foreign node gets [`GuestAddresses`] in each tailnet that sees it.
+//! `policy::sharing` decides which nodes those are, from the invitations and both policies.
+
+use crate::apply::{Edited, Transaction, audit};
+use crate::table::{self, Guests, ReceivedShares, Shares};
+use crate::tailnets::{self, TailnetId};
+use crate::*;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::time::Duration;
+
+/// How long an invitation can be accepted, as at Tailscale.
+pub const INVITATION_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// The maximum number of invitations in a tailnet, and of shares that it has received.
+pub const MAX_SHARES: usize = 1000;
+/// The maximum number of users who can accept one invitation.
+pub const MAX_RECIPIENTS: usize = 100;
+
+/// An invitation to use a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Share {
+    /// In the range of the tailnet's IDs.
+    pub id: u64,
+    pub created: Time,
+    pub terms: Terms,
+    /// The login name of each user who has accepted.
+    pub recipients: Vec<(UserId, String)>,
+    /// Stays set when the recipients leave, so that a single-use link cannot be used again.
+    pub was_accepted: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Terms {
+    pub node: NodeId,
+    pub is_multi_use: bool,
+    pub allows_exit_node: bool,
+    pub email: String,
+    pub sharer: Option<UserId>,
+}
+
+/// An invitation that a user of this tailnet has accepted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReceivedShare {
+    pub share: u64,
+    pub user: UserId,
+    pub node: NodeId,
+    /// The node's full name when the invitation was accepted.
+    pub name: String,
+}
+
+/// The addresses that stand for another tailnet's node in this one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct GuestAddresses {
+    pub ipv4: Option<Ipv4Addr>,
+    pub ipv6: Option<Ipv6Addr>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ShareEdit {
+    /// Returns the new IDs in [`Done::Changes`].
+    Invite(Vec<Terms>),
+    /// Deletes an invitation, which ends the access of everyone who has accepted it.
+    Revoke { id: u64 },
+    /// The proposer has verified the invitation's code.
+    Accept(ReceivedShare),
+    /// Ends the use of a share by all users of this tailnet.
+    Leave { id: u64 },
+    /// Assigns addresses to foreign nodes, and releases those of others.
+    SetGuests { added: Vec<NodeId>, removed: Vec<NodeId> },
+}
+
+/// A change that the other tailnet has to follow.
+pub(crate) struct ShareEvent {
+    share: u64,
+    user: UserId,
+    kind: EventKind,
+}
+
+enum EventKind {
+    /// Has the recipient's login name.
+    Accepted(String),
+    Left,
+    Revoked,
+}
+
+impl Share {
+    /// Returns true if the link can still be accepted.
+    pub fn is_open(&self, now: Time) -> bool {
+        now < self.created + INVITATION_LIFETIME && (self.terms.is_multi_use || !self.was_accepted)
+    }
+}
+
+impl GuestAddresses {
+    pub fn iter(&self) -> impl Iterator<Item = IpAddr> + use<> {
+        self.ipv4.map(IpAddr::V4).into_iter().chain(self.ipv6.map(IpAddr::V6))
+    }
+}
+
+impl ShareEdit {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        match self {
+            Self::Invite(all) => {
+                let ids = all.iter().map(|terms| invite(txn, terms)).collect::<Result<Vec<_>, _>>()?;
+                let subject = all.first().map(|terms| node_label(txn, terms.node)).unwrap_or_default();
+                let detail = format!("invitation {}", ids.join(", "));
+                Ok(Edited::audited(Done::Changes(ids), "share.create", subject, detail))
+            }
+            Self::Revoke { id } => {
+                let node = txn.share(*id).ok_or_else(|| not_found(*id))?.terms.node;
+                revoke(txn, *id);
+                Ok(Edited::audited(Done::Nothing, "share.revoke", node_label(txn, node), format!("invitation {id}")))
+            }
+            Self::Accept(received) => {
+                let user = txn.user(received.user).ok_or(Refused::UserNotFound)?;
+                let (name, key) = (login_name(user).to_owned(), (received.share, received.user.0));
+                if TailnetId::owning(received.share) == txn.tailnet_id() {
+                    return Err(Refused::Conflict(format!(
+                        "{} is already in this tailnet: give the link to someone in another tailnet",
+                        received.name
+                    )));
+                }
+                if txn.tables.received_shares.contains_key(&key) {
+                    return Ok(Edited::UNAUDITED);
+                }
+                check_room(txn.tables.received_shares.len())?;
+                txn.put::<ReceivedShares>(key, received.clone());
+                let kind = EventKind::Accepted(name.clone());
+                txn.share_events.push(ShareEvent { share: received.share, user: received.user, kind });
+                Ok(Edited::audited(Done::Nothing, "share.accept", received.name.clone(), format!("for {name}")))
+            }
+            Self::Leave { id } => {
+                let name = leave(txn, |received| received.share == *id).ok_or_else(|| not_found(*id))?;
+                Ok(Edited::audited(Done::Nothing, "share.leave", name, format!("invitation {id}")))
+            }
+            Self::SetGuests { added, removed } => {
+                removed.iter().for_each(|node| txn.delete::<Guests>(node));
+                added.iter().for_each(|node| assign_addresses(txn, *node));
+                Ok(Edited::UNAUDITED)
+            }
+        }
+    }
+}
+
+/// Returns the name by which another tailnet knows a user.
+pub fn login_name(user: &User) -> &str {
+    if user.email.is_empty() { &user.name } else { &user.email }
+}
+
+fn node_label(state: &State, id: NodeId) -> String {
+    format!("node {id} ({})", state.node(id).map_or("", |node| &node.given_name))
+}
+
+fn not_found(id: u64) -> Refused {
+    Refused::Missing(format!("share {id} not found: see \"quorumscale shares list\""))
+}
+
+fn check_room(count: usize) -> Result<(), Refused> {
+    if count < MAX_SHARES {
+        return Ok(());
+    }
+    Err(Refused::Conflict(format!("this tailnet has {MAX_SHARES} shares: end some, or share a tag through the policy")))
+}
+
+fn invite(txn: &mut Transaction, terms: &Terms) -> Result<String, Refused> {
+    let node = txn.node(terms.node).ok_or(Refused::NodeNotFound)?;
+    if node.wireguard.is_some() || node.ingress {
+        return Err(Refused::Conflict(format!(
+            "{} is a plain WireGuard peer or a Funnel ingress, which cannot be shared: share a Tailscale node",
+            node.given_name
+        )));
+    }
+    let is_stale = |share: &&Share| share.recipients.is_empty() && !share.is_open(txn.now());
+    let stale: Vec<_> = txn.shares().filter(is_stale).map(|share| share.id).collect();
+    stale.iter().for_each(|id| txn.delete::<Shares>(id));
+    check_room(txn.tables.shares.len())?;
+    let id = txn.tailnet_id().id_base()
+        + txn.update_counters(|last| {
+            last.shares += 1;
+            last.shares
+        });
+    let share = Share { id, created: txn.now(), terms: terms.clone(), recipients: Vec::new(), was_accepted: false };
+    txn.put::<Shares>(id, share);
+    Ok(id.to_string())
+}
+
+fn revoke(txn: &mut Transaction, id: u64) {
+    let events: Vec<_> = txn.share(id).into_iter().flat_map(revocations).collect();
+    txn.share_events.extend(events);
+    txn.delete::<Shares>(&id);
+}
+
+fn revocations(share: &Share) -> impl Iterator<Item = ShareEvent> {
+    share.recipients.iter().map(|(user, _)| ShareEvent { share: share.id, user: *user, kind: EventKind::Revoked })
+}
+
+fn departure(received: &ReceivedShare) -> ShareEvent {
+    ShareEvent { share: received.share, user: received.user, kind: EventKind::Left }
+}
+
+/// Deletes the selected shares, and returns the name of one of their nodes.
+fn leave(txn: &mut Transaction, is_selected: impl Fn(&ReceivedShare) -> bool) -> Option<String> {
+    let selected: Vec<_> = txn.received_shares().filter(|received| is_selected(received)).cloned().collect();
+    for received in &selected {
+        txn.delete::<ReceivedShares>(&(received.share, received.user.0));
+        txn.share_events.push(departure(received));
+    }
+    selected.into_iter().next().map(|received| received.name)
+}
+
+fn assign_addresses(txn: &mut Transaction, node: NodeId) {
+    let Some(settings) = txn.settings().cloned().filter(|_| txn.guest_addresses(node).is_none()) else { return };
+    let last = txn.tables.counters.get(&()).map(|counters| **counters).unwrap_or_default();
+    let addresses = GuestAddresses {
+        ipv4: settings.prefix_v4.and_then(|prefix| addresses::free_v4(prefix, &settings, txn, last.last_v4, node.0)),
+        ipv6: settings.prefix_v6.and_then(|prefix| addresses::free_v6(prefix, &settings, txn, last.last_v6, node.0)),
+    };
+    txn.update_counters(|last| {
+        (last.last_v4, last.last_v6) = (addresses.ipv4.or(last.last_v4), addresses.ipv6.or(last.last_v6));
+    });
+    txn.put::<Guests>(node, addresses);
+}
+
+/// Ends the shares of deleted nodes and users. Restoring them from the trash doesn't share them again.
+pub(crate) fn reconcile(txn: &mut Transaction) {
+    if !txn.tables.shares.is_empty() && txn.touched().nodes.iter().any(|id| txn.node(*id).is_none()) {
+        let orphans = txn.shares().filter(|share| txn.node(share.terms.node).is_none());
+        orphans.map(|share| share.id).collect::<Vec<_>>().into_iter().for_each(|id| revoke(txn, id));
+    }
+    for user in txn.touched_users() {
+        if txn.user(user).is_none() {
+            leave(txn, |received| received.user == user);
+        }
+    }
+}
+
+/// Returns the events that end all of a tailnet's shares.
+pub(crate) fn end_all(state: &State) -> Vec<ShareEvent> {
+    state.shares().flat_map(revocations).chain(state.received_shares().map(departure)).collect()
+}
+
+/// Applies the pending events in the tailnets that they are for.
+pub(crate) fn deliver(root: &mut Transaction) -> Result<(), Refused> {
+    let mut by_tailnet = BTreeMap::<_, Vec<_>>::new();
+    for event in std::mem::take(&mut root.share_events) {
+        let id = if matches!(event.kind, EventKind::Revoked) { event.user.0 } else { event.share };
+        by_tailnet.entry(TailnetId::owning(id)).or_default().push(event);
+    }
+    for (id, events) in by_tailnet {
+        let delivered = tailnets::apply::within(root, id, &mut |txn| {
+            let notes = events.iter().map(|event| event.apply(txn)).collect::<Result<Vec<_>, _>>()?;
+            // A command has at most one entry in each log.
+            let note = notes.into_iter().flatten().reduce(|first, next| AdminAction {
+                detail: format!("{}; {} {}", first.detail, next.subject, next.detail),
+                ..first
+            });
+            note.into_iter().for_each(|note| audit::record_note(txn, Origin::new("another tailnet", "sharing"), note));
+            Ok(Done::Nothing)
+        });
+        // The other tailnet may have been purged or moved, which must not keep this one from ending a share.
+        if events.iter().any(|event| matches!(event.kind, EventKind::Accepted(_))) {
+            delivered?;
+        }
+    }
+    Ok(())
+}
+
+impl ShareEvent {
+    fn apply(&self, txn: &mut Transaction) -> Result<Option<AdminAction>, Refused> {
+        let note = |action: &str, subject, detail| Ok(Some(AdminAction { action: action.into(), subject, detail }));
+        match (&self.kind, txn.share(self.share).cloned()) {
+            (EventKind::Accepted(name), Some(mut share)) if share.is_open(txn.now()) && txn.is_active() => {
+                if share.recipients.len() >= MAX_RECIPIENTS {
+                    return Err(Refused::Conflict(format!(
+                        "{MAX_RECIPIENTS} users have already accepted this invitation: ask for a new one"
+                    )));
+                }
+                let subject = node_label(txn, share.terms.node);
+                share.recipients.push((self.user, name.clone()));
+                txn.put::<Shares>(share.id, Share { was_accepted: true, ..share });
+                note("share.accept", subject, format!("by {name}"))
+            }
+            (EventKind::Accepted(_), _) => Err(invalid_invitation()),
+            (EventKind::Left, Some(mut share)) => {
+                let Some(position) = share.recipients.iter().position(|(user, _)| *user == self.user) else {
+                    return Ok(None);
+                };
+                let (subject, (_, name)) = (node_label(txn, share.terms.node), share.recipients.remove(position));
+                txn.put::<Shares>(share.id, share);
+                note("share.leave", subject, format!("by {name}"))
+            }
+            (EventKind::Left, None) => Ok(None),
+            (EventKind::Revoked, _) => {
+                let key = (self.share, self.user.0);
+                let Some(received) = txn.tables.received_shares.get(&key).cloned() else { return Ok(None) };
+                txn.delete::<ReceivedShares>(&key);
+                note("share.revoke", received.name.clone(), format!("invitation {}", self.share))
+            }
+        }
+    }
+}
+
+pub fn invalid_invitation() -> Refused {
+    Refused::Missing("this invitation has expired, was revoked or has already been used: ask for a new one".into())
+}
+
+/// Adjusts the invitations after cluster time was moved back.
+pub(crate) fn rewind(txn: &mut Transaction) {
+    for share in txn.tables.shares.clone().values() {
+        txn.put::<Shares>(share.id, Share { created: share.created.min(txn.now()), ..Share::clone(share) });
+    }
+}
+
+pub(crate) fn reindex(ix: &mut index::Indexes, _: &NodeId, old: Option<&GuestAddresses>, new: Option<&GuestAddresses>) {
+    old.into_iter().flat_map(GuestAddresses::iter).for_each(|address| _ = ix.guest_addresses.remove(&address));
+    ix.guest_addresses.extend(new.into_iter().flat_map(GuestAddresses::iter));
+}
+
+#[doc(hidden)]
+impl State {
+    /// Returns this tailnet's invitations, sorted by ID.
+    pub fn shares(&self) -> impl Iterator<Item = &Share> {
+        self.tables.shares.values().map(AsRef::as_ref)
+    }
+
+    pub fn share(&self, id: u64) -> Option<&Share> {
+        self.tables.shares.get(&id).map(AsRef::as_ref)
+    }
+
+    pub fn received_shares(&self) -> impl Iterator<Item = &ReceivedShare> {
+        self.tables.received_shares.values().map(AsRef::as_ref)
+    }
+
+    pub fn has_received(&self, share: u64, user: UserId) -> bool {
+        self.tables.received_shares.contains_key(&(share, user.0))
+    }
+
+    pub fn guests(&self) -> impl Iterator<Item = NodeId> {
+        self.tables.guests.keys()
+    }
+
+    pub fn guest_addresses(&self, node: NodeId) -> Option<GuestAddresses> {
+        self.tables.guests.get(&node).map(|addresses| **addresses)
+    }
+
+    /// Returns false if the tailnet certainly shares nothing, without parsing its policy.
+    pub fn may_share(&self) -> bool {
+        const SECTION: &[u8] = b"externalTailnets";
+        let mentions = |text: &str| text.as_bytes().windows(SECTION.len()).any(|it| it.eq_ignore_ascii_case(SECTION));
+        !(self.tables.shares.is_empty() && self.tables.received_shares.is_empty() && self.tables.guests.is_empty())
+            || self.policy().is_some_and(|policy| mentions(&policy.text))
+    }
+
+    /// Returns a value that changes whenever a record that sharing depends on does. The root's index would also change
+    /// with every hosted tailnet.
+    pub fn sharing_revision(&self) -> (u64, Vec<KindHash>) {
+        use table::*;
+        const INPUTS: [u8; 9] = [
+            SettingsTable::NUMBER,
+            PolicyTable::NUMBER,
+            Users::NUMBER,
+            Nodes::NUMBER,
+            Sessions::NUMBER,
+            LockActivationTable::NUMBER,
+            Shares::NUMBER,
+            ReceivedShares::NUMBER,
+            Guests::NUMBER,
+        ];
+        if self.tailnet().is_some() {
+            return (self.index(), Vec::new());
+        }
+        (0, self.state_hash.kinds().filter(|(number, _)| INPUTS.contains(number)).map(|(_, hash)| hash).collect())
+    }
+}

@@ -1,0 +1,313 @@
+//! The commands with which cluster operators manage tailnets.
+
+use super::apply::{commit, missing, prepare, within};
+use super::{DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, Tailnet, TailnetId};
+use crate::apply::{self, Edited, Transaction, Write};
+use crate::table::{Replicas, SettingsTable, TailnetTable, Withdrawals};
+use crate::*;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+const MAX_NAME: usize = 50;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum TailnetEdit {
+    Create(Box<NewTailnet>),
+    Update {
+        id: TailnetId,
+        name: Option<String>,
+        is_suspended: Option<bool>,
+        quotas: Option<Quotas>,
+    },
+    /// Moves a tailnet to the trash.
+    Delete {
+        id: TailnetId,
+        by: String,
+    },
+    /// Adds an exported tailnet under its own ID. With `replace`, it takes the place of the tailnet that has this ID.
+    Import {
+        content: PackedTailnet,
+        sealed_key: String,
+        name: Option<String>,
+        replace: bool,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NewTailnet {
+    pub name: String,
+    pub display_name: String,
+    pub domain: String,
+    pub quotas: Quotas,
+    /// A random number from which the ID is derived.
+    pub seed: u64,
+    pub sealed_key: String,
+    /// The ID and the secret's hash of an OAuth client with the scope `all`, which Tailscale's API returns.
+    pub client: Option<(String, SecretHash)>,
+}
+
+impl TailnetEdit {
+    /// Returns the tailnet's ID in [`Done::Changes`], followed by the ID of its OAuth client if one was created.
+    pub(crate) fn apply(&self, root: &mut Transaction) -> Result<Edited, Refused> {
+        let (id, action, detail) = match self {
+            Self::Create(new) => (create(root, new)?, "tailnet.create", format!("domain {}", new.domain)),
+            Self::Update { id, name, is_suspended, quotas } => {
+                let before = live(root, *id)?;
+                name.as_deref().map(check_name).transpose()?;
+                let after = Tailnet {
+                    name: name.clone().unwrap_or_else(|| before.name.clone()),
+                    display_name: name.clone().unwrap_or_else(|| before.display_name.clone()),
+                    is_suspended: is_suspended.unwrap_or(before.is_suspended),
+                    quotas: quotas.unwrap_or(before.quotas),
+                    ..before.clone()
+                };
+                let Some((action, detail)) = describe(&before, &after) else {
+                    return Ok(Edited { done: Done::Changes(vec![id.to_string()]), audit: None });
+                };
+                store(root, &after, action, &detail)?;
+                (*id, action, detail)
+            }
+            Self::Delete { id, by } => {
+                let (tailnet, retention) = (live(root, *id)?, trash::limits(root).retention);
+                let deletion = Some(Deletion { time: root.now(), by: by.clone(), retention });
+                store(root, &Tailnet { deletion, ..tailnet }, "tailnet.delete", "")?;
+                (*id, "tailnet.delete", String::new())
+            }
+            Self::Import { content, sealed_key, name, replace } => {
+                let (id, data_time) = import(root, content, sealed_key, name.as_deref(), *replace)?;
+                (id, "tailnet.import", format!("data as of {data_time}"))
+            }
+        };
+        let client = if let Self::Create(new) = self { new.client.clone().map(|(id, _)| id) } else { None };
+        let done = Done::Changes([id.to_string()].into_iter().chain(client).collect());
+        Ok(Edited::audited(done, action, label(root, id), detail))
+    }
+
+    /// Returns the edit without the values that differ between retries of one request.
+    pub(crate) fn without_random_values(&self) -> Self {
+        let mut edit = self.clone();
+        match &mut edit {
+            Self::Create(new) => (new.seed, new.sealed_key, new.client) = Default::default(),
+            Self::Import { sealed_key, .. } => sealed_key.clear(),
+            Self::Update { .. } | Self::Delete { .. } => {}
+        }
+        edit
+    }
+}
+
+fn label(root: &State, id: TailnetId) -> String {
+    format!("tailnet {id} ({})", root.hosted(id).map_or("", |state| state.tailnet_name()))
+}
+
+fn live(root: &State, id: TailnetId) -> Result<Tailnet, Refused> {
+    if id.is_default() {
+        return Err(Refused::Conflict("the default tailnet cannot be changed or deleted: name another tailnet".into()));
+    }
+    let tailnet = root.hosted(id).and_then(|state| state.tailnet());
+    tailnet.filter(|tailnet| tailnet.deletion.is_none()).cloned().ok_or_else(|| missing(id))
+}
+
+fn check_name(name: &str) -> Result<(), Refused> {
+    let is_valid = name.len() <= MAX_NAME
+        && name.starts_with(|first: char| first.is_ascii_lowercase())
+        && !name.ends_with('-')
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    if name == DEFAULT_NAME {
+        Err(super::Claim::Name(name.into()).conflict())
+    } else if is_valid {
+        Ok(())
+    } else {
+        Err(Refused::Conflict(format!(
+            "invalid tailnet name {:?}: use up to {MAX_NAME} lowercase letters, digits and hyphens, starting with a \
+             letter",
+            apply::audit::sanitize(name)
+        )))
+    }
+}
+
+fn describe(before: &Tailnet, after: &Tailnet) -> Option<(&'static str, String)> {
+    let Quotas { nodes, storage_mib, writes_per_second, policy_seconds_per_minute, relay_mbit_per_second } =
+        after.quotas;
+    let changes = [
+        (before.is_suspended != after.is_suspended).then(|| match after.is_suspended {
+            true => ("tailnet.suspend", "suspended".to_owned()),
+            false => ("tailnet.resume", "resumed".to_owned()),
+        }),
+        (before.name != after.name).then(|| ("tailnet.rename", format!("was {}", before.name))),
+        (before.quotas != after.quotas).then(|| {
+            let text = format!(
+                "{nodes} nodes, {storage_mib} MiB, {writes_per_second} writes/s, {policy_seconds_per_minute} s/min of \
+                 policy checks, {relay_mbit_per_second} Mbit/s relayed"
+            );
+            ("tailnet.quota", text)
+        }),
+    ];
+    let (actions, details): (Vec<_>, Vec<_>) = changes.into_iter().flatten().unzip();
+    Some((*actions.first()?, details.join("; ")))
+}
+
+fn check_room(root: &State) -> Result<(), Refused> {
+    if root.hosted.len() < MAX_TAILNETS {
+        return Ok(());
+    }
+    Err(Refused::Conflict(format!(
+        "the cluster has {MAX_TAILNETS} tailnets, including those in the trash: delete some, and purge them"
+    )))
+}
+
+fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused> {
+    check_name(&new.name)?;
+    check_room(root)?;
+    let base_domain = new.domain.parse::<DnsName>().map_err(Refused::Conflict)?.to_string();
+    let ids = TailnetId::HOSTED;
+    let mut candidates = (ids.start + new.seed % (ids.end - ids.start)..ids.end).chain(ids).map(TailnetId);
+    let id = candidates.find(|id| root.hosted(*id).is_none()).ok_or(Refused::Stale)?;
+    let tailnet = Tailnet {
+        id,
+        name: new.name.clone(),
+        display_name: new.display_name.clone(),
+        created: root.now(),
+        is_suspended: false,
+        deletion: None,
+        quotas: new.quotas,
+        sealed_key: new.sealed_key.clone(),
+    };
+    let settings = Settings {
+        prefix_v4: "100.64.0.0/10".parse().ok(),
+        prefix_v6: "fd7a:115c:a1e0::/48".parse().ok(),
+        allocation: Allocation::Sequential,
+        base_domain,
+        node_expiry: Duration::ZERO,
+        ephemeral_timeout: Duration::from_secs(120),
+    };
+    let copy_replicas = replica_copier(root);
+    let (_, state, writes) = prepare(root, State::default(), &mut |txn| {
+        txn.put::<TailnetTable>((), tailnet.clone());
+        txn.put::<SettingsTable>((), settings.clone());
+        txn.update_counters(|last| (last.users, last.nodes) = (id.id_base(), id.id_base()));
+        copy_replicas(txn);
+        let Some((id, hash)) = new.client.clone() else { return Ok(Done::Nothing) };
+        let (scopes, tags, note) = ("all".parse().into_iter().collect(), Default::default(), KeyNote::default());
+        apply::oauth::create(txn, OauthClient { id, hash: hash.into(), scopes, tags, created: txn.now(), note })
+    })?;
+    commit(root, id, Some(state), writes)?;
+    Ok(id)
+}
+
+/// Returns a function that gives a tailnet this cluster's replicas, from which its relay map and dial plan are built.
+fn replica_copier(root: &State) -> impl Fn(&mut Transaction) + use<> {
+    let (replicas, withdrawals) = (root.tables.replicas.clone(), root.tables.withdrawals.clone());
+    move |txn| {
+        replicas.iter().for_each(|(id, replica)| txn.put::<Replicas>(*id, Replica::clone(replica)));
+        withdrawals.iter().for_each(|(id, withdrawal)| txn.put::<Withdrawals>(*id, Withdrawal::clone(withdrawal)));
+    }
+}
+
+/// Writes a tailnet's record, and shows the change in its own audit log.
+fn store(root: &mut Transaction, tailnet: &Tailnet, action: &str, detail: &str) -> Outcome {
+    within(root, tailnet.id, &mut |txn| {
+        // Every map has the tailnet's name, and the access of every node depends on its status.
+        txn.touch_all_nodes();
+        txn.put::<TailnetTable>((), tailnet.clone());
+        let note = AdminAction { action: action.into(), subject: tailnet.name.clone(), detail: detail.into() };
+        apply::audit::record_note(txn, Origin::new("a cluster operator", "the cluster"), note);
+        Ok(Done::Nothing)
+    })
+}
+
+/// Returns the tailnet's ID and the time of its data.
+fn import(
+    root: &mut Transaction,
+    content: &PackedTailnet,
+    sealed_key: &str,
+    name: Option<&str>,
+    replace: bool,
+) -> Result<(TailnetId, Time), Refused> {
+    let exported = content.open().map_err(Refused::ImportInvalid)?;
+    let (id, data_time) = (exported.tailnet_id(), exported.clock());
+    let tailnet = exported.tailnet().cloned().ok_or_else(|| missing(id))?;
+    let name = name.unwrap_or(&tailnet.name).to_owned();
+    check_name(&name)?;
+    let existing = root.hosted(id).cloned();
+    if existing.is_some() && !replace {
+        return Err(Refused::Conflict(format!(
+            "{} is already on this cluster: to replace its data with the export's, add --replace",
+            label(root, id)
+        )));
+    }
+    remove(root, id);
+    check_room(root)?;
+    let used = existing.and_then(|state| state.tables.counters.get(&()).map(|counters| **counters)).unwrap_or_default();
+    let (copy_replicas, replica) = (replica_copier(root), root.replicas().next().map_or(ReplicaId(0), |it| it.id));
+    let tailnet = Tailnet { name, deletion: None, sealed_key: sealed_key.into(), ..tailnet };
+    let exported =
+        super::export::rebased(&exported, root.index()).map_err(|e| Refused::ImportInvalid(e.to_string()))?;
+    let (_, state, (_, changes)) = prepare(root, exported, &mut |txn| {
+        txn.put::<TailnetTable>((), tailnet.clone());
+        txn.replicas().map(|replica| replica.id).collect::<Vec<_>>().iter().for_each(|id| {
+            txn.delete::<Replicas>(id);
+            txn.delete::<Withdrawals>(id);
+        });
+        copy_replicas(txn);
+        apply::session::close_where(txn, |_| true);
+        txn.update_counters(|last| (last.users, last.nodes) = (last.users.max(used.users), last.nodes.max(used.nodes)));
+        txn.touch_all_nodes();
+        let Edited { done, audit } = restoration::begin(txn, replica, "an export")?;
+        let origin = Origin::new("a cluster operator", "the cluster");
+        audit.into_iter().for_each(|note| apply::audit::record_note(txn, origin.clone(), note));
+        Ok(done)
+    })?;
+    let writes = state.tables.rows().map(Write::inserting).collect();
+    commit(root, id, Some(state), (writes, changes))?;
+    Ok((id, data_time))
+}
+
+/// Erases a tailnet, and ends its shares.
+pub(super) fn purge(root: &mut Transaction, id: TailnetId) {
+    let events = root.hosted(id).map(|state| sharing::end_all(state)).unwrap_or_default();
+    root.share_events.extend(events);
+    remove(root, id);
+}
+
+fn remove(root: &mut Transaction, id: TailnetId) {
+    if let Some(state) = root.hosted(id).cloned() {
+        let writes = state.tables.rows().map(|row| Write { key: row.key, before: row.value, after: None }).collect();
+        // A removal claims nothing, so it cannot be refused.
+        _ = commit(root, id, None, (writes, vec![Change::SettingsChanged]));
+    }
+}
+
+/// Returns the tailnets in the trash that have this ID or name, oldest first. `None` selects all of them.
+fn deleted(root: &State, target: Option<&str>) -> Result<Vec<Tailnet>, Refused> {
+    let matches =
+        |tailnet: &&Tailnet| target.is_none_or(|text| text == tailnet.name || text.parse() == Ok(tailnet.id.0));
+    let all = root.all_hosted().filter_map(|state| state.tailnet()).filter(|tailnet| tailnet.deletion.is_some());
+    let mut found: Vec<_> = all.filter(matches).cloned().collect();
+    found.sort_by_key(|tailnet| tailnet.deletion.as_ref().map(|deletion| deletion.time));
+    match target {
+        Some(text) if found.is_empty() => Err(Refused::Missing(format!(
+            "the trash has no tailnet {:?}: see \"quorumscale trash list\"",
+            apply::audit::sanitize(text)
+        ))),
+        _ => Ok(found),
+    }
+}
+
+/// Restores the latest tailnet in the trash that has this ID or name, and returns its label.
+pub(crate) fn restore_deleted(root: &mut Transaction, target: &str) -> Result<Vec<String>, Refused> {
+    let Some(tailnet) = deleted(root, Some(target))?.pop() else { return Ok(Vec::new()) };
+    store(root, &Tailnet { deletion: None, ..tailnet.clone() }, "tailnet.restore", "").map_err(|refused| {
+        Refused::Conflict(format!(
+            "another tailnet now has the name or domain of {}: rename or delete that one first ({refused})",
+            tailnet.name
+        ))
+    })?;
+    Ok(vec![format!("tailnet {}", tailnet.name)])
+}
+
+/// Purges tailnets in the trash, and returns their labels. See [`deleted`].
+pub(crate) fn purge_deleted(root: &mut Transaction, target: Option<&str>) -> Result<Vec<String>, Refused> {
+    let tailnets = deleted(root, target)?;
+    tailnets.iter().for_each(|tailnet| purge(root, tailnet.id));
+    Ok(tailnets.iter().map(|tailnet| format!("tailnet {}", tailnet.name)).collect())
+}

@@ -1,0 +1,102 @@
+//! The portable form of a hosted tailnet.
+
+use super::{ROW_PREFIX, TailnetId};
+use crate::table::{self, AuditDetails, AuditTable, ClockTable, LogStreamTable, Nodes, OnlineSince, Table};
+use crate::*;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::io::Read;
+use std::sync::Arc;
+
+/// The maximum size of the uncompressed records. Must be the same on all replicas.
+const MAX_UNPACKED: u64 = 512 << 20;
+
+/// A tailnet's records, as base64 of a compressed JSON list of hexadecimal keys and values.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct PackedTailnet(String);
+
+impl PackedTailnet {
+    pub fn of(state: &State) -> Self {
+        let encode = |row: Row| (hex::encode(row.key), String::from_utf8_lossy(&row.value.unwrap_or_default()).into());
+        let rows: Vec<(String, String)> = state.tables.rows().map(encode).collect();
+        let packed = zstd::encode_all(table::stored_value(&rows).as_slice(), zstd::DEFAULT_COMPRESSION_LEVEL);
+        Self(STANDARD.encode(packed.expect("compressing to memory should not fail")))
+    }
+
+    /// Reads the records. The error describes why they are not a hosted tailnet.
+    pub fn open(&self) -> Result<State, String> {
+        let rows = self.rows().map_err(|error| format!("the content is not an exported tailnet: {error}"))?;
+        if !rows.is_sorted_by(|a, b| a.0 < b.0) || rows.iter().any(|(key, _)| key.first() >= Some(&ROW_PREFIX)) {
+            return Err("the exported records are out of order".into());
+        }
+        let state = State::load(rows).map_err(|error| error.to_string())?;
+        let id = state.tailnet_id();
+        let mut ids = state.nodes().map(|node| node.id.0).chain(state.users().map(|user| user.id.0));
+        let is_hosted =
+            TailnetId::HOSTED.contains(&id.0) && state.settings().is_some() && state.server_keys().is_none();
+        if !is_hosted || !ids.all(|number| TailnetId::owning(number) == id) {
+            return Err("the records do not belong to one hosted tailnet".into());
+        }
+        drop(ids);
+        Ok(state)
+    }
+
+    #[allow(clippy::type_complexity)]
+    fn rows(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, Box<dyn std::error::Error>> {
+        let mut json = Vec::new();
+        zstd::Decoder::new(STANDARD.decode(&self.0)?.as_slice())?.take(MAX_UNPACKED).read_to_end(&mut json)?;
+        let rows: Vec<(String, String)> = serde_json::from_slice(&json)?;
+        rows.into_iter().map(|(key, value)| Ok((hex::decode(key)?, value.into_bytes()))).collect()
+    }
+}
+
+impl std::fmt::Debug for PackedTailnet {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "PackedTailnet({} bytes)", self.0.len())
+    }
+}
+
+/// Returns a state whose log positions are all below `index`. Those from another cluster may be ahead of this one's,
+/// and audit entries and deletions use them as their IDs. These are numbered again from 1, and the oldest are dropped
+/// if this cluster's log is too short for all of them.
+pub(super) fn rebased(exported: &State, index: u64) -> Result<State, LoadError> {
+    let mut state = exported.clone();
+    if exported.index() < index {
+        return Ok(state);
+    }
+    let tables = &exported.tables;
+    let used: BTreeSet<u64> =
+        exported.audit().map(|entry| entry.id).chain(tables.trash.keys().map(|key| key.0)).collect();
+    let kept: Vec<u64> = used.iter().copied().skip((used.len() + 1).saturating_sub(index as usize)).collect();
+    let renumber = |id: u64| kept.binary_search(&id).ok().map(|position| position as u64 + 1);
+    let new = &mut *state.tables;
+    // The service routing is chosen again when the hosts reconnect.
+    (new.audit, new.audit_details, new.trash, new.service_routings) = Default::default();
+    for (key, entry) in &tables.audit {
+        let entry = renumber(entry.id).map(|id| Arc::new(AuditRecord { id, ..AuditRecord::clone(entry) }));
+        AuditTable::set(new, *key, entry);
+    }
+    for (id, detail) in &tables.audit_details {
+        renumber(*id).into_iter().for_each(|id| AuditDetails::set(new, id, Some(detail.clone())));
+    }
+    for ((id, position), item) in &tables.trash {
+        // Unlike an audit entry, an item in the trash is worth keeping under a shared ID.
+        let key = renumber(*id).map_or((0, new.trash.len() as u64), |id| (id, *position));
+        table::TrashItems::set(new, key, Some(item.clone()));
+    }
+    if let Some(stream) = exported.log_stream() {
+        let mut stream = stream.clone();
+        stream.progress.position = kept.partition_point(|id| *id <= stream.progress.position) as u64;
+        LogStreamTable::set(new, (), Some(Arc::new(stream)));
+    }
+    for node in exported.nodes() {
+        Nodes::set(new, node.id, Some(Arc::new(Node { version: 0, ..Node::clone(node) })));
+        OnlineSince::set(new, node.id, None);
+    }
+    let clock = tables.clock.get(&()).map(|clock| Arc::new(bookkeeping::Clock { index: 0, ..**clock }));
+    ClockTable::set(new, (), clock);
+    State::load(state.tables.rows().map(|row| (row.key, row.value.unwrap_or_default())))
+}

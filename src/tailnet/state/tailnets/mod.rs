@@ -1,0 +1,237 @@
+//! Further tailnets on the same cluster.
+//!
+//! The root [`State`] is the default tailnet, and also has the cluster's own records. Every other tailnet is *hosted*:
+//! it is a complete `State` inside the root, so the same commands and queries work on it, and its view has no data of
+//! any other tailnet.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `directory` | the hosted states, their stored rows, and the indexes that span them |
+//! | `claim` | the names and keys that are unique across tailnets, by which requests are routed |
+//! | `apply` | runs a command in a hosted tailnet, and enforces its restrictions and quotas |
+//! | `edit`, `export` | the commands of cluster operators, and a tailnet's portable form |
+//!
+//! A hosted state has its own copy of the replicas' records, which commands about replicas update in every tailnet. Its
+//! index only advances when it changes. The leader's tick reaches it only when one of its own deadlines is due.
+
+pub(crate) mod apply;
+mod claim;
+mod directory;
+mod edit;
+mod export;
+
+pub use apply::{OperatorAccess, TailnetCommand};
+pub use claim::Claim;
+pub(crate) use directory::{Directory, ROW_PREFIX};
+pub use edit::{NewTailnet, TailnetEdit};
+pub(crate) use edit::{purge_deleted, restore_deleted};
+pub use export::PackedTailnet;
+
+use crate::{Change, NodeId, State, Time, UserId};
+use serde::{Deserialize, Serialize};
+use std::ops::Range;
+use std::time::Duration;
+
+/// The maximum number of hosted tailnets, including those in the trash.
+pub const MAX_TAILNETS: usize = 10_000;
+
+/// The name of the tailnet that every cluster starts with.
+pub const DEFAULT_NAME: &str = "default";
+
+/// The changes that a command made in hosted tailnets. A tailnet is listed whenever any of its records was written.
+pub type HostedChanges = Vec<(TailnetId, Vec<Change>)>;
+
+/// A tailnet. Each hosted one has its own range of user and node IDs, so that IDs stay unique when it moves to another
+/// cluster. With equal user IDs, a client would accept files from a stranger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct TailnetId(pub u64);
+
+impl TailnetId {
+    pub const DEFAULT: Self = Self(1);
+
+    /// The IDs of hosted tailnets. All their user and node IDs are below 2^53, so JavaScript reads them exactly.
+    pub const HOSTED: Range<u64> = 100_000..900_000;
+
+    /// The size of each hosted tailnet's range.
+    pub(crate) const RANGE: u64 = 10_000_000_000;
+
+    pub fn is_default(self) -> bool {
+        self == Self::DEFAULT
+    }
+
+    /// Returns the number after which the tailnet's user and node IDs start.
+    pub fn id_base(self) -> u64 {
+        if self.is_default() { 0 } else { self.0 * Self::RANGE }
+    }
+
+    /// Returns the tailnet whose range contains an ID.
+    pub fn owning(id: u64) -> Self {
+        Some(id / Self::RANGE).filter(|number| Self::HOSTED.contains(number)).map_or(Self::DEFAULT, Self)
+    }
+
+    pub fn of_node(node: NodeId) -> Self {
+        Self::owning(node.0)
+    }
+
+    pub fn of_user(user: UserId) -> Self {
+        Self::owning(user.0)
+    }
+}
+
+impl std::fmt::Display for TailnetId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// The record of a hosted tailnet, which only cluster operators can change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tailnet {
+    pub id: TailnetId,
+    /// A DNS label that is unique among the tailnets outside the trash.
+    pub name: String,
+    pub display_name: String,
+    pub created: Time,
+    pub is_suspended: bool,
+    pub deletion: Option<Deletion>,
+    pub quotas: Quotas,
+    /// The key for the tailnet's own secrets, encrypted with the cluster's data key.
+    pub sealed_key: String,
+}
+
+/// Marks a tailnet that is in the trash.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deletion {
+    pub time: Time,
+    pub by: String,
+    pub retention: Duration,
+}
+
+/// The limits of a hosted tailnet. Each replica applies the rates to the work that it does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Quotas {
+    pub nodes: u32,
+    pub storage_mib: u32,
+    pub writes_per_second: u32,
+    pub policy_seconds_per_minute: u32,
+    pub relay_mbit_per_second: u32,
+}
+
+impl Default for Quotas {
+    fn default() -> Self {
+        Self {
+            nodes: 1000,
+            storage_mib: 64,
+            writes_per_second: 50,
+            policy_seconds_per_minute: 10,
+            relay_mbit_per_second: 100,
+        }
+    }
+}
+
+impl Tailnet {
+    pub fn is_active(&self) -> bool {
+        !self.is_suspended && self.deletion.is_none()
+    }
+}
+
+/// Who can change a setting of a hosted tailnet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettingScope {
+    Tailnet,
+    /// The setting reaches the replicas' files or networks, or names outside the tailnet.
+    Operator,
+    /// The setting exists only once for the whole cluster.
+    Cluster,
+}
+
+impl SettingScope {
+    /// Returns the scope of a key. A setting belongs to the cluster unless it is listed here.
+    pub fn of(key: &str) -> Self {
+        const SCOPES: [(SettingScope, &[&str]); 3] = [
+            (SettingScope::Cluster, &["dns.authoritative."]),
+            (
+                SettingScope::Operator,
+                &["dns.base_domain", "dns.rfc2136.", "smtp.", "outbound.", "recordings.", "trash.max_size_mib"],
+            ),
+            (
+                SettingScope::Tailnet,
+                &[
+                    "access_requests.",
+                    "auto_update.",
+                    "devices.",
+                    "dns.",
+                    "id_tokens.",
+                    "logtail.",
+                    "node.",
+                    "oidc.",
+                    "policy.",
+                    "prefixes.",
+                    "taildrop.",
+                    "trash.",
+                    "users.",
+                ],
+            ),
+        ];
+        let found = SCOPES.iter().find(|(_, prefixes)| prefixes.iter().any(|prefix| key.starts_with(prefix)));
+        found.map_or(Self::Cluster, |(scope, _)| *scope)
+    }
+
+    /// Returns the reason why a caller cannot change a setting of a hosted tailnet.
+    pub fn refusal(key: &str, is_operator: bool) -> Option<String> {
+        match Self::of(key) {
+            Self::Operator if !is_operator => Some(format!("only a cluster operator can change {key}: ask one")),
+            Self::Cluster => Some(format!(
+                "{key} applies to the whole cluster: a cluster operator can change it in the default tailnet"
+            )),
+            Self::Tailnet | Self::Operator => None,
+        }
+    }
+}
+
+#[doc(hidden)]
+impl State {
+    /// Returns this tailnet's record, or `None` for the default tailnet.
+    pub fn tailnet(&self) -> Option<&Tailnet> {
+        self.tables.tailnet.get(&()).map(AsRef::as_ref)
+    }
+
+    pub fn tailnet_id(&self) -> TailnetId {
+        self.tailnet().map_or(TailnetId::DEFAULT, |tailnet| tailnet.id)
+    }
+
+    pub fn tailnet_name(&self) -> &str {
+        self.tailnet().map_or(DEFAULT_NAME, |tailnet| &tailnet.name)
+    }
+
+    /// Returns false if this tailnet is suspended or in the trash.
+    pub fn is_active(&self) -> bool {
+        self.tailnet().is_none_or(Tailnet::is_active)
+    }
+
+    /// Returns true if `text` is this tailnet's ID, name or domain.
+    pub fn is_named(&self, text: &str) -> bool {
+        text.parse() == Ok(self.tailnet_id().0)
+            || !text.is_empty()
+                && [self.tailnet_name(), self.base_domain()].iter().any(|name| name.eq_ignore_ascii_case(text))
+    }
+
+    /// Returns the path of the console for this tailnet. The fragment follows it.
+    pub fn console_path(&self) -> String {
+        self.tailnet().map_or("/console/".into(), |tailnet| format!("/console/?tailnet={}", tailnet.id))
+    }
+
+    /// Returns true if the leader has work in this tailnet that no further change would trigger.
+    pub fn has_background_work(&self) -> bool {
+        self.webhooks_including_deleted().any(|webhook| self.webhook_queue(webhook.id).pending() > 0)
+            || self.pending_log_entries().next().is_some()
+            || self.is_active() && self.refresh_tokens().next().is_some()
+    }
+
+    /// Returns when this tailnet is purged, if it is in the trash.
+    pub fn purge_time(&self) -> Option<Time> {
+        let deletion = self.tailnet()?.deletion.as_ref()?;
+        Some(crate::trash::end_of(self, deletion.time, deletion.retention))
+    }
+}
