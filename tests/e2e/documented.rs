@@ -17,6 +17,7 @@ mod recording;
 mod services;
 mod settings;
 mod tailnet_lock;
+mod tailnets;
 mod webhooks;
 
 use crate::support::distance::Distance;
@@ -484,6 +485,10 @@ async fn command_reference() {
     page.next().await;
     page.fill("KEY", &ssh_session(&cluster, 1, &server).await);
 
+    page.run_until("quorumscale shares create").await;
+    page.run_extra("quorumscale --tailnet lab users create grace").await;
+    tailnets::create_share(&mut page).await;
+
     page.run_until("quorumscale cluster add").await;
     let fourth = cluster.start_spare().await;
     page.fill("192.0.2.4:7946", &cluster.peer_address(fourth));
@@ -579,6 +584,7 @@ fn every_page_with_commands_has_a_reader() {
         include_str!("documented/services.rs"),
         include_str!("documented/settings.rs"),
         include_str!("documented/tailnet_lock.rs"),
+        include_str!("documented/tailnets.rs"),
         include_str!("documented/webhooks.rs"),
     );
     for (name, text) in names::pages() {

@@ -9,6 +9,7 @@ async fn old_links_open_the_current_section() {
     let browser = Chromium::start().await;
     for (old, new) in [
         ("guides/device-approval", "guides/approvals#device-approval"),
+        ("guides/proxies#reverse-proxies", "guides/client-access#reverse-proxies"),
         ("guides/clients#exit-nodes", "guides/routing#exit-nodes"),
         ("guides/operations#the-quorum-is-lost", "guides/outages#the-quorum-is-lost"),
         ("guides/operations#the-secret", "guides/operations#rotate-the-cluster-secret"),

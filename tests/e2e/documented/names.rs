@@ -172,6 +172,8 @@ fn referenced_commands_exist() {
         "auth",
         "import",
         "generate",
+        "tailnets",
+        "shares",
     ];
     let mut broken = Vec::new();
     let mut seen = HashSet::new();
