@@ -78,3 +78,34 @@ async fn hung_router_loses_its_route() {
     eventually("the route moves back to the first router", FAILOVER_TIMEOUT, || serves_route(0)).await;
     cluster.shows_online(3, "router-1", true, Duration::ZERO).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_does_not_wait_for_the_grace_period() {
+    // Neither the grace period nor a probe can cause a failover within the test's timeouts.
+    let config = "offline_grace: 100s\nnode: { routes: { ha: { probe_interval: 1h } } }\n".into();
+    let mut cluster = Cluster::start_with(3, Settings { config, ..Settings::default() }).await;
+    let leader = cluster.leader(1).await;
+    let (follower, timeout) = (leader % 3 + 1, std::time::Duration::from_secs(60));
+    cluster.create_user(1, "alice");
+    let (key, mut routers) = (cluster.cli(1, "preauthkeys create --user 1 --reusable"), Vec::new());
+    for (id, replica) in [(1, follower), (2, leader), (3, follower)] {
+        let router = Tailscaled::start().await;
+        router.join(&cluster.url(replica), &format!("router-{id}"), &key, &["--advertise-routes=10.9.0.0/24"]);
+        cluster.cli(1, &format!("nodes approve-routes -i {id} -r 10.9.0.0/24"));
+        cluster.shows_online(1, &format!("router-{id}"), true, timeout).await;
+        routers.push(router);
+    }
+    let is_primary = |cluster: &Cluster, index: usize| {
+        let nodes = serde_json::from_slice(&cluster.run(follower, &["nodes", "list", "-o", "json"]).stdout);
+        nodes.is_ok_and(|nodes: serde_json::Value| nodes[index]["subnetRoutes"][0] == "10.9.0.0/24")
+    };
+    assert!(is_primary(&cluster, 0));
+    drop(routers.remove(0));
+    eventually("the second router takes over", timeout, || is_primary(&cluster, 1)).await;
+    cluster.shows_online(follower, "router-1", true, Duration::ZERO).await;
+
+    // The host of the leader and the router loses power.
+    routers[0].freeze();
+    cluster.freeze(leader);
+    eventually("the third router takes over", timeout, || is_primary(&cluster, 2)).await;
+}

@@ -20,13 +20,15 @@
 //! |---|---|
 //! | Has exited (its port refuses connections, or a new process has announced itself) | Closes the replica's sessions after the offline grace period. Tens of thousands of clients take longer than that to reconnect, so the leader waits up to 130 s as long as at least 16 clients reconnect in each half of the grace period |
 //! | Doesn't respond | Marks the replica as *away* after the grace period, which moves primary routes to other routers and puts the replica last in dial plans. Keeps the replica's sessions for 130 s, because the clients' watchdog times out after 120 s |
-//! | Responds again | Clears the *away* mark. The replica reopens any closed session whose stream is still connected |
+//! | Is lost in either way for two seconds | Marks the sessions of its redundant routers and service hosts as unresponsive, so that standbys on other replicas take over |
+//! | Responds again | Clears those marks and the *away* mark. The replica reopens any closed session whose stream is still connected |
 
 #[cfg(test)]
 mod tests;
 
+use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_cluster::{Cluster, PeerContact, Unavailable, WriteError};
-use quorumscale_state::{Command, Replica, ReplicaId, Standing, State, Time};
+use quorumscale_state::{Command, Probe, Replica, ReplicaId, SessionId, Standing, State, TailnetId, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
@@ -41,6 +43,9 @@ const SILENT_REPLICA_GRACE: Duration = Duration::from_secs(130);
 
 /// A replica that hasn't responded for this long is considered silent.
 const SILENCE_THRESHOLD: Duration = Duration::from_secs(2);
+
+/// How long the routers and service hosts of a lost replica have to reconnect before their standbys take over.
+const FAILOVER_DELAY: Duration = Duration::from_secs(2);
 
 /// Tens of thousands of clients take longer than the grace period to reconnect, and marking them offline would add load
 /// to the replicas that absorb them. A dead replica's sessions are therefore kept, for up to [`SILENT_REPLICA_GRACE`],
@@ -66,6 +71,11 @@ pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationTo
         for command in due {
             propose(&cluster, command).await;
         }
+        for (id, probes) in watch.failovers(&view, Instant::now()) {
+            // A hosted tailnet may have to wait for its quota.
+            let tailnet = Tailnets::of(&cluster).map_or_else(|| cluster.clone(), |tailnets| tailnets.open(id));
+            tokio::spawn(async move { propose(&tailnet, Command::Probed(probes)).await });
+        }
     }
 }
 
@@ -90,6 +100,8 @@ struct ReplicaWatch {
     own: ReplicaId,
     offline_grace: Duration,
     lost: BTreeMap<ReplicaRun, LostReplica>,
+    /// The sessions that were marked as unresponsive because their replica is lost.
+    failed_over: BTreeMap<ReplicaRun, Vec<SessionId>>,
 }
 
 /// Tracks a replica process that has exited or stopped responding.
@@ -124,7 +136,7 @@ enum LossKind {
 
 impl ReplicaWatch {
     fn new(own: ReplicaId, offline_grace: Duration) -> Self {
-        Self { own, offline_grace, lost: BTreeMap::new() }
+        Self { own, offline_grace, lost: BTreeMap::new(), failed_over: BTreeMap::new() }
     }
 
     /// Returns the commands that are due. `now` is monotonic time, and `time` is wall-clock time.
@@ -141,6 +153,29 @@ impl ReplicaWatch {
             }
         }
         due
+    }
+
+    /// Returns the changes to the health of routers and service hosts whose replica was lost or has returned.
+    fn failovers(&mut self, view: &State, now: Instant) -> BTreeMap<TailnetId, Vec<Probe>> {
+        let returned = self.failed_over.extract_if(.., |run, _| !self.lost.contains_key(run));
+        let is_open = |session: &SessionId| {
+            let tailnet = view.of_tailnet(TailnetId::of_node(session.node));
+            tailnet.is_some_and(|tailnet| tailnet.sessions_of(session.node).any(|open| open == *session))
+        };
+        let open = returned.flat_map(|(_, sessions)| sessions).filter(is_open);
+        let mut probes: Vec<_> = open.map(|session| Probe { session, answered: true }).collect();
+        for (run, _) in self.lost.iter().filter(|(_, lost)| now.duration_since(lost.since) >= FAILOVER_DELAY) {
+            self.failed_over.entry(*run).or_insert_with(|| {
+                let sessions: Vec<_> = view.all_tailnets().flat_map(|tailnet| stranded(tailnet, *run)).collect();
+                probes.extend(sessions.iter().map(|session| Probe { session: *session, answered: false }));
+                sessions
+            });
+        }
+        let mut by_tailnet = BTreeMap::<_, Vec<_>>::new();
+        probes
+            .into_iter()
+            .for_each(|probe| by_tailnet.entry(TailnetId::of_node(probe.session.node)).or_default().push(probe));
+        by_tailnet
     }
 
     /// Updates the set of unavailable replica processes and records when each became unavailable.
@@ -192,6 +227,14 @@ impl ReplicaWatch {
         tracing::info!(replica = %replica.id, ?standing, "replica availability changed");
         Some(Command::SetStanding { replica: replica.id, incarnation: replica.incarnation, standing })
     }
+}
+
+/// Returns the sessions of the healthy routers and service hosts that are connected only to one replica process.
+fn stranded(view: &State, run: ReplicaRun) -> impl Iterator<Item = SessionId> {
+    view.failover_candidates().into_iter().filter(|node| view.is_reached(*node)).filter_map(move |node| {
+        let is_in_run = |session: SessionId| (session.replica, session.incarnation) == run;
+        view.sessions_of(node).last().filter(|_| view.sessions_of(node).all(is_in_run))
+    })
 }
 
 /// Returns whether a replica process appears dead or silent to the leader, or `None` if it is responding.

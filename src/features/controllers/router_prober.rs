@@ -11,12 +11,15 @@
 //! no better router is available. The mark is cleared when the session closes, so a router that reconnects is
 //! considered healthy again. A client that has never responded to a probe, such as Tailscale's Rust client, is never
 //! marked as unresponsive.
+//!
+//! The same mark avoids the offline grace period when a router closes its connection (`netmap/session.rs`), or when its
+//! replica is lost (`leader_tasks`). A router that reconnects within two seconds keeps its routes.
 
 use futures::future::join_all;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_config::RouterProbing;
 use quorumscale_netmap::{Hub, PingOutcome};
-use quorumscale_state::{Command, NodeId, Probe, SessionId, State};
+use quorumscale_state::{Command, Probe, SessionId};
 use std::collections::BTreeSet;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
@@ -31,7 +34,7 @@ pub async fn run(cluster: Cluster, hub: Hub, probing: RouterProbing, stop: Cance
             _ = round.tick() => {}
             () = stop.cancelled() => return,
         }
-        let nodes = nodes_to_probe(&cluster.view());
+        let nodes = cluster.view().failover_candidates();
         let outcomes = join_all(nodes.into_iter().map(|node| hub.ping(node, probing.timeout))).await;
         let outcomes: Vec<PingOutcome> = outcomes.into_iter().flatten().collect();
         let view = cluster.view();
@@ -41,10 +44,6 @@ pub async fn run(cluster: Cluster, hub: Hub, probing: RouterProbing, stop: Cance
             report(&cluster, probes).await;
         }
     }
-}
-
-fn nodes_to_probe(view: &State) -> BTreeSet<NodeId> {
-    view.redundant_routers().into_iter().chain(view.probed_service_hosts()).collect()
 }
 
 /// Returns the probe results that differ from the health recorded in the cluster state. A node counts as unresponsive
@@ -84,7 +83,7 @@ async fn report(cluster: &Cluster, probes: Vec<Probe>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorumscale_state::ReplicaId;
+    use quorumscale_state::{NodeId, ReplicaId};
     use std::time::Duration;
 
     fn session(number: u64) -> SessionId {

@@ -5,7 +5,7 @@ use super::Inner;
 use super::mailbox::{Mailbox, StreamEnd};
 use super::registry::{ClosingSession, RegisteredStream, StreamId};
 use quorumscale_cluster::{Unavailable, WriteError};
-use quorumscale_state::{ClientReport, NodeUpdate, Refused, SessionId};
+use quorumscale_state::{ClientReport, Command, NodeUpdate, Probe, Refused, SessionId};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +16,9 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How long a request waits for a newly started replica to announce itself to the cluster. Until then, its sessions
 /// would be rejected as belonging to its previous run.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a router or service host has to reconnect before a standby takes over. A running client needs much less.
+const FAILOVER_DELAY: Duration = Duration::from_secs(2);
 
 /// A registered stream with an open session. Dropping it ends both.
 pub(super) struct StreamSession {
@@ -59,7 +62,9 @@ impl StreamSession {
 
 impl Drop for StreamSession {
     fn drop(&mut self) {
-        self.inner.remove(self.stream);
+        if let Some(session) = self.inner.remove(self.stream) {
+            self.inner.fail_over_later(session);
+        }
         self.inner.bodies.send_modify(|bodies| *bodies -= 1);
     }
 }
@@ -85,10 +90,35 @@ impl Inner {
         }
     }
 
-    fn remove(self: &Arc<Self>, stream: StreamId) {
-        if let Some(closing) = self.registry.remove(stream) {
-            self.runtime.spawn(self.clone().close(closing));
+    /// Returns the stream's session, unless the stream was already removed.
+    fn remove(self: &Arc<Self>, stream: StreamId) -> Option<SessionId> {
+        let closing = self.registry.remove(stream)?;
+        let session = closing.session;
+        self.runtime.spawn(self.clone().close(closing));
+        Some(session)
+    }
+
+    /// Lets a standby take over from a client that has closed its stream and doesn't come back. The node itself stays
+    /// online for the grace period.
+    fn fail_over_later(self: &Arc<Self>, session: SessionId) {
+        let (view, node) = (self.cluster.view(), session.node);
+        if view.node(node).is_none_or(|node| node.approved_routes.is_empty()) && view.advertisement(node).is_none() {
+            return;
         }
+        let cluster = self.cluster.clone();
+        let others: Vec<_> = view.sessions_of(node).collect();
+        self.runtime.spawn(async move {
+            tokio::time::sleep(FAILOVER_DELAY).await;
+            let view = cluster.view();
+            let has_returned = view.sessions_of(node).any(|open| !others.contains(&open));
+            let is_due = !has_returned && view.is_reached(node) && *cluster.quorum().borrow();
+            if is_due && view.failover_candidates().contains(&node) {
+                drop(view);
+                tracing::info!(%node, "subnet router or service host has disconnected");
+                // After a failure, the grace period applies.
+                _ = cluster.write(Command::Probed(vec![Probe { session, answered: false }])).await;
+            }
+        });
     }
 
     /// Closes the session of an ended stream. If the node has a newer session on this replica, the old one closes

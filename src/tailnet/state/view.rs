@@ -473,6 +473,12 @@ impl State {
         pairs.filter(|((one, _), (other, _))| one == other).flat_map(|((_, a), (_, b))| [*a, *b]).collect()
     }
 
+    /// Returns the subnet routers and service hosts whose health decides where traffic goes.
+    #[doc(hidden)]
+    pub fn failover_candidates(&self) -> BTreeSet<NodeId> {
+        self.redundant_routers().into_iter().chain(self.probed_service_hosts()).collect()
+    }
+
     /// Returns the subnet routes for which this node is the primary router. Each route has at most one primary, and
     /// exit routes have none.
     pub fn primary_routes(&self, node: NodeId) -> Vec<IpNet> {
