@@ -5,6 +5,8 @@
 //! [`netmap`], which updates the clients that are connected to this replica. Nothing else writes to the state or to a
 //! client's stream.
 //!
+//! A cluster can host further tailnets. Each has a complete state of its own, and the edges get a handle for only one.
+//!
 //! # Crates
 //!
 //! The directories of `src/` are layers. From the bottom up:
@@ -57,6 +59,7 @@
 //! | What may a role do? | `src/edge/api/auth/permission.rs` |
 //! | Where does device approval block access? | `src/tailnet/state/node_access.rs` |
 //! | How do an identity provider's groups reach the policy? | `src/features/oidc/lib.rs` |
+//! | How does a request find its tailnet? | `src/edge/api/gateway.rs`, `src/edge/control/machine/dispatch.rs` |
 //! | How is a Raft snapshot installed? | `src/cluster/store/install.rs` |
 //! | How does a policy change reach an open stream? | `src/features/netmap/distribute.rs` |
 //!

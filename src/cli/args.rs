@@ -177,7 +177,7 @@ impl Command {
         use Command::*;
         match self {
             Cluster(group) => group.is_status(),
-            Debug(group) => group.is_create_node(),
+            Debug(group) => group.uses_the_api(),
             Setup(_) | Join(_) | Serve(_) | Configtest | Check(_) | Generate(_) | Recorder(_) | Tailnets(_) => false,
             _ => true,
         }

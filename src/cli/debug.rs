@@ -72,7 +72,7 @@ fn swarm_table(context: &mut Context<'_>, files: &[std::path::PathBuf]) -> Resul
 }
 
 impl Group {
-    pub(super) fn is_create_node(&self) -> bool {
-        matches!(self.command, Command::CreateNode(_))
+    pub(super) fn uses_the_api(&self) -> bool {
+        matches!(self.command, Command::CreateNode(_) | Command::Swarm(_))
     }
 }

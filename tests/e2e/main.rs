@@ -76,6 +76,7 @@ mod tagged_login;
 mod taildrive;
 mod tailnet_api;
 mod tailnet_lock;
+mod tailnets;
 mod tailscale_up;
 mod trash;
 mod webhooks;

@@ -89,6 +89,11 @@ impl Cluster {
         Box::pin(self.replica.writer.write_any(RequestContext::default(), command.into()))
     }
 
+    /// Returns the size of a hosted tailnet's records.
+    pub fn stored_bytes(&self) -> Option<u64> {
+        self.scope.as_ref().map(|scope| self.root_view().stored_bytes(scope.id))
+    }
+
     /// Moves this tailnet to the trash.
     pub fn delete_own_tailnet(&self, ctx: RequestContext, by: String) -> BoxFuture<'_, Result<Done, WriteError>> {
         let edit = FeatureEdit::Tailnet(TailnetEdit::Delete { id: self.tailnet(), by });

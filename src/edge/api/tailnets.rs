@@ -90,7 +90,8 @@ pub struct CurrentTailnet {
     pub is_suspended: bool,
     /// Whether the caller is a cluster operator.
     pub is_operator: bool,
-    /// `null` for the default tailnet.
+    /// This field and the next are `null` for the default tailnet.
+    pub stored_bytes: Option<u64>,
     pub quotas: Option<TailnetQuotas>,
 }
 
@@ -181,12 +182,13 @@ impl TailnetSummary {
 
 impl CurrentTailnet {
     /// Returns `None` if the cluster has only one tailnet.
-    pub(crate) fn of(view: &View, principal: &Principal) -> Option<Self> {
+    pub(crate) fn of(options: &Options, view: &View, principal: &Principal) -> Option<Self> {
         (view.tailnet().is_some() || view.has_hosted()).then(|| Self {
             id: view.tailnet_id().to_string(),
             name: view.tailnet_name().into(),
             is_suspended: !view.is_active(),
             is_operator: if view.has_hosted() { principal.has(Permission::Administer) } else { is_operator() },
+            stored_bytes: options.cluster.stored_bytes(),
             quotas: view.tailnet().map(|tailnet| tailnet.quotas.into()),
         })
     }

@@ -22,7 +22,7 @@ use quorumscale_state::{State, TailnetId};
 use quorumscale_tailcfg::DerpMap;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
-use quorumscale_util::supervisor::{spawn_cancellable, spawn_until};
+use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised};
 use quorumscale_web::KnownHosts;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
@@ -48,6 +48,8 @@ type Providers = Live<Option<Arc<Oidc>>>;
 
 /// A running tailnet. Dropping it stops its tasks.
 pub(crate) struct Site {
+    /// Dropped first, because a task that exits before its cancellation stops the process.
+    _stop: DropGuard,
     pub hub: Hub,
     pub issuer: Arc<Issuer>,
     control: quorumscale_control::Options,
@@ -57,7 +59,6 @@ pub(crate) struct Site {
     providers: Shared<BoxFuture<'static, Providers>>,
     hosts: KnownHosts,
     has_console: bool,
-    _stop: DropGuard,
 }
 
 impl Site {
@@ -207,7 +208,7 @@ fn start_providers(
         started.inspect_err(|error| cluster.set_note("identity providers", Some(error.to_string()))).unwrap_or_default()
     };
     let providers = providers.boxed().shared();
-    spawn_cancellable(stop, providers.clone().map(drop));
+    tokio::spawn(supervised(providers.clone().map(drop)));
     providers
 }
 

@@ -3,12 +3,15 @@
 
 use super::*;
 use quorumscale_state::restoration::RestorationEdit;
+use quorumscale_state::sharing::{ReceivedShare, ShareEdit, Terms};
+use quorumscale_state::tailnets::{NewTailnet, TailnetEdit};
 use quorumscale_state::trash::{TrashEdit, TrashLimits};
 use quorumscale_state::{
     Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, Credential, FEATURE_FORMAT,
     FeatureCommand, FeatureEdit, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit,
     WebhookProvider, WebhookUrl, Withdrawal,
 };
+use quorumscale_state::{AuthId, NodeId, PendingLogin, SecretHash, TailnetId};
 
 /// A proposal, and the rows that it writes.
 type Step = (Value, BTreeMap<String, Option<String>>);
@@ -73,7 +76,47 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
         command,
     };
     let people = super::people::edits(state).into_iter().map(|edit| feature(FeatureEdit::People(edit)));
-    (1..).zip(people.chain(commands)).map(proposal).collect()
+    (1..).zip(people.chain(tailnets(state, session.node)).chain(commands)).map(proposal).collect()
+}
+
+/// Returns the life of a hosted tailnet, which receives a share of `node`.
+fn tailnets(state: &State, node: NodeId) -> Vec<AnyCommand> {
+    let id = TailnetId(TailnetId::HOSTED.start + 7);
+    let edit = |edit| FeatureCommand::Edit { credential: None, edit };
+    let manage = |change| edit(FeatureEdit::Tailnet(change)).into();
+    let hosted = |command: AnyCommand| {
+        FeatureCommand::InTailnet { tailnet: id, operator: None, command: Box::new(command.into()) }.into()
+    };
+    let new = NewTailnet {
+        name: "acme".into(),
+        display_name: "Acme".into(),
+        domain: "acme.internal".into(),
+        quotas: Default::default(),
+        seed: 7,
+        sealed_key: "sealed".into(),
+        client: Some(("00000000acme".into(), SecretHash::of("secret"))),
+    };
+    let log = samples::log();
+    let sample =
+        |is_wanted: fn(&Command) -> bool| log.iter().find(|it| is_wanted(&it.command)).unwrap().command.clone();
+    let Command::StartLogin(login) = sample(|command| matches!(command, Command::StartLogin(_))) else {
+        unreachable!()
+    };
+    let auth_id: AuthId = "hskey-authreq-00000000000000000000ac3e".parse().unwrap();
+    let login = PendingLogin { id: auth_id.clone(), created: state.clock(), deadline: state.clock() + DAY, ..login };
+    let terms = Terms { node, is_multi_use: false, allows_exit_node: false, email: String::new(), sharer: None };
+    let received = ReceivedShare { share: 1, user: UserId(id.id_base() + 1), node, name: "shared.example.com".into() };
+    vec![
+        manage(TailnetEdit::Create(Box::new(new))),
+        hosted(sample(|command| matches!(command, Command::CreateUser { .. })).into()),
+        Command::StartLogin(login).into(),
+        FeatureCommand::MoveLogin { auth_id, to: id }.into(),
+        edit(FeatureEdit::Share(ShareEdit::Invite(vec![terms]))).into(),
+        hosted(edit(FeatureEdit::Share(ShareEdit::Accept(received))).into()),
+        hosted(edit(FeatureEdit::Share(ShareEdit::SetGuests { added: vec![node], removed: Vec::new() })).into()),
+        manage(TailnetEdit::Update { id, name: Some("lab".into()), is_suspended: Some(true), quotas: None }),
+        manage(TailnetEdit::Delete { id, by: "admin".into() }),
+    ]
 }
 
 fn step(state: &mut State, proposal: Value) -> Step {

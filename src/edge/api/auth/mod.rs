@@ -189,8 +189,9 @@ fn read_only(needed: &[Permission]) -> ApiError {
 /// admin.
 pub async fn trust_socket(State(replica): State<ReplicaId>, mut request: Request, next: Next) -> Response {
     let user = request.extensions().get::<SocketUser>().map(|user| user.name());
+    let name = user.as_ref().map_or("socket".into(), |user| format!("{user} on replica {replica}"));
     let origin = Origin {
-        by: user.as_ref().map_or("socket".into(), |user| format!("{user} on replica {replica}")),
+        by: if quorumscale_cluster::tailnets::is_operator() { format!("cluster operator: {name}") } else { name },
         from: format!("socket of replica {replica}"),
         actor: Some(Actor::Operator(format!("socket user {}", user.unwrap_or_default()))),
     };

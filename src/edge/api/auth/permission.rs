@@ -100,7 +100,7 @@ permissions! {
     ManageTrash         ALL    NO       NO       NO      None,                           "restore or purge deleted nodes, users or services";
     ReadShares          ALL    ALL      ALL      NO      Some("device_invites:read"),    "view shared nodes";
     ManageShares        ALL    NO       NO       NO      Some("device_invites"),         "share nodes, or accept or end shares";
-    ReadTailnets        ALL    NO       ALL      NO      Some("tailnets:read"),          "list the cluster's tailnets";
+    ReadTailnets        ALL    ALL      ALL      NO      Some("tailnets:read"),          "list the cluster's tailnets";
     ManageTailnets      ALL    NO       NO       NO      Some("tailnets"),               "create tailnets";
     DeleteOwnTailnet    ALL    NO       NO       NO      Some("all"),                    "delete this tailnet, unless it is the default";
     PlayRecordings      ALL    NO       NO       NO      None,                           "list or play SSH session recordings";

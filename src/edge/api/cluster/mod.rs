@@ -187,7 +187,7 @@ async fn status(
             + view.pending_ssh_checks(now).count()
             + view.nodes_awaiting_approval().count(),
         urls: view.replicas().filter_map(|replica| own_url(&url, replica)).collect(),
-        tailnet: CurrentTailnet::of(&view, &principal),
+        tailnet: CurrentTailnet::of(&options, &view, &principal),
     })
 }
 

@@ -85,12 +85,23 @@ pub fn render_session(options: &Options, session: &ConsoleSession) -> types::Con
     }
 }
 
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct OwnSession {
+    #[serde(flatten)]
+    session: types::ConsoleSession,
+    /// The session's tailnet, unless it is the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tailnet_id: Option<String>,
+}
+
 async fn current(
     State(options): State<Arc<Options>>,
     session: Option<Extension<CurrentSession>>,
-) -> Result<Json<types::ConsoleSession>, ApiError> {
+) -> Result<Json<OwnSession>, ApiError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
-    Ok(Json(render_session(&options, &session)))
+    let tailnet_id = options.cluster.view().tailnet().map(|tailnet| tailnet.id.to_string());
+    Ok(Json(OwnSession { session: render_session(&options, &session), tailnet_id }))
 }
 
 impl Describe for HeaderMap {
@@ -216,13 +227,22 @@ struct SignInMethods {
     /// Whether there is a quorum. Without a quorum, signing in requires a link created through the Unix socket.
     /// `/readyz` already exposes this value.
     quorum: bool,
+    /// Whether the cluster has several tailnets. The login page already exposes this.
+    #[serde(rename = "hasTailnets", skip_serializing_if = "std::ops::Not::not")]
+    has_tailnets: bool,
     #[serde(flatten)]
     accounts: AccountRules,
 }
 
 async fn sign_in_methods(Extension(options): Extension<Arc<Options>>) -> Json<SignInMethods> {
     let quorum = *options.cluster.quorum().borrow();
-    Json(SignInMethods { provider: options.has_provider.get(), quorum, accounts: AccountRules::of(&options) })
+    let has_tailnets = options.cluster.view().has_hosted() || !options.cluster.tailnet().is_default();
+    Json(SignInMethods {
+        provider: options.has_provider.get(),
+        quorum,
+        has_tailnets,
+        accounts: AccountRules::of(&options),
+    })
 }
 
 /// Starts a session from a sign-in link or an API key. Failures count toward the address's rate limit.

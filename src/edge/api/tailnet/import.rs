@@ -92,7 +92,8 @@ fn command(
     if MachineKey(noise.public()) != content.noise_public {
         return Err(ApiError::conflict(ACTION).because("noisePrivateKey does not match noise_public"));
     }
-    let sealed = seal(&options.cluster, request)?;
+    // Only the default tailnet can take over the server's key.
+    let sealed = if options.cluster.tailnet().is_default() { seal(&options.cluster, request)? } else { String::new() };
     Ok(Command::Import {
         content: request.content.clone(),
         sealed,

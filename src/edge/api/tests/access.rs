@@ -55,8 +55,15 @@ fn every_operation_names_a_permission() {
 
 #[tokio::test]
 async fn auditor_key_reads_everything_but_secrets() {
-    const SECRETS: [&str; 6] =
-        ["listRecordings", "getRecording", "listUserInvites", "getAuthStatus", "getBackup", "listPendingAuth"];
+    const SECRETS: [&str; 7] = [
+        "exportTailnet",
+        "listRecordings",
+        "getRecording",
+        "listUserInvites",
+        "getAuthStatus",
+        "getBackup",
+        "listPendingAuth",
+    ];
     let network = Network::new().await;
     let before = network.world.cluster.view().state_hash().clone();
     for Operation { method, path, id, .. } in operations() {

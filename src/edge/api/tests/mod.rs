@@ -34,6 +34,7 @@ mod setting_rules;
 mod settings;
 mod shared_rules;
 mod tailnet_keys;
+mod tailnets;
 mod token_limits;
 mod users;
 mod v2;

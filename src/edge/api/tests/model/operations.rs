@@ -16,7 +16,7 @@ const V1: &Rules = &[
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox isLockEnabled diagnose getNodeConnectivity"),
     (Auditor, "", "listAccessRequests listUserAssets listScimConnections \
-        listTrash previewImpact listStrandedClients \
+        listTrash previewImpact listStrandedClients listTailnets listShares \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
         getDebugBundle \
         verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \
@@ -30,7 +30,8 @@ const V1: &Rules = &[
         removeNameservers setBaseDomain changeSettings"),
     (Admin, "", "listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
         mergeUser setUserEndDate connectScim disconnectScim \
-        restoreTrash purgeTrash emptyTrash \
+        restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \
+        createTailnet updateTailnet deleteTailnet exportTailnet importTailnet \
         createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \
         listRecordings getRecording \
         getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
@@ -74,6 +75,11 @@ const V2: &Rules = &[
     (Auditor, "users", "listUsers getUser"),
     (Admin, "users", "updateUserRole approveUser suspendUser restoreUser deleteUser"),
     (Admin, "", "listUserInvites createUserInvites getUserInvite deleteUserInvite resendUserInvite"),
+    (Auditor, "device_invites", "listDeviceInvites getDeviceInvite"),
+    (Admin, "device_invites", "createDeviceInvites deleteDeviceInvite resendDeviceInvite acceptDeviceInvite"),
+    (Auditor, "tailnets", "listOrganizationTailnets"),
+    (Admin, "tailnets", "createOrganizationTailnet"),
+    (Admin, "", "deleteOwnTailnet"),
     (Auditor, "webhooks", "listWebhooks getWebhook listWebhookDeliveries"),
     (Admin, "webhooks", "createWebhook updateWebhook deleteWebhook testWebhook rotateWebhookSecret"),
     (Auditor, "services", "listServices getService listVipServices getVipService"),

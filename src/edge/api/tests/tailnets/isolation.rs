@@ -1,0 +1,167 @@
+//! Non-interference: a tailnet's observations don't depend on what other tailnets do. Requests are generated from the
+//! OpenAPI documents, so a new operation is covered as soon as it is declared.
+
+use super::*;
+use crate::VERSIONS;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom, SliceRandom};
+use rand::{RngExt, SeedableRng};
+use std::collections::BTreeSet;
+
+/// These would end the test's own access, or act on the cluster as a whole.
+const SKIPPED: [&str; 4] = ["deleteOwnTailnet", "expireApiKey", "deleteApiKey", "deleteApiKeyById"];
+
+struct Call {
+    id: &'static str,
+    method: String,
+    path: String,
+    body: Value,
+}
+
+struct Generator {
+    random: StdRng,
+    /// The numbers after which the IDs in requests start.
+    bases: Vec<u64>,
+}
+
+impl Generator {
+    /// Returns one request for each operation that works in every tailnet.
+    fn round(&mut self) -> Vec<Call> {
+        let mut calls = Vec::new();
+        for version in VERSIONS {
+            let is_included = |op: &crate::Operation| op.reach == crate::Reach::Any && !SKIPPED.contains(&op.id);
+            for operation in (version.operations)().into_iter().filter(is_included) {
+                let (document, template) = (version.document(), format!("{}{}", version.root, operation.path));
+                let declared = &document["paths"][&template][operation.method.as_str().to_lowercase()];
+                let fill = |part: &str| part.strip_prefix('{').map_or(part.into(), |name| self.text(name));
+                let path = template.split('/').map(fill).collect::<Vec<_>>().join("/");
+                let body = self.value(document, &declared["requestBody"]["content"]["application/json"]["schema"], "");
+                calls.push(Call { id: operation.id, method: operation.method.to_string(), path, body });
+            }
+        }
+        calls.shuffle(&mut self.random);
+        calls
+    }
+
+    fn text(&mut self, field: &str) -> String {
+        let field = field.trim_end_matches('}').to_lowercase();
+        let choices: &[&str] = match field.as_str() {
+            "tailnet" => &["-"],
+            "policy" => {
+                &[r#"{"tagOwners": {"tag:server": ["alice@"]}, "acls": []}"#, r#"{"tagOwners": {"tag:server": []}}"#]
+            }
+            "servicename" => &["svc:web"],
+            _ if field.contains("url") || field.contains("issuer") => &["https://127.0.0.1:9/"],
+            _ if field.ends_with("id") => {
+                return (self.bases.choose(&mut self.random).unwrap() + self.random.random_range(1..=3)).to_string();
+            }
+            _ => &["alice", "bob", "laptop", "web"],
+        };
+        choices.choose(&mut self.random).unwrap().to_string()
+    }
+
+    fn value(&mut self, document: &Value, schema: &Value, field: &str) -> Value {
+        if let Some(target) = schema["$ref"].as_str() {
+            return self.value(document, document.pointer(&target[1..]).unwrap(), field);
+        }
+        let choices = schema["enum"].as_array().or(schema["examples"].as_array());
+        match schema["type"].as_str().or(schema["type"][0].as_str()) {
+            _ if schema["format"] == "uint64" => self.text("id").into(),
+            // Like a tailnet's name, the ID of a login is unique in the cluster.
+            _ if field == "key" && schema["pattern"].is_string() => {
+                format!("hskey-authreq-{:024x}", self.bases[0]).into()
+            }
+            _ if field == "authId" => {
+                format!("hskey-authreq-{:024x}", self.bases.choose(&mut self.random).unwrap()).into()
+            }
+            _ if choices.is_some() && !field.ends_with("ame") => {
+                choices.unwrap().choose(&mut self.random).unwrap().clone()
+            }
+            Some("object") => {
+                let mut object = serde_json::Map::new();
+                for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+                    let is_required = schema["required"].as_array().is_some_and(|all| all.contains(&json!(name)));
+                    if is_required || self.random.random_bool(0.5) {
+                        object.insert(name.clone(), self.value(document, property, name));
+                    }
+                }
+                object.into()
+            }
+            Some("array") => json!([self.value(document, &schema["items"], field)]),
+            Some("boolean") => self.random.random::<bool>().into(),
+            Some("integer" | "number") => 1.into(),
+            Some("string") => self.text(field).into(),
+            _ => Value::Null,
+        }
+    }
+}
+
+async fn populate(tenant: &Tenant) {
+    for (user, node) in [("alice", "laptop"), ("bob", "phone"), ("carol", "desk")] {
+        tenant.world.join(node, Owner::User(tenant.world.user(user).await)).await;
+    }
+    tenant.world.policy().await;
+}
+
+/// Returns the sorted words without numbers and random values, such as times, counters, IDs and keys.
+fn masked(text: &str) -> String {
+    // An API key's last use is recorded in the background.
+    let text = text.replace("\"lastSeen\":null", "\"lastSeen\"");
+    let is_variable = |word: &str| {
+        word.contains(|c: char| c.is_ascii_digit())
+            || word.len() >= 32
+            || word.len() >= 8 && word.chars().all(|c| c.is_ascii_hexdigit())
+    };
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+    let mut words: Vec<_> = words.filter(|word| !is_variable(word) && !word.is_empty()).collect();
+    words.sort_unstable();
+    words.join(" ")
+}
+
+/// Returns what tailnet A observes during its own seeded requests, and the operations that succeeded elsewhere.
+async fn observe(seed: u64, has_activity: bool) -> (Vec<String>, BTreeSet<&'static str>) {
+    let host = Host::new();
+    let (a, b) = (host.create("a").await, host.create("b").await);
+    let others = [b, host.tenant(host.root.clone()).await];
+    populate(&a).await;
+    let base = |tenant: &Tenant| tenant.world.cluster.tailnet().id_base();
+    // Each tailnet also tries the IDs of the others.
+    let generator =
+        |seed, own, other| Generator { random: StdRng::seed_from_u64(seed), bases: vec![own, own, own, other] };
+    let (mut observed, mut succeeded, mut activity) = (Vec::new(), BTreeSet::new(), Vec::new());
+    for (tenant, seed) in others.iter().zip(seed + 1..).filter(|_| has_activity) {
+        populate(tenant).await;
+        activity.push((tenant, generator(seed, base(tenant), base(&a))));
+    }
+    let mut own = generator(seed, base(&a), base(&others[0]));
+    for _ in 0..2 {
+        let mut pending: Vec<_> = activity.iter_mut().map(|(tenant, generator)| (*tenant, generator.round())).collect();
+        for call in own.round() {
+            let response = a.call(&call.method, &call.path, call.body).await;
+            observed.push(format!("{} {}: {}", call.id, response.status, masked(&response.text)));
+            // Let the request's background write finish.
+            tokio::task::yield_now().await;
+            let (before, mut changes) = (a.world.cluster.view(), a.world.cluster.changes());
+            for (tenant, calls) in &mut pending {
+                let Call { id, method, path, body } = calls.pop().unwrap();
+                succeeded.extend(tenant.call(&method, &path, body).await.status.is_success().then_some(id));
+                // Maps and DNS responses follow from the state, and events from its changes.
+                assert!(Arc::ptr_eq(&before, &a.world.cluster.view()), "{id} changed another tailnet");
+                assert!(changes.recv().now_or_never().is_none(), "{id} notified another tailnet");
+            }
+        }
+    }
+    (observed, succeeded)
+}
+
+#[tokio::test]
+async fn activity_elsewhere_is_invisible() {
+    let mut succeeded = BTreeSet::new();
+    for seed in [10, 20, 30] {
+        let ((quiet, _), (busy, operations)) = (observe(seed, false).await, observe(seed, true).await);
+        let differences: Vec<_> = quiet.iter().zip(&busy).filter(|(quiet, busy)| quiet != busy).collect();
+        assert!(differences.is_empty(), "seed {seed}: {differences:#?}");
+        succeeded.extend(operations);
+    }
+    assert!(succeeded.len() >= 100, "too few operations succeeded to show anything: {}", succeeded.len());
+}
