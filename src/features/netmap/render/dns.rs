@@ -66,17 +66,18 @@ impl DnsConfigCache {
         let config = if is_common { cached.json.get_or_init(render).clone() } else { render() };
         let domains = (cached.merged.certificates != Certificates::Nowhere).then(|| certificate_domains(context));
         // Append the viewer-specific fields without rendering the shared part again.
-        let (start, domains) = (unclosed(&config), domains.flatten());
+        let filtered = cached.merged.magic_dns.then(|| exit_node_filter(context));
+        let (start, own) = (unclosed(&config), [domains, filtered].into_iter().flatten().flatten().collect::<String>());
         let Some(records) = services.and_then(ServiceRoutes::records) else {
-            let with_domains = domains.map(|domains| checked_json(&format!("{start}{domains}}}"), "{}"));
-            return Object::Whole(with_domains.unwrap_or(config));
+            let extended = (!own.is_empty()).then(|| checked_json(&format!("{start}{own}}}"), "{}"));
+            return Object::Whole(extended.unwrap_or(config));
         };
         // If the configuration has records, they are its last field.
         let head = match start.strip_suffix(']').filter(|_| !cached.merged.extra_records.is_empty()) {
             Some(with_records) => format!("{with_records},"),
             None => format!(r#"{start},"ExtraRecords":["#),
         };
-        Object::around(head, records, format!("]{}}}", domains.unwrap_or_default()))
+        Object::around(head, records, format!("]{own}}}"))
     }
 
     fn cached(&self, state: &State, options: &Arc<NetworkOptions>) -> Arc<CachedDns> {
@@ -111,4 +112,17 @@ fn certificate_domains(context: &RenderContext) -> Option<String> {
     let mut names = vec![context.state.domain_name(context.viewer)?];
     names.extend(context.hosted_services().filter_map(|service| context.state.service_domain_name(&service.name)));
     Some(format!(r#","CertDomains":{}"#, to_json(&names)))
+}
+
+/// Renders `ExitNodeFilteredSet`, the names that an exit node refuses to resolve for its peers, as a field to append to
+/// an object. Peers resolve the tailnet's names themselves, and must not look up nodes that only the exit node can see.
+/// App connectors are exempt, because clients apply the same filter to the queries for a connector's domains.
+fn exit_node_filter(context: &RenderContext) -> Option<String> {
+    let (state, viewer) = (context.state, context.viewer);
+    let is_exit_node = state.effective_routes(viewer).iter().any(|route| route.prefix_len() == 0);
+    if !is_exit_node || state.app_connectors().any(|connector| connector.id == viewer.id) {
+        return None;
+    }
+    let domain = state.settings()?.base_domain.trim_end_matches('.').to_ascii_lowercase();
+    (!domain.is_empty()).then(|| format!(r#","ExitNodeFilteredSet":{}"#, to_json(&[format!(".{domain}")])))
 }

@@ -389,6 +389,23 @@ async fn dns_settings_reach_all_clients() {
 }
 
 #[tokio::test]
+async fn exit_node_refuses_to_resolve_tailnet_names() {
+    let tailnet = Tailnet::new(LONG).await;
+    let id = tailnet.node("exit").await;
+    let exit: ipnet::IpNet = "0.0.0.0/0".parse().unwrap();
+    let announced = Hostinfo { routable_ips: vec![exit], ..hostinfo("exit") };
+    tailnet.hub.update(NodeUpdate { hostinfo: Some(announced), ..tailnet.update(id) }).await.unwrap();
+    let (mut client, first) = tailnet.join(id).await;
+    assert_eq!(first["DNSConfig"].get("ExitNodeFilteredSet"), None);
+    tailnet.write(Command::SetApprovedRoutes { id, routes: [exit].into() }).await;
+    assert_eq!(client.next().await["DNSConfig"]["ExitNodeFilteredSet"], json!([".example.net"]));
+
+    // Without MagicDNS, peers depend on the exit node for the names in the base domain.
+    tailnet.dns.send_modify(|dns| *dns = Arc::new(DnsSettings { magic_dns: false, ..DnsSettings::clone(dns) }));
+    assert_eq!(client.next().await["DNSConfig"], json!({"Domains": ["example.net"], "Proxied": false}));
+}
+
+#[tokio::test]
 async fn node_receives_its_cert_domain() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
