@@ -182,7 +182,10 @@ impl Renderer {
     /// Adds the known peers whose routes or policy attributes changed for this client.
     fn add_differing_peers(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
         let special = context.policy.special().iter().map(|id| id.0).filter(|id| sent.peers.contains(*id));
-        let candidates: BTreeSet<u64> = special.chain(sent.visibilities.keys().copied()).collect();
+        let mut candidates: BTreeSet<u64> = special.chain(sent.visibilities.keys().copied()).collect();
+        if context.is_ipv6_only() {
+            candidates.extend(sent.peers.iter());
+        }
         for id in candidates {
             let Some(peer) = context.state.node(NodeId(id)).filter(|peer| context.sees(peer)) else { continue };
             if sent.visibility(id) != visibility_fingerprint(&context.visibility(peer)) {

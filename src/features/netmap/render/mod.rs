@@ -50,7 +50,7 @@ use serde_json::value::RawValue;
 use service_catalog::CatalogCache;
 use service_routes::ServiceRoutes;
 use sparse_blocks::SparseBlockCache;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use tokio::sync::watch;
 
 const NO_SSH_RULES: &str = r#"{"rules":[]}"#;
@@ -86,6 +86,8 @@ struct RenderContext<'a> {
     publishes: bool,
     /// The viewer's peers in other tailnets.
     guests: Option<Arc<[Guest]>>,
+    /// The cached result of [`Self::is_ipv6_only`].
+    ipv6_only: OnceLock<bool>,
 }
 
 /// Renders a dial plan that sends a client to another replica.
@@ -170,7 +172,16 @@ impl Renderer {
         let policy = self.policies.in_force(state);
         let publishes = policy.publishes(state, viewer);
         let guests = self.policies.guests_of(viewer.id).filter(|_| has_access && !options.omit_peers);
-        Some(RenderContext { state, viewer, policy, options, has_access, publishes, guests })
+        Some(RenderContext {
+            state,
+            viewer,
+            policy,
+            options,
+            has_access,
+            publishes,
+            guests,
+            ipv6_only: OnceLock::new(),
+        })
     }
 
     pub fn relay_map(&self, state: &Arc<State>) -> Json {
@@ -241,7 +252,21 @@ impl RenderContext<'_> {
 
     /// Returns the viewer-specific details of a peer.
     fn visibility(&self, peer: &Node) -> PeerVisibility {
-        self.policy.visibility(self.state, self.viewer.id, peer)
+        let mut visibility = self.policy.visibility(self.state, self.viewer.id, peer);
+        visibility.no_ipv4 |= peer.ipv6.is_some() && self.is_ipv6_only();
+        visibility
+    }
+
+    /// Returns true if the policy disables the viewer's IPv4 address, and the viewer has no use for those of its peers.
+    /// Its client would add routes for them, which conflict with other users of the CGNAT range. Routers and service
+    /// hosts still receive packets from these addresses.
+    fn is_ipv6_only(&self) -> bool {
+        *self.ipv6_only.get_or_init(|| {
+            self.viewer.ipv6.is_some()
+                && self.own_visibility().no_ipv4
+                && self.state.effective_routes(self.viewer).is_empty()
+                && self.hosted_services().next().is_none()
+        })
     }
 
     /// Returns the viewer-specific details of the viewer's own node.

@@ -345,6 +345,34 @@ async fn peer_attributes_are_sent_and_revoked() {
 }
 
 #[tokio::test]
+async fn client_without_ipv4_gets_only_ipv6_addresses_of_peers() {
+    // The Rust client doesn't support nodes without IPv4, so skip the strict check.
+    async fn next(client: &mut Client) -> Value {
+        serde_json::from_slice(&client.read().await.unwrap()).unwrap()
+    }
+    let tailnet = Tailnet::new(LONG).await;
+    let a = tailnet.node("a").await;
+    tailnet.node("b").await;
+    let subnet: ipnet::IpNet = "10.0.0.0/24".parse().unwrap();
+    let announced = Hostinfo { routable_ips: vec![subnet], ..hostinfo("a") };
+    tailnet.hub.update(NodeUpdate { hostinfo: Some(announced), ..tailnet.update(a) }).await.unwrap();
+    let (both, ipv6) = (json!(["100.64.0.2/32", "fd7a:115c:a1e0::2/128"]), json!(["fd7a:115c:a1e0::2/128"]));
+    let policy = |text: &str| Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None };
+    let disabled = r#"{"nodeAttrs": [{"target": ["100.64.0.1"], "attr": ["disable-ipv4"]}]}"#;
+    tailnet.write(policy(disabled)).await;
+    let mut client = tailnet.open(a).await;
+    assert_eq!(next(&mut client).await["Peers"][0]["Addresses"], ipv6);
+    for (text, expected) in [("{}", &both), (disabled, &ipv6)] {
+        tailnet.write(policy(text)).await;
+        assert_eq!(&next(&mut client).await["PeersChanged"][0]["Addresses"], expected, "{text}");
+    }
+
+    // A router forwards packets from its peers' IPv4 addresses.
+    tailnet.write(Command::SetApprovedRoutes { id: a, routes: [subnet].into() }).await;
+    assert_eq!(next(&mut client).await["PeersChanged"][0]["Addresses"], both);
+}
+
+#[tokio::test]
 async fn renamed_user_updates_known_profiles() {
     let tailnet = Tailnet::new(LONG).await;
     let bob = tailnet.user("bob").await;
