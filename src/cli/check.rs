@@ -115,6 +115,7 @@ pub(super) fn load(context: &mut Context<'_>) -> Result<quorumscale_config::Conf
             context.warn(warning);
         }
     }
+    quorumscale_server::check_listeners(&loaded.config).map_err(|error| failed(&error.to_string()))?;
     Ok(loaded.config)
 }
 

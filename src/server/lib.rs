@@ -46,6 +46,7 @@ use quorumscale_util::outbound::Outbound;
 use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
 pub use routers::console as console_router;
 use routers::{Components, Routers};
+pub use sockets::check_listeners;
 pub use startup_files::{check as check_files, wrong_files};
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,7 +4,7 @@ use super::listener_limiter::ListenerLimiter;
 use super::metrics_listener::MetricsListener;
 use super::tls_files::TlsReload;
 use super::{Routers, StartError, directory_permissions, listen, relay};
-use quorumscale_config::{AcmeChallenge, Config, RelayListener, Tls};
+use quorumscale_config::{Acme, AcmeChallenge, Config, RelayListener, Tls};
 use quorumscale_derp::{PortSharing, serve_shared_relay};
 use quorumscale_util::supervisor::spawn_until;
 use quorumscale_web::TrustedProxies;
@@ -37,6 +37,7 @@ impl Sockets {
     /// Binds all sockets up front, so that a port conflict is reported immediately, along with its configuration key.
     /// The metrics listener responds to probes from now until `stop` is canceled.
     pub fn open(config: &Config, stop: &CancellationToken) -> Result<Self, StartError> {
+        check_listeners(config)?;
         let section = config.derp.server.as_ref();
         let relay = section.and_then(|s| match s.listener {
             RelayListener::Main => None,
@@ -106,6 +107,40 @@ impl Sockets {
             spawn_until(stop, serving);
         }
     }
+}
+
+/// Returns an error if two of the configured TCP listeners need the same port, without binding them.
+pub fn check_listeners(config: &Config) -> Result<(), StartError> {
+    let relay = config.derp.server.as_ref().and_then(|section| match section.listener {
+        RelayListener::Main => None,
+        RelayListener::Own(addr) => Some(addr),
+    });
+    let acme = match &config.tls {
+        Some(Tls::Acme(Acme { challenge: AcmeChallenge::Http(addr), .. })) => Some(*addr),
+        _ => None,
+    };
+    let listeners = [
+        ("listen_addr", Some(config.listen_addr)),
+        ("derp.server.listen_addr", relay),
+        ("tls_letsencrypt_listen", acme),
+        ("metrics_listen_addr", config.metrics_listen_addr),
+        ("cluster.listen_addr", config.cluster.listen_addr),
+    ];
+    let listeners: Vec<_> = listeners.into_iter().filter_map(|(key, addr)| Some((key, addr?))).collect();
+    for (index, (key, addr)) in listeners.iter().enumerate() {
+        if let Some((other_key, other)) = listeners[..index].iter().find(|(_, other)| overlaps(*addr, *other)) {
+            let reason = format!("overlaps with {other_key} {other}: choose another port for one of them");
+            return Err(StartError::new(format!("{key} {addr}"), reason));
+        }
+    }
+    Ok(())
+}
+
+/// Returns true if two listeners cannot both be bound. `[::]` includes IPv4, and port 0 selects any free port.
+fn overlaps(a: SocketAddr, b: SocketAddr) -> bool {
+    let includes =
+        |wide: SocketAddr, other: SocketAddr| wide.ip().is_unspecified() && (wide.is_ipv6() || other.is_ipv4());
+    a.port() != 0 && a.port() == b.port() && (a.ip() == b.ip() || includes(a, b) || includes(b, a))
 }
 
 /// The address families that `[::]` listens on.

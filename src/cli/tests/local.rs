@@ -259,6 +259,25 @@ fn check_validates_one_file_or_all() {
 }
 
 #[test]
+fn checks_reject_overlapping_listeners() {
+    for command in ["check config", "check all"] {
+        let check = |main: &str, metrics: &str| {
+            let call = call(command).env("HEADSCALE_SERVER_URL", "https://head.example.com");
+            call.env("HEADSCALE_LISTEN_ADDR", main).env("HEADSCALE_METRICS_LISTEN_ADDR", metrics).run()
+        };
+        for main in ["127.0.0.1:8081", "0.0.0.0:8081", "[::]:8081"] {
+            let output = check(main, "127.0.0.1:8081");
+            let reason = format!("metrics_listen_addr 127.0.0.1:8081: overlaps with listen_addr {main}");
+            assert!(output.code == 1 && output.err.contains(&reason), "{}", output.err);
+        }
+        for (main, metrics) in [("127.0.0.1:8081", "127.0.0.2:8081"), ("0.0.0.0:8081", "[::1]:8081")] {
+            let output = check(main, metrics);
+            assert_eq!(output.code, 0, "{}", output.err);
+        }
+    }
+}
+
+#[test]
 fn configtest_fails_on_inaccessible_paths() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("file");
