@@ -11,6 +11,7 @@ use quorumscale_dns::{DnsSettings, RecordsFile};
 use quorumscale_state::State;
 use rustix::fs::Access;
 use std::io;
+use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
 /// The problems found in the files that a configuration refers to.
@@ -60,6 +61,16 @@ impl FileReport {
         self.faults.extend(checked.err().map(|error| StartError::new(key, error)));
     }
 
+    /// Adds a fault and returns true if a watched file is a pipe, because opening it would block.
+    fn rejects_pipe(&mut self, key: &str, path: &Path) -> bool {
+        let is_pipe = path.metadata().is_ok_and(|metadata| metadata.file_type().is_fifo());
+        if is_pipe {
+            let component = format!("{key} {:?}", path.display().to_string());
+            self.faults.push(StartError::new(component, "the path is a pipe: use a regular file"));
+        }
+        is_pipe
+    }
+
     /// Checks the paths that the server writes to.
     fn check_directories(&mut self, config: &Config) {
         let directories = [("data_dir", &*config.data_dir), ("unix_socket", parent(&config.unix_socket))];
@@ -97,6 +108,9 @@ impl FileReport {
 
     async fn check_policy(&mut self, config: &Config) {
         let PolicySource::File(Some(path)) = &config.policy else { return };
+        if self.rejects_pipe("policy.path", path) {
+            return;
+        }
         let Err(error) = policy_file::check_first(path, &State::default()).await else { return };
         if has_data(&config.data_dir) {
             self.warnings.push(format!("{error}. If the cluster already has a policy, that policy stays active"));
@@ -110,6 +124,9 @@ impl FileReport {
     async fn check_extra_records(&mut self, config: &Config) {
         const KEY: &str = "dns.extra_records_path";
         let Some(path) = &config.dns.extra_records_path else { return };
+        if self.rejects_pipe(KEY, path) {
+            return;
+        }
         let shown = path.display().to_string();
         match RecordsFile::read(path).await {
             Ok(file) => {

@@ -234,6 +234,17 @@ fn configtest_warns_of_nonfatal_file_errors() {
 }
 
 #[test]
+fn configtest_rejects_pipes_as_watched_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let pipe = dir.path().join("pipe");
+    rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
+    for variable in ["HEADSCALE_POLICY_PATH", "HEADSCALE_DNS_EXTRA_RECORDS_PATH"] {
+        let output = call("configtest").env(variable, pipe.display()).run();
+        assert!(output.code == 1 && output.err.contains("the path is a pipe"), "{variable}: {}", output.err);
+    }
+}
+
+#[test]
 fn check_validates_one_file_or_all() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
