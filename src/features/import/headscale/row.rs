@@ -8,6 +8,8 @@ use std::str::FromStr;
 
 /// Times before this are treated as missing. Go's zero time is in the year 1.
 const YEAR_1900: i64 = -2_208_988_800_000;
+/// The latest time that can be formatted, 9999-12-30T22:00:00Z. Administrators set later ones to mean "never".
+const LATEST: Time = Time(253_402_207_200_000);
 
 /// An error parsing a column value.
 #[derive(Debug, thiserror::Error)]
@@ -154,7 +156,8 @@ impl<'a> Row<'a> {
 }
 
 /// Parses a timestamp such as `2026-01-02 03:04:05.678901234+00:00`. The separator may also be `T`, and the zone may be
-/// `Z`, `+00` (PostgreSQL) or `+0000 UTC` (Go). A timestamp without a zone is treated as UTC.
+/// `Z`, `+00` (PostgreSQL) or `+0000 UTC` (Go). A timestamp without a zone is treated as UTC. Times after
+/// [`LATEST`] are clamped.
 pub(super) fn parse_time(text: &str) -> Option<Time> {
     // Strip the monotonic clock reading that Go appends.
     let text = text.split(" m=").next()?.trim();
@@ -168,13 +171,24 @@ pub(super) fn parse_time(text: &str) -> Option<Time> {
         zone if zone.len() == 5 && !zone.contains(':') => format!("{}:{}", &zone[..3], &zone[3..]),
         zone => zone.to_owned(),
     };
-    let timestamp: jiff::Timestamp = format!("{date}T{clock}{zone}").parse().ok()?;
-    Some(Time::from_jiff(timestamp))
+    let parse = |date: &str| format!("{date}T{clock}{zone}").parse::<jiff::Timestamp>().ok();
+    parse(date).map(Time::from_jiff).or_else(|| {
+        let (year, day) = date.split_once('-')?;
+        (year.parse::<u32>().ok()? >= 9999 && parse(&format!("2000-{day}")).is_some()).then_some(LATEST)
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn distant_times_are_clamped() {
+        for text in ["9999-12-30 22:00:00+00", "9999-12-31 23:59:59+00:00", "10000-01-01 09:59:59 +0000 UTC"] {
+            assert_eq!(parse_time(text), Some(LATEST), "{text}");
+        }
+        assert_eq!(parse_time("9999-13-01 00:00:00+00"), None);
+    }
 
     #[test]
     fn parses_all_headscale_time_formats() {
