@@ -104,8 +104,8 @@ pub(super) fn open_error(path: &std::path::Path, error: &io::Error) -> String {
 /// Parses an RFC 3339 time.
 pub(super) fn time(text: &str) -> Result<jiff::Timestamp, ParseError> {
     let has_both_parts = text.as_bytes().get(10).is_some_and(|b| matches!(b, b'T' | b't'));
-    match text.parse() {
-        Ok(time) if has_both_parts => Ok(time),
+    match quorumscale_api::parse_timestamp(text) {
+        Some(time) if has_both_parts => Ok(time),
         _ => Err(ParseError::Time(text.into())),
     }
 }
@@ -161,6 +161,7 @@ mod tests {
         let error = "\"bogus\" is not an RFC 3339 time such as 2027-01-02T03:04:05Z";
         assert_eq!(time("bogus").unwrap_err().to_string(), error);
         assert!(time("2027-01-02").is_err());
+        assert_eq!(time("9999-12-31T23:59:59Z").unwrap().to_string(), "9999-12-30T22:00:00Z");
     }
 
     #[test]

@@ -89,7 +89,7 @@ use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
 use rest::operation::{Operation, Reach, group, within};
-pub use rest::request::SocketUser;
+pub use rest::request::{SocketUser, parse_timestamp};
 pub use routing::{authenticated, router};
 use std::sync::{Arc, OnceLock};
 use tailnet::dns;

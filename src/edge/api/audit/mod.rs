@@ -7,7 +7,7 @@ use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
-use crate::rest::request::{RFC_3339, ReadState, id, invalid_param};
+use crate::rest::request::{RFC_3339, ReadState, id, invalid_param, parse_timestamp};
 use crate::types;
 use axum::Json;
 use quorumscale_log_stream::entry::FieldChange;
@@ -148,9 +148,9 @@ fn bare_prefix(actor: &str) -> &str {
 fn time(name: &str, text: &str) -> Result<Option<Time>, ApiError> {
     match text {
         "" => Ok(None),
-        text => match text.parse() {
-            Ok(time) => Ok(Some(Time::from_jiff(time))),
-            Err(_) => Err(invalid_param(name, RFC_3339, text)),
+        text => match parse_timestamp(text) {
+            Some(time) => Ok(Some(Time::from_jiff(time))),
+            None => Err(invalid_param(name, RFC_3339, text)),
         },
     }
 }

@@ -7,7 +7,7 @@
 
 use super::error_text::{MAX_EXAMPLES, scrub_value};
 use super::problem::ApiError;
-use super::request::{RFC_3339, camel_case};
+use super::request::{RFC_3339, camel_case, parse_timestamp};
 use super::schema;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
@@ -169,6 +169,9 @@ fn normalize(schema: &Value, path: &str, object: Map<String, Value>, errors: &mu
             errors.add(format!("body.{name}"), message, value);
             continue;
         }
+        if let Some(time) = clamped_time(schema, &value) {
+            value = time;
+        }
         match (schema::type_of(schema), value.as_number().and_then(integer)) {
             ("string", Some(whole)) => value = whole.to_string().into(),
             ("integer", Some(whole)) => value = whole.into(),
@@ -191,7 +194,7 @@ fn mismatch(schema: &Value, value: &Value) -> Option<&'static str> {
             (value.is_string() || value.as_number().and_then(integer).is_some(), "a number as a string")
         }
         ("string", _) if schema["format"] == "date-time" => {
-            (value.as_str().is_some_and(|text| text.parse::<jiff::Timestamp>().is_ok()), RFC_3339)
+            (value.as_str().and_then(parse_timestamp).is_some(), RFC_3339)
         }
         ("string", _) => (value.is_string(), "a string"),
         ("boolean", _) => (value.is_boolean(), "true or false"),
@@ -201,6 +204,12 @@ fn mismatch(schema: &Value, value: &Value) -> Option<&'static str> {
         _ => return None,
     };
     (!is_valid).then_some(expected)
+}
+
+/// Returns the replacement for a valid timestamp that is too late for serde to read.
+pub(super) fn clamped_time(schema: &Value, value: &Value) -> Option<Value> {
+    let is_unreadable = |text: &&str| schema["format"] == "date-time" && text.parse::<jiff::Timestamp>().is_err();
+    value.as_str().filter(is_unreadable).and_then(parse_timestamp).map(|time| time.to_string().into())
 }
 
 /// Converts a JSON number to an unsigned 64-bit integer, if it is one. As in JSON Schema, `7.0` equals `7`.
@@ -239,6 +248,22 @@ mod tests {
         }
         assert_eq!(parse::<Lifetime>(br#"{"days": 7.0}"#).unwrap().days, Some(7));
         assert!(parse::<Lifetime>(br#"{"days": 7.5}"#).is_err());
+    }
+
+    #[test]
+    fn last_day_of_year_9999_is_clamped() {
+        #[derive(serde::Deserialize, JsonSchema)]
+        struct Key {
+            #[schemars(with = "crate::rest::formats::Time")]
+            expiration: Option<jiff::Timestamp>,
+        }
+        let read = |text: &str| parse::<Key>(format!(r#"{{"expiration": "{text}"}}"#).as_bytes());
+        for text in ["9999-12-31T00:00:00Z", "9999-12-31T23:59:59.999Z", "9999-12-31T23:59:59+02:00"] {
+            assert_eq!(read(text).unwrap().expiration.unwrap().to_string(), "9999-12-30T22:00:00Z", "{text}");
+        }
+        for text in ["9999-12-31T23:59:59-10:00", "9999-12-32T00:00:00Z", "9999-12-31"] {
+            assert!(read(text).is_err(), "{text}");
+        }
     }
 
     #[test]

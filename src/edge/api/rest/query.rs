@@ -50,7 +50,7 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequestParts<S> for Q
                 }
                 (Some(text), _) => text.into(),
             };
-            known.insert(name, value);
+            known.insert(name, super::body::clamped_time(&schema, &value).unwrap_or(value));
         }
         serde_json::from_value(Value::Object(known)).map(Self).map_err(|error| ApiError::invalid().because(error))
     }

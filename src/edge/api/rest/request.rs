@@ -47,6 +47,16 @@ pub const MAX_IDEMPOTENCY_KEY: usize = 128;
 /// The expected format of a time, for error messages.
 pub const RFC_3339: &str = "an RFC 3339 timestamp such as 2027-01-02T03:04:05Z";
 
+/// Parses an RFC 3339 timestamp. Callers send `9999-12-31` to mean "never", which is just outside the range of
+/// [`jiff::Timestamp`], so the last hours of that year are clamped.
+pub fn parse_timestamp(text: &str) -> Option<jiff::Timestamp> {
+    text.parse().ok().or_else(|| {
+        let year_before: jiff::Timestamp = format!("9998-12-3{}", text.strip_prefix("9999-12-3")?).parse().ok()?;
+        let year_end: jiff::Timestamp = "9999-01-01T00:00:00Z".parse().ok()?;
+        "9999-12-30T22:00:00Z".parse().ok().filter(|_| year_before < year_end)
+    })
+}
+
 /// The header that requests a stale read, as `?stale=true` does.
 const STALE_HEADER: &str = "x-quorumscale-stale";
 

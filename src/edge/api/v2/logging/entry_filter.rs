@@ -10,7 +10,7 @@
 
 use crate::openapi::{Describe, Draft};
 use crate::rest::problem::ApiError;
-use crate::rest::request::{RFC_3339, invalid_param};
+use crate::rest::request::{RFC_3339, invalid_param, parse_timestamp};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use quorumscale_log_stream::entry::LogEvent;
@@ -61,7 +61,7 @@ impl EntryFilter {
             let Some(text) = values(name)?.pop() else {
                 return Err(ApiError::invalid().because(format!("start and end are required: set each to {RFC_3339}")));
             };
-            text.parse().map(Time::from_jiff).map_err(|_| invalid_param(name, RFC_3339, &text))
+            parse_timestamp(&text).map(Time::from_jiff).ok_or_else(|| invalid_param(name, RFC_3339, &text))
         };
         let (start, end) = (time("start")?, time("end")?);
         if end < start {
