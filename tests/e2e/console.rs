@@ -17,6 +17,7 @@ mod recording;
 mod services;
 mod settings;
 mod shell;
+mod tailnets;
 mod upgrade;
 mod users;
 

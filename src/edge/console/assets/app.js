@@ -1,13 +1,15 @@
 // The application shell: the session, navigation and connection status.
 
-import { ApiError, request, get, onChange, roleName, watch } from "./core/api.js";
+import { ApiError, request, onChange, roleName, watch } from "./core/api.js";
 import { check, isReadable, monitor, onCheck } from "./core/connection.js";
 import { banner, readOnlyReason, remember, updateBanner } from "./core/replicas.js";
+import { currentTailnet, hostedTailnet, isVisiting, pinTailnet } from "./core/tailnet.js";
 import { pathSegments } from "./core/url.js";
-import { unknownStatus } from "./pages/cluster/status.js";
-import { preload, routesFor } from "./shell/routes.js";
+import { unknownStatus } from "./pages/cluster/unknown.js";
+import { findRoute, preload } from "./shell/routes.js";
 import { markCurrent, renderSidebar, showPending, sidebar } from "./shell/sidebar.js";
 import { rememberPage, resume, signIn } from "./shell/signin.js";
+import { forgetTailnet, loadCluster, suspension } from "./shell/tailnet.js";
 import { explainFailedImport, isOutdated } from "./shell/upgrade.js";
 import { button, setReadOnly } from "./ui/buttons.js";
 import { h, show } from "./ui/dom.js";
@@ -22,6 +24,8 @@ import { notify } from "./ui/toast.js";
 const POLL_INTERVAL = 15000;
 /** Machines change constantly in a large tailnet, so their changes cause at most one poll in this time. */
 const CHANGE_INTERVAL = 3000;
+/** How long the first page waits for the cluster's status, which can take much longer while a replica is down. */
+const TAILNET_WAIT = 1000;
 
 const content = h("main", { id: "content", tabindex: "-1" });
 
@@ -37,13 +41,16 @@ let isSignedIn = false;
 let isWaiting = false;
 /** Whether a module failed to load. Browsers only retry the import after a full page reload. */
 let mustReload = false;
+/** The route and the hosted tailnet of the open page. */
+let shown = { path: "", tailnet: "" };
 
 async function start() {
   if (location.hash.startsWith("#invite=")) return acceptInvitation();
   const link = /^#signin=(.+)$/.exec(location.hash);
+  forgetTailnet();
   if (link) {
     // Keep the single-use key out of the browser history.
-    history.replaceState(null, "", location.pathname);
+    history.replaceState(null, "", location.pathname + location.search);
     try {
       await request("POST", "/console/signin", { key: link[1] });
     } catch (error) {
@@ -56,15 +63,22 @@ async function start() {
     await check();
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) return signedOut(link ? error.message : "");
+    if (error instanceof ApiError && error.isTailnetClosed) return signedOut(closedReason(error));
     return fail(error, start);
   }
 }
+
+/** @param {ApiError} error */
+const closedReason = ({ status }) =>
+  status === 404
+    ? "This server has no such tailnet. Check the link or the name."
+    : "Your tailnet is suspended. Ask a cluster operator to resume it.";
 
 /** @returns {Promise<void>} */
 async function acceptInvitation() {
   leaveSession();
   const { invitationPage } = await import("./pages/account/signin.js");
-  const forgetKey = () => history.replaceState(null, "", location.pathname);
+  const forgetKey = () => history.replaceState(null, "", location.pathname + location.search);
   try {
     // The reload also ends the event stream of a previous session.
     await invitationPage(location.hash.slice("#invite=".length), () => {
@@ -96,15 +110,30 @@ onCheck((now, before) => {
 async function applySession(current) {
   if (current.id === session?.id) notify(`Your role is now ${roleName(current.role)}.`);
   session = current;
+  if (current.tailnetId) pinTailnet(current.tailnetId);
+  showPending(0);
+  await new Promise((resolve) => {
+    pollCluster().then(resolve, resolve);
+    setTimeout(resolve, TAILNET_WAIT);
+  });
+  if (session !== current) return;
   resume();
   renderShell(current);
   void watch();
-  pollCluster().catch(() => {});
   await open();
 }
 
+document.addEventListener("tailnet-changed", () => {
+  if (!session || !content.isConnected) return;
+  renderShell(session);
+  markCurrent(shown.path);
+  if (findRoute(session)?.path !== shown.path || hostedTailnet() !== shown.tailnet) void open();
+});
+
 /** @param {string} problem */
 function signedOut(problem) {
+  // An operator's account and identity provider are in the default tailnet.
+  if (isVisiting()) history.replaceState(null, "", location.pathname);
   leaveSession();
   return signIn(problem, start);
 }
@@ -114,6 +143,7 @@ function leaveSession() {
   session = null;
   navigationId += 1;
   runCleanUps();
+  forgetTailnet();
 }
 
 /** @param {Session} current */
@@ -129,7 +159,7 @@ function renderShell(current) {
     event.preventDefault();
     content.focus();
   });
-  show(document.body, skip, sidebar, banner, content);
+  show(document.body, skip, sidebar, banner, suspension, content);
 }
 
 /** Opens the page that the URL names, or the session's home page. */
@@ -139,10 +169,10 @@ async function open() {
   navigationId += 1;
   isWaiting = false;
   const [name, ...path] = pathSegments();
-  const routes = routesFor(session);
-  const route = routes.find((candidate) => candidate.path === name) ?? routes[0];
+  const route = findRoute(session);
   if (!route) return;
-  document.title = `${route.title} - Quorumscale`;
+  shown = { path: route.path, tailnet: hostedTailnet() };
+  document.title = [route.title, currentTailnet()?.name, "Quorumscale"].filter(Boolean).join(" - ");
   markCurrent(route.path);
   if (!isReadable()) showOutage();
   else if (mustReload) location.reload();
@@ -250,17 +280,21 @@ addEventListener("hashchange", () => {
   else if (session) void open();
   else rememberPage();
 });
-document.addEventListener("signed-out", () => {
+document.addEventListener("signed-out", (event) => {
   if (!isSignedIn) return;
   const wasSignedIn = session !== null;
-  void signedOut(wasSignedIn ? "Your session has ended. Sign in again to continue." : "");
+  const { detail } = /** @type {CustomEvent<ApiError | null>} */ (event);
+  // An operator is still signed in after the tailnet is deleted.
+  if (detail?.status === 404 && isVisiting()) return location.assign("/console/#/tailnets");
+  const problem = wasSignedIn ? "Your session has ended. Sign in again to continue." : "";
+  void signedOut(detail ? closedReason(detail) : problem);
   if (wasSignedIn) notify("You were signed out. Your unsaved input is kept on this device.", true);
 });
 
-/** Loads the addresses of the other replicas, and the number of pending approvals. */
+/** Loads the current tailnet, the addresses of the other replicas, and the number of pending approvals. */
 async function pollCluster() {
   if (!session || session.role === "member" || !isReadable()) return;
-  const { inbox: pending, urls } = await get("/cluster");
+  const { inbox: pending, urls } = await loadCluster();
   remember(urls);
   showPending(pending);
 }

@@ -146,6 +146,26 @@ export interface ClusterStatus {
   has_policy: boolean;
   inbox: number;
   urls: { id: number; url: string }[];
+  /** Only present if the cluster has several tailnets. */
+  tailnet?: Tailnet;
+}
+
+export interface Tailnet {
+  id: string;
+  name: string;
+  isSuspended: boolean;
+  isOperator: boolean;
+  /** These two are `null` for the default tailnet. */
+  quotas: Quotas | null;
+  storedBytes: number | null;
+}
+
+export interface Quotas {
+  nodes: number;
+  storageMib: number;
+  writesPerSecond: number;
+  policySecondsPerMinute: number;
+  relayMbitPerSecond: number;
 }
 
 export interface ClientAccess {
@@ -251,6 +271,8 @@ export interface Session {
   role: string;
   isLink: boolean;
   isOutage?: boolean;
+  /** Only present if the session belongs to a hosted tailnet. */
+  tailnetId?: string;
   createdAt: string;
   expiration: string;
 }

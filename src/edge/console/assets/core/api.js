@@ -1,5 +1,7 @@
 // A client for the REST API and its stream of changes.
 
+import { tailnetHeader } from "./tailnet.js";
+
 /** A failed request, with the server's error message. */
 export class ApiError extends Error {
   /**
@@ -11,6 +13,8 @@ export class ApiError extends Error {
     this.status = status;
     /** Whether the same request can succeed later. */
     this.isTemporary = status === 0 || status === 503;
+    /** Whether the tailnet is suspended or does not exist, if this is the response to a session check. */
+    this.isTailnetClosed = [403, 404].includes(status) && /\btailnet\b/.test(message);
   }
 }
 
@@ -49,12 +53,11 @@ function hasPrivateKey(value) {
  * @param {string} method
  * @param {string} path Relative to `/api/v1`, unless it starts with `/api/`.
  * @param {unknown} [body]
+ * @param {Record<string, string>} [headers]
  * @returns {Promise<any>}
  */
-export async function request(method, path, body) {
+export async function request(method, path, body, headers = tailnetHeader()) {
   if (hasPrivateKey(body)) throw new ApiError(400, "The input contains a private key, so it was not sent.");
-  /** @type {Record<string, string>} */
-  const headers = {};
   if (body !== undefined) headers["Content-Type"] = "application/json";
   if (method !== "GET") headers["Idempotency-Key"] = idempotencyKey();
   for (let attempt = 1; ; attempt += 1) {
@@ -79,7 +82,7 @@ export async function request(method, path, body) {
  * @returns {Promise<{ session: import("../types").Session, staleSeconds: number | null }>}
  */
 export async function probeSession() {
-  const { data, headers } = await send("/console/session", {}, PROBE_TIMEOUT);
+  const { data, headers } = await send("/console/session", { headers: tailnetHeader() }, PROBE_TIMEOUT);
   const age = headers.get("X-Quorumscale-Stale-Age");
   return { session: data, staleSeconds: age === null ? null : Number(age) };
 }
@@ -132,12 +135,13 @@ function toApiError(response, text) {
 /**
  * Downloads a file that the server generates.
  * @param {string} path
- * @param {unknown} body
+ * @param {unknown} [body] Makes this a POST request.
  */
 export async function download(path, body) {
   const response = await fetch(`/api/v1${path}`, {
-    method: "POST",
-    headers: { "Content-Type": "application/json" },
+    method: body === undefined ? "GET" : "POST",
+    headers: { ...tailnetHeader(), "Content-Type": "application/json" },
+    cache: "no-store",
     body: JSON.stringify(body),
   });
   if (!response.ok) throw toApiError(response, await response.text());
@@ -150,7 +154,7 @@ export async function download(path, body) {
  * @param {number} limit The number of characters after which to stop.
  */
 export async function readText(path, limit) {
-  const response = await fetch(`/api/v1${path}`, { cache: "no-store" }).catch(() => {
+  const response = await fetch(`/api/v1${path}`, { headers: tailnetHeader(), cache: "no-store" }).catch(() => {
     throw new ApiError(0, NO_RESPONSE);
   });
   if (!response.ok || !response.body) throw toApiError(response, await response.text());
@@ -167,6 +171,12 @@ export async function readText(path, limit) {
 
 /** @param {string} path */
 export const get = (path) => request("GET", path);
+
+/**
+ * Reads from the session's own tailnet, even while a cluster operator manages another one.
+ * @param {string} path
+ */
+export const getFromHome = (path) => request("GET", path, undefined, {});
 
 /** @typedef {{ index: string, kinds: string[], nodes: string[] | null }} ChangeEvent */
 
@@ -216,7 +226,11 @@ export async function watch() {
     const abort = new AbortController();
     let timer = setTimeout(() => abort.abort(), IDLE_TIMEOUT);
     try {
-      const response = await fetch("/api/v1/events", { signal: abort.signal, cache: "no-store" });
+      const response = await fetch("/api/v1/events", {
+        headers: tailnetHeader(),
+        signal: abort.signal,
+        cache: "no-store",
+      });
       if (response.status === 401) {
         isWatching = false;
         document.dispatchEvent(new CustomEvent("signed-out"));

@@ -68,6 +68,7 @@ export function monitor(shouldCheck) {
     isChecking = true;
     await check().catch((error) => {
       if (error.status === 401) document.dispatchEvent(new CustomEvent("signed-out"));
+      if (error.isTailnetClosed) document.dispatchEvent(new CustomEvent("signed-out", { detail: error }));
     });
     isChecking = false;
   };

@@ -4,6 +4,7 @@ import { button } from "../ui/buttons.js";
 import { copy } from "../ui/copy.js";
 import { h, show } from "../ui/dom.js";
 import { relativeTime } from "../ui/format.js";
+import { isHosted, storageKey, withTailnet } from "./tailnet.js";
 
 /** @typedef {{ id: number, url: string }} Replica */
 /** @typedef {import("../types").Reachability} Reachability */
@@ -48,7 +49,7 @@ const isUnchecked = (url) => unchecked.has(new URL(url).origin);
 
 /** @param {Replica[]} urls */
 export function remember(urls) {
-  localStorage.setItem(REPLICAS_KEY, JSON.stringify(urls));
+  localStorage.setItem(storageKey(REPLICAS_KEY), JSON.stringify(urls));
 }
 
 /**
@@ -79,6 +80,8 @@ export function updateBanner(now) {
 function explanation({ state, asOf }) {
   const command = h("code", {}, "quorumscale console");
   const staleNotice = asOf !== null && ["This page is out of date: it was last updated ", age, ". "];
+  // Only the default tailnet has read-only sessions.
+  if (isHosted()) return [staleNotice, "The console reconnects automatically."];
   if (state === "offline")
     return [
       staleNotice,
@@ -103,7 +106,7 @@ async function offerOthers(isNeeded) {
   probes += 1;
   const sequence = probes;
   const links = isNeeded ? await responding() : [];
-  const draft = localStorage.getItem(DRAFT);
+  const draft = localStorage.getItem(storageKey(DRAFT));
   const key = JSON.stringify([links, location.hash, draft]);
   if (sequence !== probes || key === shownAlternatives) return;
   shownAlternatives = key;
@@ -115,7 +118,7 @@ async function offerOthers(isNeeded) {
         {},
         "Try another replica: ",
         links.map(({ id, url }) => [
-          h("a", { href: `${url}/console/${location.hash}` }, `replica ${id}`),
+          h("a", { href: withTailnet(`${url}/console/`) + location.hash }, `replica ${id}`),
           isUnchecked(url) ? " (status unknown) " : " ",
         ]),
         "(you have to sign in again there)",
@@ -144,7 +147,7 @@ async function responding() {
 /** @returns {Replica[]} */
 function others() {
   try {
-    const known = /** @type {Replica[]} */ (JSON.parse(localStorage.getItem(REPLICAS_KEY) ?? "[]"));
+    const known = /** @type {Replica[]} */ (JSON.parse(localStorage.getItem(storageKey(REPLICAS_KEY)) ?? "[]"));
     return known.filter(({ url }) => /^https?:/.test(url) && new URL(url).origin !== location.origin);
   } catch {
     return [];

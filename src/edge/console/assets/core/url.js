@@ -15,6 +15,9 @@ export function pathSegments() {
     });
 }
 
+/** Returns true if the URL is another tailnet's invitation to use a machine. */
+export const isShareLink = () => location.hash.startsWith("#/shares/accept/");
+
 /** Returns the current query parameters. */
 export const query = () => new URLSearchParams(location.hash.replace(/^[^?]*/, ""));
 

@@ -1,13 +1,17 @@
 // The pages of the console, in the order of the sidebar. Their modules are loaded on demand.
 
+import { currentTailnet, isHosted, isVisiting } from "../core/tailnet.js";
+import { isShareLink, pathSegments } from "../core/url.js";
+
 /**
  * @typedef {object} Route
  * @property {string} path
  * @property {string} title
  * @property {import("../ui/types").IconName} icon
  * @property {() => Promise<{ default: import("../types").Page }>} load
- * @property {string} [group] The heading that precedes this page in the sidebar.
+ * @property {string} [group] The heading that precedes this page in the sidebar, unless it already appears above.
  * @property {string} keywords Other terms that the search finds this page by.
+ * @property {(session: import("../types").Session) => boolean} [when] Whether this tailnet and role have the page.
  */
 
 /** @type {Route[]} */
@@ -60,7 +64,16 @@ const ROUTES = [
     title: "Funnel",
     icon: "funnel",
     keywords: "public internet publish ingress",
+    when: () => !isHosted(),
     load: () => import("../pages/funnel/funnel.js"),
+  },
+  {
+    path: "shares",
+    title: "Shares",
+    icon: "share",
+    keywords: "sharing invitations external tailnets",
+    when: () => currentTailnet() !== null,
+    load: () => import("../pages/shares/shares.js"),
   },
   {
     path: "network",
@@ -111,9 +124,20 @@ const ROUTES = [
     title: "Cluster",
     icon: "cluster",
     keywords: "replicas leader backups invite events",
+    when: () => !isHosted(),
     load: () => import("../pages/cluster/cluster.js"),
   },
   {
+    group: "System",
+    path: "tailnets",
+    title: "Tailnets",
+    icon: "layers",
+    keywords: "hosted tenants organizations quotas",
+    when: ({ role }) => currentTailnet() !== null && !isHosted() && role !== "network-admin",
+    load: () => import("../pages/tailnets/tailnets.js"),
+  },
+  {
+    group: "System",
     path: "settings",
     title: "Settings",
     icon: "settings",
@@ -146,6 +170,7 @@ const ROUTES = [
     title: "My account",
     icon: "user",
     keywords: "password passkey authenticator",
+    when: () => !isVisiting(),
     load: () => import("../pages/account/account.js"),
   },
 ];
@@ -168,4 +193,14 @@ const MEMBER_ROUTES = ["machines", "approve", "add", "diagnose", "keys", "accoun
  * @param {import("../types").Session} session
  * @returns {Route[]}
  */
-export const routesFor = (session) => (session.role === "member" ? MEMBER_ROUTES : ROUTES);
+export const routesFor = (session) =>
+  session.role === "member" ? MEMBER_ROUTES : ROUTES.filter((route) => route.when?.(session) ?? true);
+
+/**
+ * Returns the page that the URL names, or the session's home page. Anyone can receive a link to a shared machine.
+ * @param {import("../types").Session} session
+ */
+export function findRoute(session) {
+  const routes = isShareLink() ? ROUTES : routesFor(session);
+  return routes.find(({ path }) => path === pathSegments()[0]) ?? routes[0];
+}

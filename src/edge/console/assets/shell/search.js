@@ -18,10 +18,13 @@ const MAX_LENGTH = 80;
  */
 export function searchButton(label, sources) {
   const shortcut = h("kbd", { "aria-hidden": "true" }, /Mac|iP/.test(navigator.platform) ? "⌘K" : "Ctrl K");
-  const onclick = () => new Search(label, sources()).open();
+  const onclick = () => openSearch("Search", label, sources());
   const props = { type: "button", id: "search", title: "Search", "aria-keyshortcuts": "Control+K Meta+K /" };
   return h("button", { ...props, onclick }, icon("search"), h("span", {}, "Search"), shortcut);
 }
+
+/** @type {(title: string, label: string, sources: Source[]) => void} */
+export const openSearch = (title, label, sources) => new Search(label, sources).open(title);
 
 addEventListener("keydown", (event) => {
   const [target] = event.composedPath();
@@ -45,7 +48,7 @@ class Search {
     maxlength: MAX_LENGTH,
   });
   #status = h("span", { role: "status" });
-  #dialog = h("dialog", { class: "search", "aria-label": "Search" });
+  #dialog = h("dialog", { class: "search" });
   #sources;
   /** The text of the latest query. @type {string | null} */
   #text = null;
@@ -72,7 +75,9 @@ class Search {
     });
   }
 
-  open() {
+  /** @param {string} title */
+  open(title) {
+    this.#dialog.ariaLabel = title;
     const keys = Object.entries({ "↑↓": "Select", Enter: "Open", Esc: "Close" });
     const hints = keys.map(([key, action]) => h("span", { class: "hide-on-phone" }, h("kbd", {}, key), " ", action));
     show(

@@ -9,6 +9,7 @@ import { icon } from "../ui/icons.js";
 import { routesFor } from "./routes.js";
 import { searchButton } from "./search.js";
 import { consoleSources } from "./sources.js";
+import { tailnetLabel } from "./tailnet.js";
 import { themeSwitch } from "./theme.js";
 
 export const sidebar = h("header", { class: "sidebar" });
@@ -20,8 +21,8 @@ const pending = h("span", { class: "count" });
  */
 export function renderSidebar(session, signOut) {
   const role = session.isOutage ? "read-only" : roleName(session.role);
-  const links = routesFor(session).map((route) => [
-    route.group && h("p", {}, route.group),
+  const links = routesFor(session).map((route, n, routes) => [
+    route.group && route.group !== routes[n - 1]?.group && h("p", {}, route.group),
     h("a", { href: `#/${route.path}` }, icon(route.icon), route.title, route.path === "approve" && pending),
   ]);
   const manual = h("a", { href: "/console/manual/", target: "_blank" }, icon("book"), "Manual");
@@ -32,10 +33,10 @@ export function renderSidebar(session, signOut) {
     h("small", {}, role),
   );
   const scope = session.role === "member" ? "your machines, keys" : "machines, users, keys, settings";
-  showPending(0);
   show(
     sidebar,
     h("a", { class: "brand", href: "#/" }, "Quorumscale"),
+    tailnetLabel(),
     role !== "admin" && badge(role),
     searchButton(`Search ${scope} and the manual`, () => consoleSources(session)),
     menuToggle(),

@@ -1,6 +1,15 @@
 // The sign-in page.
 
 import { request, get } from "../core/api.js";
+import {
+  consoleCommand,
+  currentTailnet,
+  hostedTailnet,
+  isHosted,
+  requestedTailnet,
+  withTailnet,
+} from "../core/tailnet.js";
+import { isShareLink } from "../core/url.js";
 import { linkButton, whileBusy } from "../ui/buttons.js";
 import { copyable } from "../ui/copy.js";
 import { h, show } from "../ui/dom.js";
@@ -18,17 +27,19 @@ const QUORUM_INTERVAL = 3000;
 /** Remembers the requested page. */
 export function rememberPage() {
   if (location.hash.length > 2 && !/^#(signin|invite)=/.test(location.hash)) {
-    localStorage.setItem(RETURN_PAGE_KEY, JSON.stringify({ hash: location.hash, at: Date.now() }));
+    const page = { hash: location.hash, at: Date.now(), tailnet: hostedTailnet() };
+    localStorage.setItem(RETURN_PAGE_KEY, JSON.stringify(page));
   }
 }
 
-/** Returns to the remembered page, unless the URL names another one. */
+const forgetPage = () => localStorage.removeItem(RETURN_PAGE_KEY);
+
+/** Returns to the remembered page, unless it is another tailnet's or the URL names another one. */
 export function resume() {
-  const text = localStorage.getItem(RETURN_PAGE_KEY);
-  localStorage.removeItem(RETURN_PAGE_KEY);
-  if (!text || location.hash.length > 2) return;
-  const { hash, at } = JSON.parse(text);
-  if (Date.now() - at < RETURN_PAGE_TTL) history.replaceState(null, "", location.pathname + hash);
+  const { hash, at, tailnet = "" } = JSON.parse(localStorage.getItem(RETURN_PAGE_KEY) ?? "{}");
+  forgetPage();
+  const isOwn = tailnet === hostedTailnet() || tailnet === currentTailnet()?.name;
+  if (isOwn && location.hash.length <= 2 && Date.now() - at < RETURN_PAGE_TTL) history.replaceState(null, "", hash);
 }
 
 /**
@@ -44,18 +55,15 @@ export async function signIn(problem, start) {
     {},
     form,
     divider(),
-    help("Run this on a server and open the link that it prints:"),
-    copyable("quorumscale console"),
+    help(
+      isHosted()
+        ? "A cluster operator can run this for a sign-in link:"
+        : "Run this on a server and open the link that it prints:",
+    ),
+    copyable(consoleCommand()),
   );
   const outage = outageNotice();
-  const isApproving = /^#\/approve(\/|$)/.test(location.hash);
-  const panel = card(
-    { class: "sign-in" },
-    h("h1", {}, "Sign in"),
-    help(isApproving ? "Sign in to review the request." : `Manage your tailnet at ${location.host}.`),
-    provider,
-    forAdmins,
-  );
+  const panel = card({ class: "sign-in" }, h("h1", {}, "Sign in"), help(purpose()), provider, forAdmins);
   const footer = h(
     "div",
     { class: "actions" },
@@ -71,7 +79,11 @@ export async function signIn(problem, start) {
   const methods = await get("/console/signin").catch(() => ({ provider: false }));
   outage.hidden = methods.quorum !== false;
   if (methods.provider) {
-    show(provider, linkButton("Sign in with single sign-on", "/console/login", { class: "main" }), divider());
+    show(
+      provider,
+      linkButton("Sign in with single sign-on", withTailnet("/console/login"), { class: "main" }),
+      divider(),
+    );
     form.querySelector("button")?.classList.remove("main");
   }
   if (methods.hasAccounts) {
@@ -81,6 +93,17 @@ export async function signIn(problem, start) {
     provider.after(accountForm(methods, problem, start), divider(), more);
   }
   if (!methods.provider) panel.querySelector("input")?.focus();
+  if (methods.hasTailnets || requestedTailnet()) {
+    const { otherSessionNotice, otherTailnetForm } = await import("../pages/tailnets/signin.js");
+    panel.before(otherSessionNotice());
+    panel.append(otherTailnetForm(forgetPage));
+  }
+}
+
+function purpose() {
+  if (/^#\/approve(\/|$)/.test(location.hash)) return "Sign in to review the request.";
+  const tailnet = /^\d*$/.test(hostedTailnet()) ? "your tailnet" : `the tailnet ${hostedTailnet()}`;
+  return isShareLink() ? `Sign in to ${tailnet} to accept the invitation.` : `Manage ${tailnet} at ${location.host}.`;
 }
 
 const divider = () => h("div", { class: "sign-in-or" }, "or");
@@ -108,11 +131,10 @@ function keyForm(problem, start) {
 function outageNotice() {
   const text =
     "Accounts, API keys and single sign-on do not work until a majority of the replicas is running. For a read-only session, run this on a surviving replica and open the link:";
-  const notice = h(
-    "div",
-    { role: "status", hidden: true },
-    callout("bad", "No quorum", h("p", {}, text), copyable("quorumscale console")),
-  );
+  const steps = isHosted()
+    ? "You can sign in again when a majority of the replicas is running."
+    : [h("p", {}, text), copyable("quorumscale console")];
+  const notice = h("div", { role: "status", hidden: true }, callout("bad", "No quorum", steps));
   const timer = setInterval(async () => {
     if (!notice.isConnected) {
       clearInterval(timer);

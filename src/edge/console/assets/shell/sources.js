@@ -1,9 +1,11 @@
 // The places that the search looks in.
 
 import { get } from "../core/api.js";
+import { currentTailnet, isHosted } from "../core/tailnet.js";
 import { href } from "../core/url.js";
 import { count } from "../ui/format.js";
 import { routesFor } from "./routes.js";
+import { loadSwitcher } from "./tailnet.js";
 
 /** @typedef {import("../ui/types").IconName} IconName */
 /** @typedef {{ title: string, href: string, detail?: string, keywords?: string, icon?: IconName }} Result */
@@ -28,9 +30,11 @@ const LIMIT = 5;
 export function consoleSources(session) {
   const pages = routesFor(session).map((route) => ({ ...route, href: href(route.path) }));
   const isStaff = session.role !== "member";
+  const isOperator = Boolean(currentTailnet()?.isOperator);
   /** @type {(Source | false)[]} */
   const sources = [
     { title: "Pages", icon: "overview", find: inList(async () => pages, pages.length), isDefault: true },
+    isOperator && { title: "Tailnets", icon: "layers", find: inList(listTailnets) },
     isStaff && { title: "Users", icon: "user", find: findUsers },
     { title: "Machines", icon: "machine", find: findMachines },
     isStaff && { title: "Services", icon: "service", find: inList(listServices) },
@@ -55,7 +59,7 @@ export const manualSource = (limit) => ({ title: "Manual", icon: "book", find: i
  * @param {number} [limit]
  * @returns {Source["find"]}
  */
-function inList(load, limit = LIMIT) {
+export function inList(load, limit = LIMIT) {
   /** @type {Promise<Result[]> | undefined} */
   let list;
   return async (text) => {
@@ -112,6 +116,8 @@ async function findAuthKeys(text) {
   }));
 }
 
+const listTailnets = async () => (await loadSwitcher()).listTailnets();
+
 async function listApiKeys() {
   /** @type {{ apiKeys: import("../types").ApiKey[] }} */
   const { apiKeys } = await get("/apikey");
@@ -138,7 +144,10 @@ async function listPolicyNames() {
 
 async function listSettings() {
   const { LABELS } = await import("../pages/settings/labels.js");
-  return Object.entries(LABELS).map(([key, { label }]) => ({
+  /** @type {import("../types").Settings | null} */
+  const own = isHosted() ? await get("/settings") : null;
+  const labels = Object.entries(LABELS).filter(([name]) => own?.settings.some(({ key }) => key === name) ?? true);
+  return labels.map(([key, { label }]) => ({
     title: label,
     detail: key,
     href: href(`settings/${key}`),

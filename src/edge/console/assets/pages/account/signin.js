@@ -1,6 +1,7 @@
 // Signs in to a built-in account, or creates one from an invitation.
 
 import { get, request } from "../../core/api.js";
+import { storageKey } from "../../core/tailnet.js";
 import { button, whileBusy } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { fieldGroup, form } from "../../ui/form.js";
@@ -30,7 +31,7 @@ async function send(step, body) {
  * @param {T} result
  */
 export function rememberBrowser(result) {
-  if (result.browser) localStorage.setItem(BROWSER, result.browser);
+  if (result.browser) localStorage.setItem(storageKey(BROWSER), result.browser);
   return result;
 }
 
@@ -40,7 +41,8 @@ export function rememberBrowser(result) {
  */
 async function withPassword(values) {
   /** @param {Values} more */
-  const attempt = (more) => send("signin", { ...values, ...more, browser: localStorage.getItem(BROWSER) ?? "" });
+  const attempt = (more) =>
+    send("signin", { ...values, ...more, browser: localStorage.getItem(storageKey(BROWSER)) ?? "" });
   const { next } = await attempt({});
   if (next === "enroll") return enroll(values.name ?? "", { app: true }, attempt);
   return (

@@ -10,6 +10,7 @@ import { callout, card, definitions, pageHeader } from "../../ui/layout.js";
 import { osName, shortVersion } from "../machines/labels.js";
 import { joinedText, ownerLabel, register } from "./decide.js";
 import { follow } from "../../core/follow.js";
+import { consoleCommand, isHosted } from "../../core/tailnet.js";
 import { currentOwner, ownerChoice } from "./owner.js";
 import { getOptional } from "../account/optional.js";
 import { signInAgain } from "../account/signin.js";
@@ -162,8 +163,8 @@ function noPermission(app) {
   return callout(
     "info",
     "Only admins can approve this request",
-    "To sign in as an admin, run ",
-    h("code", {}, "quorumscale console"),
+    isHosted() ? "For an admin's sign-in link, a cluster operator can run " : "To sign in as an admin, run ",
+    h("code", {}, consoleCommand()),
     ".",
   );
 }

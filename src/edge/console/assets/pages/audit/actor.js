@@ -33,6 +33,8 @@ export function actorOf({ by, from, action }) {
   if (by.startsWith("oidc ")) return actor("The identity provider", "Single sign-on");
   if (by.startsWith("pre-auth key ")) return actor("An auth key", by.replace("pre-auth", "Auth"));
   if (/^(machine|node) /.test(by)) return actor(/\((.+)\)$/.exec(by)?.[1] ?? "A machine", "Client");
+  if (by === "a cluster operator") return actor("A cluster operator", "Default tailnet");
+  if (by === "another tailnet") return actor("Another tailnet", "Sharing");
   if (by.startsWith("file ")) return actor("A file change", "Policy file");
   return actor(TASKS.get(by) ?? by, "Cluster");
 }

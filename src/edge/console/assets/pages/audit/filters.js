@@ -1,6 +1,7 @@
 // The filters of the audit log, which are kept in the URL.
 
 import { get } from "../../core/api.js";
+import { currentTailnet, isHosted } from "../../core/tailnet.js";
 import { query } from "../../core/url.js";
 import { searchBox, select } from "../../ui/controls.js";
 import { debounce, h } from "../../ui/dom.js";
@@ -8,6 +9,9 @@ import { filterToolbar } from "../../ui/filters.js";
 import { CATEGORIES } from "./phrases.js";
 
 const FILTERS = ["q", "by", "action", "resource", "since", "until"];
+
+/** The categories that never appear in a hosted tailnet's log. */
+const CLUSTER_CATEGORIES = ["backup", "funnel", "invitation", "leader", "replica", "secret"];
 
 /** The time to wait for more typing, in milliseconds. */
 const TYPING_DELAY = 300;
@@ -95,7 +99,9 @@ export function filterBar(onChange) {
 
 /** @param {string} selected A category, or any action from the URL, such as `node.delete`. */
 function categories(selected) {
-  const options = Object.entries(CATEGORIES).map(([name, [label]]) => ({ value: `${name}.`, label }));
+  const unused = isHosted() ? CLUSTER_CATEGORIES : currentTailnet() ? [] : ["share", "tailnet"];
+  const used = Object.entries(CATEGORIES).filter(([name]) => !unused.includes(name));
+  const options = used.map(([name, [label]]) => ({ value: `${name}.`, label }));
   options.unshift({ value: "", label: "All categories" });
   return options.some(({ value }) => value === selected) ? options : [...options, selected];
 }

@@ -23,6 +23,7 @@ const SUBJECTS = [
   [/^service (?<id>svc:[\w-]+)$/, (id) => `#/services/${id}`],
   [/^(?<id>Funnel)$/, () => "#/funnel"],
   [/^(?<id>tailnet lock)$/, () => "#/lock"],
+  [/^tailnet (?<id>\d+) \((?<name>\S*)\)$/, (q) => href("tailnets", { q })],
   [/^policy (?<id>version \d+)$/, () => "#/policy/history"],
   [/^(?<id>(?:replica|invitation) \S+)$/, () => "#/cluster"],
   [/^webhook (?<id>\d+) \((?<name>.+)\)$/, () => "#/webhooks"],

@@ -2,26 +2,21 @@
 
 import { strandedNotice } from "./stranded.js";
 import { get } from "../../core/api.js";
+import { currentTailnet } from "../../core/tailnet.js";
 import { button, linkButton, writeButton } from "../../ui/buttons.js";
 import { saveFile } from "../../ui/csv.js";
 import { h, show } from "../../ui/dom.js";
 import { callout, card, definitions, pageHeader, section } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
+import { createTailnet } from "../tailnets/actions.js";
 import { backupCard } from "./backups.js";
 import { distances } from "./distances.js";
 import { eventTable, loadEvents } from "./events.js";
 import { followStatus, redraw } from "./follow.js";
 import { invitationTable, invite, memberTable } from "./members.js";
 import { recoverySteps } from "./recovery.js";
-import {
-  clientAccess,
-  hasQuorum,
-  settingLink,
-  singlePointOfFailure,
-  unknownStatus,
-  verdict,
-  warningList,
-} from "./status.js";
+import { clientAccess, hasQuorum, settingLink, singlePointOfFailure, verdict, warningList } from "./status.js";
+import { unknownStatus } from "./unknown.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
 
@@ -39,7 +34,14 @@ export default async function cluster(app) {
     h("div", { class: "stack" }),
     h("div"),
   ];
-  const left = h("div", { class: "stack" }, card({ title: "Details" }, facts), comparison(), debugBundle());
+  const left = h(
+    "div",
+    { class: "stack" },
+    card({ title: "Details" }, facts),
+    comparison(),
+    debugBundle(),
+    hosting(app),
+  );
   const body = h(
     "div",
     {},
@@ -138,6 +140,20 @@ function comparison() {
     },
     result,
   );
+}
+
+/**
+ * Offers the first hosted tailnet. After that, they have their own page.
+ * @param {import("../../types").App} app
+ */
+function hosting({ canWrite }) {
+  if (!canWrite || currentTailnet()) return null;
+  return card({
+    title: "More tailnets",
+    description: "Run a separate network for another team or customer on these replicas.",
+    manual: "guides/tailnets#create-a-tailnet",
+    actions: writeButton("Host another tailnet", createTailnet),
+  });
 }
 
 function debugBundle() {

@@ -1,7 +1,8 @@
 // Keeps the Overview and Cluster pages up to date.
 
-import { get, onChange } from "../../core/api.js";
+import { onChange } from "../../core/api.js";
 import { isReadable, onCheck } from "../../core/connection.js";
+import { loadCluster } from "../../shell/tailnet.js";
 import { show } from "../../ui/dom.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
@@ -23,7 +24,7 @@ export async function followStatus(app, load, render) {
   const refresh = async () => {
     requested += 1;
     const sequence = requested;
-    const data = isReadable() ? await Promise.all([get("/cluster"), load()]).catch(() => null) : null;
+    const data = isReadable() ? await Promise.all([loadCluster(), load()]).catch(() => null) : null;
     if (sequence < drawn) return;
     drawn = sequence;
     render(data);

@@ -1,12 +1,10 @@
 // The cluster status components that the Overview and Cluster pages share.
 
-import { reachability } from "../../core/connection.js";
 import { badge } from "../../ui/badges.js";
-import { copyable, copyValue } from "../../ui/copy.js";
+import { copyValue } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
-import { callout, card, manualLink } from "../../ui/layout.js";
-import { recoverySteps } from "./recovery.js";
+import { callout, manualLink } from "../../ui/layout.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
 /** @typedef {import("../../types").Member} Member */
@@ -92,35 +90,6 @@ export function warningList({ warnings }) {
   const items = warnings.map((warning) => h("li", {}, sentence(warning)));
   return (
     items.length > 0 && callout("warn", count(items.length, "warning"), h("ul", { class: "cluster-warnings" }, items))
-  );
-}
-
-/** Returns the troubleshooting steps to show while the status cannot be loaded. The banner is the only alert. */
-export function unknownStatus() {
-  const { state } = reachability();
-  if (state === "no-quorum") {
-    return [
-      card(
-        {
-          title: "Open a read-only session",
-          description:
-            "This replica cannot reach a majority of the cluster, so it cannot verify your session. Machines keep their existing connections.",
-          manual: "guides/outages#open-the-console",
-        },
-        h("p", {}, "Run this on a surviving replica, and open the link that it prints. In a container, omit sudo."),
-        copyable("sudo quorumscale console"),
-      ),
-      recoverySteps(null),
-    ];
-  }
-  return card(
-    {
-      title: "The status of the cluster is unknown",
-      description: "It could not be loaded from the server. This page retries automatically.",
-      manual: "guides/outages#the-quorum-is-lost",
-    },
-    h("p", {}, "To check it from the command line, run this on any replica that is up. In a container, omit sudo."),
-    copyable("sudo quorumscale cluster status"),
   );
 }
 

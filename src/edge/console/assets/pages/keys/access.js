@@ -1,6 +1,7 @@
 // The scopes, tags and actions that OAuth clients and federated identities have in common.
 
 import { get, request } from "../../core/api.js";
+import { isHosted } from "../../core/tailnet.js";
 import { badge, badges, tagBadge } from "../../ui/badges.js";
 import { copyValue } from "../../ui/copy.js";
 import { menu } from "../../ui/menu.js";
@@ -19,6 +20,7 @@ const SCOPES = [
   "devices:core",
   "devices:routes",
   "devices:posture_attributes",
+  "device_invites",
   "dns",
   "policy_file",
   "feature_settings",
@@ -27,6 +29,7 @@ const SCOPES = [
   "webhooks",
   "log_streaming",
   "logs:configuration",
+  "tailnets",
   "all",
 ];
 
@@ -67,13 +70,14 @@ export function clientMenu(noun, { id }, edit, reload) {
  */
 export async function accessFields(current, defaultScopes) {
   const tags = await tagsField("The tags that it may assign. Required for auth_keys and devices:core.");
+  const scopes = SCOPES.filter((scope) => scope !== "tailnets" || !isHosted());
   return [
     descriptionField(current?.description),
     {
       name: "scopes",
       label: "Scopes",
       type: "tags",
-      options: [...SCOPES, ...SCOPES.map((scope) => `${scope}:read`)],
+      options: [...scopes, ...scopes.map((scope) => `${scope}:read`)],
       vocabulary: { noun: "scope", prefix: "", unknown: "is not a scope. Choose one of the suggestions." },
       value: current?.scopes?.join(" ") ?? defaultScopes,
       required: true,

@@ -1,12 +1,14 @@
 // The actions on one machine, for its row in the list and for its page.
 
 import { request } from "../../core/api.js";
+import { currentTailnet } from "../../core/tailnet.js";
 import { confirm } from "../../ui/dialog.js";
 import { notify } from "../../ui/toast.js";
 import { approveRoutes } from "./bulk.js";
 import { updateClient } from "./client.js";
 import { changeOwner, editAddresses, editExpiry, editTags, rename } from "./edit.js";
 import { post } from "./requests.js";
+import { share } from "../shares/invite.js";
 import { consequences, notifyDeleted } from "../trash/undo.js";
 
 /** @typedef {import("./types").Machine} Machine */
@@ -57,6 +59,7 @@ export function menuItems(context, machine, first) {
     canManage && item("Change owner", "user", changeOwner),
     canChangeNetwork && item("Edit addresses", "globe", editAddresses),
     canManage && item("Key expiry", "clock", editExpiry),
+    canManage && currentTailnet() && !machine.wireguard && item("Share", "share", share),
     canManage && machine.online && item("Update client", "arrow-up", updateClient),
   ];
   const removals = [

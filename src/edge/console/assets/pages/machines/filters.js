@@ -1,5 +1,6 @@
 // The search box and the filters above the list.
 
+import { isHosted } from "../../core/tailnet.js";
 import { query } from "../../core/url.js";
 import { optionElements, searchBox, select } from "../../ui/controls.js";
 import { show } from "../../ui/dom.js";
@@ -52,7 +53,8 @@ const FILTERS = [
     label: "Property",
     any: "Any property",
     keys: ["property"],
-    choices: (summary) => fixed("property", PROPERTIES, summary?.properties),
+    choices: (summary) =>
+      fixed("property", PROPERTIES, summary?.properties).filter(({ label }) => label !== "Funnel" || !isHosted()),
   },
 ];
 

@@ -1,6 +1,7 @@
 // The tailnet's DNS name and options.
 
 import { request } from "../../core/api.js";
+import { isHosted, isVisiting } from "../../core/tailnet.js";
 import { statusDot } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { copyValue } from "../../ui/copy.js";
@@ -32,6 +33,8 @@ export function magicDns({ baseDomain: domain, nameservers }, settings, { canWri
   const values = Object.fromEntries(settings.map(({ key, value }) => [key, value]));
   // A global name server that was added on this page overrides local DNS regardless of the setting.
   const isForced = nameservers.some((server) => server.source === "cluster" && !server.domain);
+  // Only a cluster operator can change a hosted tailnet's domain.
+  const canRename = !isHosted() || isVisiting();
   const state = (/** @type {string} */ key) => (values[key] ? statusDot("good", "On") : statusDot("", "Off"));
   return card(
     {
@@ -39,7 +42,7 @@ export function magicDns({ baseDomain: domain, nameservers }, settings, { canWri
       description: domain ? `Each machine has a name such as laptop.${domain}.` : "Machines have no DNS names.",
       manual: "guides/dns",
       actions: canWrite && [
-        writeButton("Rename tailnet", () => rename(domain).then(reload)),
+        canRename && writeButton("Rename tailnet", () => rename(domain).then(reload)),
         writeButton("Edit options", () => editOptions(values, isForced).then(reload)),
       ],
     },

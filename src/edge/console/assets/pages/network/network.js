@@ -1,6 +1,7 @@
 // The "DNS and relays" page.
 
 import { get, onChange } from "../../core/api.js";
+import { isHosted } from "../../core/tailnet.js";
 import { linkButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { breakable } from "../../ui/format.js";
@@ -70,6 +71,9 @@ function differences(network) {
 /** @param {NetworkSettings} network */
 function relays(network) {
   const file = `Configuration file of replica ${network.answered_by}`;
+  /** @param {NetworkSettings["relays"][number]} region */
+  const source = ({ replica, from }) =>
+    replica === null ? settingLink("derp.urls", from === "file" ? file : "Settings") : `Built into replica ${replica}`;
   const rows = network.relays.map((region) => [
     cell(region.name || region.code, `Region ${region.id}`),
     h(
@@ -77,16 +81,14 @@ function relays(network) {
       { class: "mono" },
       region.relays.map((relay) => h("div", {}, breakable(relay))),
     ),
-    region.replica === null
-      ? settingLink("derp.urls", region.from === "file" ? file : "Settings")
-      : `Built into replica ${region.replica}`,
+    isHosted() ? "Cluster" : source(region),
   ]);
   return section(
     {
       title: "Relays (DERP)",
       description: "Relays forward encrypted traffic between machines that cannot connect directly.",
       manual: "guides/running#external-relays",
-      actions: linkButton("Relay settings", "#/settings/derp.urls"),
+      actions: !isHosted() && linkButton("Relay settings", "#/settings/derp.urls"),
     },
     pagedTable(
       ["Region", "Relays", "Source"],

@@ -1,6 +1,7 @@
 // Alerts about machines and services that are unreachable even though the cluster is healthy.
 
 import { get } from "../../core/api.js";
+import { isHosted } from "../../core/tailnet.js";
 import { h } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
 import { callout } from "../../ui/layout.js";
@@ -16,7 +17,7 @@ export function tailnetAlerts() {
     if (performance.now() - loadedAt < RELOAD_INTERVAL) return;
     loadedAt = performance.now();
     // A request fails during an outage, which the page already reports.
-    const results = await Promise.allSettled([lockAlert(), funnelAlert()]);
+    const results = await Promise.allSettled([lockAlert(), !isHosted() && funnelAlert()]);
     redraw(element, ...results.map((result) => result.status === "fulfilled" && result.value));
   }
   return { element, refresh };

@@ -1,5 +1,6 @@
 // The steps that make a new cluster ready for production.
 
+import { storageKey } from "../../core/tailnet.js";
 import { button, linkButton, writeButton } from "../../ui/buttons.js";
 import { h } from "../../ui/dom.js";
 import { icon } from "../../ui/icons.js";
@@ -20,12 +21,28 @@ const DISMISSED = "quorumscale-checklist-dismissed";
  */
 export function checklist(app, status, refresh) {
   const isCalm = hasQuorum(status) && status.members.every(isHealthy) && !status.unstable && !status.writes_refused;
-  if (app.session.role !== "admin" || !isCalm || localStorage.getItem(DISMISSED) === status.cluster_id) return null;
-  const all = steps(status, refresh);
+  if (app.session.role !== "admin" || !isCalm) return null;
+  return render("Set up your cluster", [...tailnetSteps(status), ...clusterSteps(status, refresh)], status, refresh);
+}
+
+/** @type {typeof checklist} */
+export function hostedChecklist(app, status, refresh) {
+  return app.session.role === "admin" ? render("Set up your tailnet", tailnetSteps(status), status, refresh) : null;
+}
+
+/**
+ * @param {string} heading
+ * @param {{ title: string, text: string, isDone: boolean, action: HTMLElement }[]} all
+ * @param {ClusterStatus} status
+ * @param {() => Promise<void>} refresh
+ * @returns {HTMLElement | null}
+ */
+function render(heading, all, status, refresh) {
+  if (localStorage.getItem(storageKey(DISMISSED)) === status.cluster_id) return null;
   const done = all.filter((step) => step.isDone).length;
   if (done === all.length) return null;
   const dismiss = () => {
-    localStorage.setItem(DISMISSED, status.cluster_id);
+    localStorage.setItem(storageKey(DISMISSED), status.cluster_id);
     return refresh();
   };
   const items = all.map(({ title, text, isDone, action }) =>
@@ -39,7 +56,7 @@ export function checklist(app, status, refresh) {
   );
   return card(
     {
-      title: "Set up your cluster",
+      title: heading,
       description: `${done} of ${all.length} steps done.`,
       manual: "guides/console#setup-checklist",
       actions: button("Dismiss", dismiss, { class: "ghost small", "aria-label": "Dismiss the checklist" }),
@@ -48,12 +65,10 @@ export function checklist(app, status, refresh) {
   );
 }
 
-/**
- * @param {ClusterStatus} status
- * @param {() => Promise<void>} refresh
- */
-function steps({ nodes, has_policy: hasPolicy, members, client_access: access, backup }, refresh) {
-  const small = { class: "small" };
+const small = { class: "small" };
+
+/** @param {ClusterStatus} status */
+function tailnetSteps({ nodes, has_policy: hasPolicy }) {
   return [
     {
       title: "First machine",
@@ -67,6 +82,15 @@ function steps({ nodes, has_policy: hasPolicy, members, client_access: access, b
       isDone: hasPolicy,
       action: linkButton("Write a policy", "#/policy", small),
     },
+  ];
+}
+
+/**
+ * @param {ClusterStatus} status
+ * @param {() => Promise<void>} refresh
+ */
+function clusterSteps({ members, client_access: access, backup }, refresh) {
+  return [
     {
       title: "Three replicas",
       text: "Keep running when a server fails.",

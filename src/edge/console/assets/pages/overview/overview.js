@@ -1,25 +1,26 @@
 // The Overview page: the cluster's health and activity at a glance.
 
-import { get } from "../../core/api.js";
-import { linkButton } from "../../ui/buttons.js";
+import { isHosted } from "../../core/tailnet.js";
 import { h } from "../../ui/dom.js";
-import { count } from "../../ui/format.js";
 import { card, pageHeader } from "../../ui/layout.js";
 import { loadEvents } from "../cluster/events.js";
 import { followStatus, redraw } from "../cluster/follow.js";
-import { hasQuorum, singlePointOfFailure, unknownStatus, verdict, warningList } from "../cluster/status.js";
+import { hasQuorum, singlePointOfFailure, verdict, warningList } from "../cluster/status.js";
+import { unknownStatus } from "../cluster/unknown.js";
 import { relayedMachines } from "../connectivity/relayed.js";
 import { activityCharts } from "./activity.js";
 import { tailnetAlerts } from "./alerts.js";
 import { checklist } from "./checklist.js";
 import { details } from "./details.js";
+import { hostedOverview } from "./hosted.js";
 import { RECENT_EVENTS, recentEvents } from "./recent.js";
+import { firstAccount, shortcuts } from "./shortcuts.js";
 import { topology } from "./topology.js";
 import { strandedNotice } from "../cluster/stranded.js";
-import { accountOffer } from "../users/invites.js";
 
 /** @type {import("../../types").Page} */
 export default async function overview(app) {
+  if (isHosted()) return hostedOverview(app);
   const [actions, headline, picture, warnings, facts] = [
     h("div", { class: "actions" }),
     h("div"),
@@ -57,21 +58,4 @@ export default async function overview(app) {
     void recent.refresh(events);
   });
   return h("div", {}, pageHeader({ title: "Overview", actions }), headline, await firstAccount(app), body);
-}
-
-/**
- * @param {import("../../types").App} app
- * @param {import("../../types").ClusterStatus} status
- */
-function shortcuts(app, { inbox: pending }) {
-  return [
-    pending > 0 && linkButton(count(pending, "pending approval"), "#/approve", { icon: "inbox" }),
-    app.canWrite && linkButton("Add a machine", "#/add", { class: "main", icon: "plus" }),
-  ];
-}
-
-/** @param {import("../../types").App} app */
-async function firstAccount(app) {
-  const methods = app.session.role === "admin" && (await get("/console/signin").catch(() => null));
-  return methods?.hasAccounts === false && !methods.provider && accountOffer();
 }

@@ -1,6 +1,7 @@
 // The latest cluster events and audit log entries, in one list.
 
 import { get } from "../../core/api.js";
+import { isHosted } from "../../core/tailnet.js";
 import { linkButton } from "../../ui/buttons.js";
 import { h } from "../../ui/dom.js";
 import { relativeTime } from "../../ui/format.js";
@@ -18,7 +19,10 @@ export const RECENT_EVENTS = 7;
 export function recentEvents() {
   const content = h("div", {}, h("p", { class: "loading" }, "Loading…"));
   const props = { class: "ghost small" };
-  const actions = [linkButton("Cluster events", "#/cluster/events", props), linkButton("Audit log", "#/audit", props)];
+  const actions = [
+    !isHosted() && linkButton("Cluster events", "#/cluster/events", props),
+    linkButton("Audit log", "#/audit", props),
+  ];
   let requested = 0;
   let drawn = 0;
   /** @param {ClusterEvents} events */

@@ -1,6 +1,7 @@
 // Keeps unsaved changes in the browser, and detects when the active policy changes underneath them.
 
 import { DRAFT } from "../../core/replicas.js";
+import { storageKey } from "../../core/tailnet.js";
 
 /** The storage key for the policy that the draft started from. */
 const BASE = `${DRAFT}-base`;
@@ -16,12 +17,14 @@ const STARTER_POLICY = `{
 export class Draft {
   /** False if the browser's storage has no room for the draft. */
   isStored = true;
+  #textKey = storageKey(DRAFT);
+  #baseKey = storageKey(BASE);
 
   /** @param {string} active */
   constructor(active) {
     this.active = active;
-    this.text = localStorage.getItem(DRAFT) ?? this.original;
-    this.base = localStorage.getItem(BASE) ?? active;
+    this.text = localStorage.getItem(this.#textKey) ?? this.original;
+    this.base = localStorage.getItem(this.#baseKey) ?? active;
     this.edit(this.text);
   }
 
@@ -43,8 +46,8 @@ export class Draft {
   edit(text) {
     this.text = text;
     if (!this.hasChanges) this.base = this.active;
-    for (const key of [DRAFT, BASE]) localStorage.removeItem(key);
-    this.isStored = !this.hasChanges || (store(DRAFT, text) && store(BASE, this.base));
+    for (const key of [this.#textKey, this.#baseKey]) localStorage.removeItem(key);
+    this.isStored = !this.hasChanges || (store(this.#textKey, text) && store(this.#baseKey, this.base));
   }
 
   /**

@@ -1,3 +1,4 @@
+import { isHosted } from "../../core/tailnet.js";
 import { h } from "../../ui/dom.js";
 import { EXAMPLES } from "./examples.js";
 import { insertDialog } from "./insert-dialog.js";
@@ -7,14 +8,15 @@ import { insertDialog } from "./insert-dialog.js";
  * @param {import("./editor.js").PolicyEditor} editor
  */
 export function pickExample(editor) {
-  const radios = EXAMPLES.map((_, n) => h("input", { type: "radio", name: "example", value: n, checked: n === 0 }));
+  const examples = EXAMPLES.filter(({ title }) => title !== "Funnel" || !isHosted());
+  const radios = examples.map((_, n) => h("input", { type: "radio", name: "example", value: n, checked: n === 0 }));
   const controls = h(
     "div",
     { class: "policy-examples", role: "radiogroup", "aria-label": "Example" },
-    EXAMPLES.map(({ title, description }, n) =>
+    examples.map(({ title, description }, n) =>
       h("label", {}, radios[n], h("span", {}, title, h("small", {}, description))),
     ),
   );
-  const additions = () => EXAMPLES.find((_, n) => radios[n]?.checked)?.additions ?? [];
+  const additions = () => examples.find((_, n) => radios[n]?.checked)?.additions ?? [];
   return insertDialog(editor, { title: "Insert an example", action: "Insert", controls, additions });
 }

@@ -1,8 +1,10 @@
 // `#/recording/ID` plays a recording.
 
-import { ApiError, readText } from "../../core/api.js";
+import { ApiError, download, readText } from "../../core/api.js";
+import { isHosted } from "../../core/tailnet.js";
 import { button, linkButton } from "../../ui/buttons.js";
 import { select } from "../../ui/controls.js";
+import { saveFile } from "../../ui/csv.js";
 import { h, show } from "../../ui/dom.js";
 import { dateTime, errorText } from "../../ui/format.js";
 import { callout, card, definitions, help, pageHeader } from "../../ui/layout.js";
@@ -33,11 +35,14 @@ export async function playerPage(app, id) {
       error instanceof ApiError && error.status === 403 ? "Only admins can play recordings." : errorText(error);
     return h("div", {}, pageHeader(heading), callout("warn", "This recording cannot be played", reason));
   }
-  const download = linkButton("Download", `/api/v1${path}`, { icon: "download", download: `${id}.cast` });
+  // A link streams to the disk, but cannot send the header that selects a tailnet.
+  const save = isHosted()
+    ? button("Download", async () => saveFile(`${id}.cast`, await download(path)), { icon: "download" })
+    : linkButton("Download", `/api/v1${path}`, { icon: "download", download: `${id}.cast` });
   return h(
     "div",
     { class: "stack" },
-    pageHeader({ ...heading, description: "This viewing was added to the audit log.", actions: download }),
+    pageHeader({ ...heading, description: "This viewing was added to the audit log.", actions: save }),
     cast.isTruncated && callout("warn", "Only the first 16 MB are played", "Download the recording to see the rest."),
     player(app, cast),
     card({ title: "Session" }, facts(id, cast.header)),

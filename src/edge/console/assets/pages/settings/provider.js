@@ -1,5 +1,6 @@
 // Sets up an identity provider from a preset.
 
+import { withTailnet } from "../../core/tailnet.js";
 import { linkButton, writeButton } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
@@ -41,7 +42,10 @@ const UNSET = Object.fromEntries(
  */
 export function providerActions(server, isConfigured) {
   const base = server.replace(/\/$/, "");
-  const test = linkButton("Test login", `${base}/console/login/test`, { target: "_blank", hidden: !isConfigured });
+  const test = linkButton("Test login", withTailnet(`${base}/console/login/test`), {
+    target: "_blank",
+    hidden: !isConfigured,
+  });
   return h(
     "div",
     { class: "actions" },

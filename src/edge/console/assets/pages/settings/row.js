@@ -1,5 +1,6 @@
 // The row for one setting: its label, help, control and source.
 
+import { isHosted } from "../../core/tailnet.js";
 import { badge } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { confirm } from "../../ui/dialog.js";
@@ -54,7 +55,9 @@ export function settingRow(definition, { replicas, unset, generate }) {
     stored = JSON.stringify(control.read());
   };
   const reset = async () => {
-    const text = "The setting will revert to its value in the configuration file, or to the default.";
+    const text = isHosted()
+      ? "The setting will revert to the default."
+      : "The setting will revert to its value in the configuration file, or to the default.";
     if (await confirm({ title: `Reset “${label}”?`, text, action: "Reset" })) await unset();
   };
   /** @param {Setting} latest */

@@ -1,6 +1,7 @@
 // The Settings page. Its forms are generated from the API's description of each setting.
 
 import { request, get, onChange } from "../../core/api.js";
+import { isHosted } from "../../core/tailnet.js";
 import { href, query } from "../../core/url.js";
 import { button, writeButton } from "../../ui/buttons.js";
 import { searchBox } from "../../ui/controls.js";
@@ -37,7 +38,7 @@ export default async function settingsPage(app) {
         options,
       ),
   );
-  if (app.canWrite) offerPresets(sections, all);
+  if (app.canWrite) offerPresets(sections, all, status.server_url);
   const rows = new Map(sections.flatMap((section) => section.rows).map((row) => [row.key, row]));
   const notices = h("div");
   const importing = writeButton("Import from the file", () => importFile(render), {
@@ -64,9 +65,11 @@ export default async function settingsPage(app) {
   rows.get(key)?.element.classList.add("target");
   const header = pageHeader({
     title: "Settings",
-    description: "Saved changes apply to all replicas immediately, and override their configuration files.",
+    description: isHosted()
+      ? "Saved changes apply to this tailnet immediately."
+      : "Saved changes apply to all replicas immediately, and override their configuration files.",
     manual: "guides/settings",
-    actions: app.canWrite && importing,
+    actions: app.canWrite && !isHosted() && importing,
   });
   return h("div", {}, header, notices, navigation(sections, key));
 }
@@ -82,7 +85,9 @@ function navigation(sections, key) {
   const empty = emptyState({
     icon: "search",
     title: "No matching settings",
-    text: "Listen addresses, paths, TLS, limits and Raft timeouts are in each replica's configuration file.",
+    text: isHosted()
+      ? "Cluster operators manage the settings that apply to all tailnets."
+      : "Listen addresses, paths, TLS, limits and Raft timeouts are in each replica's configuration file.",
     manual: "reference/configuration#per-replica-keys",
   });
   /** @param {string} text */
@@ -156,9 +161,10 @@ async function importFile(render) {
 /**
  * @param {SettingsSection[]} sections
  * @param {Setting[]} settings
+ * @param {string} serverUrl A hosted tailnet does not have this setting.
  */
-function offerPresets(sections, settings) {
-  const server = settings.find(({ key }) => key === "server_url")?.value ?? location.origin;
+function offerPresets(sections, settings, serverUrl) {
+  const server = settings.find(({ key }) => key === "server_url")?.value ?? serverUrl;
   const isConfigured = settings.some(
     ({ key, source }) => /^oidc\.(issuer|providers)$/.test(key) && source !== "default",
   );

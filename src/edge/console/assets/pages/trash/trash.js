@@ -1,4 +1,4 @@
-// Deleted machines, users and services that can still be restored.
+// Deleted machines, users, services and tailnets that can still be restored.
 
 import { get, request, resync } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
@@ -13,7 +13,7 @@ import { restore } from "./undo.js";
 /** @typedef {import("./types").Deletion} Deletion */
 
 const RELOAD_INTERVAL = 2000;
-const KINDS = { node: "Machine", user: "User", service: "Service" };
+const KINDS = { node: "Machine", user: "User", service: "Service", tailnet: "Tailnet" };
 
 /** @type {import("../../types").Page} */
 export default async function trashPage(app) {
@@ -39,7 +39,7 @@ function content(deletions, canWrite) {
         "div",
         { class: "actions" },
         writeButton("Restore", () => restore([deletion.id]), { class: "small" }),
-        writeButton("Purge", () => purge(count(deletion.items.length, "item"), deletion), { class: "small" }),
+        writeButton("Purge", () => purge(describe(deletion), deletion), { class: "small" }),
       ),
   ]);
   const empty = emptyState({ icon: "trash", title: "The trash is empty", text: "Ephemeral machines skip the trash." });
@@ -65,6 +65,11 @@ function summary({ items }, canWrite) {
     ]);
   const open = () => dialog("Deleted together", (close) => pagedTable(["Item", "Actions"], rows(close), "No items", 8));
   return cell(first.name, button(`and ${count(items.length - 1, "machine")}`, open, { class: "small" }));
+}
+
+/** @param {Deletion} deletion */
+function describe({ items }) {
+  return items[0]?.kind === "tailnet" ? `the tailnet ${items[0].name} and all its data` : count(items.length, "item");
 }
 
 /**

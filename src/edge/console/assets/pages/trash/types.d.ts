@@ -1,5 +1,5 @@
 export interface DeletedItem {
-  kind: "node" | "user" | "service";
+  kind: "node" | "user" | "service" | "tailnet";
   name: string;
   target: string;
   addresses: string[];

@@ -82,6 +82,23 @@ export function accountOffer() {
   return card({ title: "Your admin account", description, actions: writeButton("Create my account", create) });
 }
 
+/** Offers a cluster operator to hand a hosted tailnet over to its first admin. */
+export function adminOffer() {
+  const invite = async () => {
+    /** @param {Record<string, string>} values */
+    const save = (values) => request("POST", "/invites", { ...values, role: "admin" });
+    const created = await form("Invite an admin", [NAME, EMAIL], "Create link", save);
+    if (created) await showNewLink(/** @type {Invite} */ (created));
+  };
+  const description = "Its admins manage only this tailnet, and have no access to the cluster.";
+  return card({
+    title: "This tailnet has no accounts yet",
+    manual: "guides/tailnets#operators-and-tailnet-admins",
+    description,
+    actions: writeButton("Invite an admin", invite),
+  });
+}
+
 /** @param {import("../../types").App} app */
 export async function openInvites(app) {
   const element = h("div");
