@@ -26,7 +26,9 @@ enum Command {
     List,
     /// Register a pending node to a user
     Register(Register),
-    /// Approve a pending login or SSH check
+    /// Approve a pending SSH check
+    ///
+    /// To accept a pending login, use "auth register".
     Approve(Selector),
     /// Reject a pending login or SSH check
     Reject(Selector),

@@ -267,7 +267,8 @@ class Pods(unittest.TestCase):
 
         wait_for("both clients use a relay that will fail", lambda: peer_relays() == {"replica-1"})
         kubelet.held = {"quorumscale-0", "quorumscale-2"}
-        release.namespace.kubectl("delete", "pod", *kubelet.held)
+        # kubectl can miss a deletion and wait for the replacement, which has the same name.
+        release.namespace.kubectl("delete", "pod", "--wait=false", *kubelet.held)
         wait_for("the survivor is not ready", lambda: not survivor.is_ready)
         run("curl", "-sSf", f"http://{survivor.container.ip}:9090/livez")
         health = ["curl", "-sS", "--max-time", "10", "--cacert", ROOTS, "https://vpn.example.com/health"]

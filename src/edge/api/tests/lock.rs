@@ -118,3 +118,14 @@ async fn status_lists_few_holders() {
     assert_eq!(key["holders"]["nodes"].as_array().unwrap().len(), 10);
     assert_eq!(world.error("POST", "/lock/consent", Value::Null).await.0, 409);
 }
+
+#[tokio::test]
+async fn preview_warns_about_the_last_signing_node() {
+    let (world, ..) = locked().await;
+    let preview = async |target: &str| world.ok("POST", "/impact", json!({"targets": [target]})).await.to_string();
+    for target in ["node:1", "user:1"] {
+        let text = preview(target).await;
+        assert!(text.contains("last signing nodes for tailnet lock: laptop"), "{text}");
+    }
+    assert!(!preview("node:2").await.contains("sign"));
+}

@@ -2,6 +2,7 @@
 
 mod client;
 mod revocation;
+mod tailnets;
 
 pub use client::relay_for_tests;
 

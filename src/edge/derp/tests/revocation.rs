@@ -6,13 +6,13 @@ use quorumscale_state::{Allocation, Command, Expiry, NodeId, Owner, Registration
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey};
 use std::time::Duration;
 
-fn log_in(machine: u8, key: NodeKey) -> Command {
+pub fn log_in(machine: u8, key: NodeKey) -> Command {
     let registration = Registration::new(MachineKey([machine; 32]), key, Hostinfo::default(), CapVer(130));
     Command::RegisterWithKey { prefix: format!("key{machine}"), hash: SecretHash::of("secret"), registration }
 }
 
 /// Returns a cluster with a user and a node for each key, numbered from 1.
-async fn cluster(keys: [NodeKey; 2]) -> Cluster {
+pub async fn cluster(keys: [NodeKey; 2]) -> Cluster {
     let cluster = Cluster::in_memory(Settings {
         prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
         prefix_v6: None,
