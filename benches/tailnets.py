@@ -16,7 +16,7 @@ from typing import Any
 
 BINARY, DIRECTORY, SERVERS = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3].split(",")
 TAILNETS, NODES = int(sys.argv[4]), int(sys.argv[5])
-ROUNDS = 500
+ROUNDS = 200
 RUNS = 3
 # A policy whose check is expensive, because it has to be compiled for its test.
 POLICY = json.dumps(
@@ -55,7 +55,7 @@ class Api:
 
 
 def swarm(*arguments: str) -> Any:
-    report = json.loads(cli("debug", "swarm", "--servers", ",".join(SERVERS), "--wait", "100s", "-o", "json", *arguments))
+    report = json.loads(cli("debug", "swarm", "--servers", ",".join(SERVERS), "--wait", "60s", "-o", "json", *arguments))
     if report["complaints"]:
         sys.exit(f"the swarm failed: {report['complaints']}")
     return report
@@ -88,25 +88,24 @@ def measure_neighbor(api: Api) -> None:
     def latency() -> float:
         return swarm(*options, "--until", "fanout", "--flaps", "0", "--settle", "0s")["fanout"]["p99_ms"]
 
-    for paths in [["/user"], ["/user", "/policy/check"]]:
-        alone, beside = [], []
-        for _ in range(RUNS):
-            alone.append(latency())
-            stop, done = threading.Event(), []
-            noise = [threading.Thread(target=make_noise, args=(s, busy_key, p, stop, done)) for s in SERVERS for p in paths]
-            for thread in noise:
-                thread.start()
-            # Let the busy tailnet use up its burst.
-            time.sleep(15)
-            done.clear()
-            started = time.monotonic()
-            beside.append(latency())
-            rates = ", ".join(f"{done.count(path) / (time.monotonic() - started):.0f}/s of {path}" for path in paths)
-            stop.set()
-            for thread in noise:
-                thread.join()
-        first, second = statistics.median(alone), statistics.median(beside)
-        print(f"p99 of a change: {first:.1f} ms alone, {second:.1f} ms beside {rates} ({second / first:.2f} times)")
+    paths, alone, beside = ["/user", "/policy/check"], [], []
+    for _ in range(RUNS):
+        alone.append(latency())
+        stop, done = threading.Event(), []
+        noise = [threading.Thread(target=make_noise, args=(s, busy_key, p, stop, done)) for s in SERVERS for p in paths]
+        for thread in noise:
+            thread.start()
+        # Let the busy tailnet use up its burst.
+        time.sleep(10)
+        done.clear()
+        started = time.monotonic()
+        beside.append(latency())
+        rates = ", ".join(f"{done.count(path) / (time.monotonic() - started):.1f}/s of {path}" for path in paths)
+        stop.set()
+        for thread in noise:
+            thread.join()
+        print(f"p99 of a change: {alone[-1]:.1f} ms alone, {beside[-1]:.1f} ms beside {rates}")
+    print(f"ratio of the medians: {statistics.median(beside) / statistics.median(alone):.2f}")
 
 
 def measure_creation(api: Api) -> None:
@@ -128,13 +127,13 @@ def measure_memory(api: Api) -> None:
     peak, online, stop = [0], [0], threading.Event()
 
     def watch() -> None:
-        while not stop.wait(3):
+        while not stop.wait(5):
             peak[0] = max(peak[0], *replica_usage()[1])
             online[0] = max(online[0], sum(it["nodesOnline"] for it in json.loads(cli("tailnets", "list", "-o", "json"))))
 
     threading.Thread(target=watch, daemon=True).start()
     # The swarm expects one tailnet, so it stays connected until its timeout, waiting for more peers.
-    options = ["--nodes", str(TAILNETS * NODES), "--until", "connect", "--idle", "20s", "--keep"]
+    options = ["--nodes", str(TAILNETS * NODES), "--until", "connect", "--idle", "10s", "--keep"]
     report = swarm("--auth-key", f"@{DIRECTORY / 'keys'}", *options)
     stop.set()
     print(f"{online[0]} connected nodes in {TAILNETS} tailnets: at most {peak[0]} MiB resident on a replica")

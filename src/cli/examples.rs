@@ -154,7 +154,7 @@ const EXAMPLES: &[&str] = &[
     "addresses release 100.64.8.0/24",
     "tailnets create acme --domain acme.example.org --nodes 50",
     "tailnets rename acme lab",
-    "tailnets quota lab --writes-per-second 20",
+    "tailnets quota lab --writes-per-second 50",
     "tailnets suspend lab",
     "tailnets resume lab",
     "tailnets export lab lab.tailnet --passphrase-file passphrase",

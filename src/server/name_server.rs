@@ -53,7 +53,11 @@ impl NameServerSockets {
 fn funnel_lookup(cluster: Cluster, policies: Arc<CompiledPolicies>) -> Box<FunnelLookup> {
     let quorum = cluster.quorum();
     Box::new(move |state, node| {
-        if !node.hostinfo.has_funnel() || policies.in_force(state).check_funnel(state, node).is_err() {
+        // `policies` belongs to the default tailnet, which is also the only one with Funnel.
+        if state.tailnet().is_some()
+            || !node.hostinfo.has_funnel()
+            || policies.in_force(state).check_funnel(state, node).is_err()
+        {
             return None;
         }
         let mut addresses = state.funnel_addresses();

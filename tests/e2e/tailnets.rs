@@ -251,6 +251,10 @@ async fn user_chooses_a_tailnet_and_its_provider() {
     let redirect = browser.send("GET", &url, "").await;
     assert_eq!(redirect.status, 302, "{}", redirect.body);
     let callback = provider.log_in(&mut browser, redirect.header("location"), "carol").await;
+    // Only the path selects the tailnet, so a code never reaches another tailnet's provider.
+    let (start, query) = callback.split_once('?').unwrap();
+    let elsewhere = format!("{}?{query}", start.rsplit_once('/').unwrap().0);
+    assert_eq!(browser.send("GET", &elsewhere, "").await.status, 404);
     let confirmation = browser.follow(&callback, |_| false).await;
     let done = browser.submit(&confirmation, &confirmation.token(), |_| false).await;
     assert!(done.reply.body.contains("Node registered"), "{done:?}");

@@ -54,7 +54,7 @@ function createProvider(issuer) {
     },
   });
   // The replicas' addresses are not known before they run.
-  provider.Client.prototype.redirectUriAllowed = (uri) => new URL(uri).pathname === "/oidc/callback";
+  provider.Client.prototype.redirectUriAllowed = (uri) => /^\/oidc\/callback(\/\d+)?$/.test(new URL(uri).pathname);
   return provider;
 }
 

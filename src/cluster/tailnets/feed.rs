@@ -15,7 +15,7 @@ const BATCHES_KEPT: usize = 128;
 /// The writes of one tailnet that a replica has in flight, which keeps a burst from filling the leader's batches.
 const IN_FLIGHT: usize = 8;
 /// For how long a tailnet can save up its write quota.
-const WRITE_BURST: Duration = Duration::from_secs(4);
+const WRITE_BURST: Duration = Duration::from_secs(10);
 /// The number of hosted tailnets' notes that `cluster status` shows for each replica.
 const MAX_NOTES: usize = 10;
 

@@ -33,7 +33,10 @@ const OLDER_TOKEN: &str = "token";
 
 /// Returns the callback and confirmation routes, which respond with 404 if no provider is configured.
 pub fn routes() -> Router<Arc<Options>> {
-    Router::new().route("/oidc/callback", get(callback)).route("/register/confirm/{auth_id}", post(confirm))
+    Router::new()
+        .route("/oidc/callback", get(callback))
+        .route("/oidc/callback/{tailnet}", get(callback))
+        .route("/register/confirm/{auth_id}", post(confirm))
 }
 
 /// Returns the console's sign-in route. If no provider is configured, it explains the other ways to sign in.

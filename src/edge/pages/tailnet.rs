@@ -18,6 +18,9 @@ use std::sync::Arc;
 /// The query of a login page whose user has chosen the default tailnet.
 pub const IN_DEFAULT: &str = "tailnet=default";
 
+const CALLBACK: &str = "/oidc/callback";
+const NO_SUCH_TAILNET: &str = "This server has no such tailnet. Check the link.";
+
 /// The request extension that makes the pages serve hosted tailnets.
 #[derive(Clone)]
 pub struct HostedPages(pub Opener<Arc<Options>>);
@@ -36,11 +39,15 @@ pub async fn select(State(default): State<Arc<Options>>, mut request: Request, n
             }
             known => known,
         },
-        None if path == "/oidc/callback" => {
-            parameter("state").and_then(|state| state.split_once('.')?.0.parse().ok()).map(TailnetId)
-        }
+        None if path.starts_with(CALLBACK) => match path[CALLBACK.len()..].strip_prefix('/') {
+            None => None,
+            Some(id) => match id.parse().ok().map(TailnetId).filter(|id| view.hosted(*id).is_some()) {
+                None => return error_page(StatusCode::NOT_FOUND, NO_SUCH_TAILNET),
+                found => found,
+            },
+        },
         None => match parameter("tailnet").map(|name| view.find_tailnet(&name)) {
-            Some(None) => return error_page(StatusCode::NOT_FOUND, "This server has no such tailnet. Check the link."),
+            Some(None) => return error_page(StatusCode::NOT_FOUND, NO_SUCH_TAILNET),
             found => found.flatten(),
         },
     };

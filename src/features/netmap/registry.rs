@@ -8,6 +8,7 @@ use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_state::{ClientReport, NodeId, NodeUpdate, SessionId, State};
 use quorumscale_tailcfg::{CapVer, DiscoKey, NodeKey};
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
@@ -18,7 +19,7 @@ pub(super) struct StreamRegistry {
     updates: Arc<UpdateScheduler>,
     table: Mutex<Table>,
     /// The number of streams that this registry has added to the gauge, which all tailnets share.
-    published: std::sync::atomic::AtomicUsize,
+    published: AtomicUsize,
 }
 
 #[derive(Default)]
@@ -98,7 +99,12 @@ pub(super) struct RegisteredStream {
 impl StreamRegistry {
     /// Creates an empty registry.
     pub fn new(cluster: Cluster, updates: Arc<UpdateScheduler>) -> Self {
-        Self { cluster, updates, table: Mutex::default(), published: Default::default() }
+        // A hosted tailnet gets a new registry after it was idle, and its session IDs must not repeat.
+        static HOSTED_REGISTRIES: AtomicU64 = AtomicU64::new(0);
+        let generation =
+            if cluster.tailnet().is_default() { 0 } else { HOSTED_REGISTRIES.fetch_add(1, Ordering::Relaxed) };
+        let table = Mutex::new(Table { last_number: generation << 32, ..Table::default() });
+        Self { cluster, updates, table, published: Default::default() }
     }
 
     /// Registers a new stream for a node. Its session is not open yet.
@@ -292,7 +298,7 @@ impl StreamRegistry {
     fn publish_count(&self, table: &Table) {
         self.cluster.set_clients(table.streams as u64);
         // Each tailnet has its own registry, and the gauge is their sum.
-        let before = self.published.swap(table.streams, std::sync::atomic::Ordering::Relaxed);
+        let before = self.published.swap(table.streams, Ordering::Relaxed);
         METERS.streams.increment(table.streams as f64 - before as f64);
     }
 

@@ -43,12 +43,7 @@ impl StateSealer {
             .cipher()
             .encrypt(&XNonce::from(attempt), Payload { msg: &plain, aad: self.purpose.as_bytes() })
             .expect("sealed values are far below the cipher's size limit");
-        (LoginAttempt(attempt), self.prefix() + &BASE64.encode([&attempt[..], &sealed].concat()))
-    }
-
-    /// Returns the text that routes a provider's callback to a hosted tailnet.
-    fn prefix(&self) -> String {
-        Some(self.cluster.tailnet()).filter(|id| !id.is_default()).map(|id| format!("{id}.")).unwrap_or_default()
+        (LoginAttempt(attempt), BASE64.encode([&attempt[..], &sealed].concat()))
     }
 
     /// Decrypts a value. Returns `None` unless this cluster sealed it for this purpose.
@@ -56,7 +51,7 @@ impl StateSealer {
         if text.len() > MAX_SEALED_LEN {
             return None;
         }
-        let bytes = BASE64.decode(text.strip_prefix(&self.prefix())?).ok()?;
+        let bytes = BASE64.decode(text).ok()?;
         let (attempt, sealed) = bytes.split_first_chunk::<ATTEMPT_BYTES>()?;
         let payload = Payload { msg: sealed, aad: self.purpose.as_bytes() };
         let plain = self.cipher().decrypt(&XNonce::from(*attempt), payload).ok()?;

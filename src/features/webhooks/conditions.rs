@@ -77,6 +77,7 @@ fn find(view: &State, kind: AlertKind, now: Time) -> Box<dyn Iterator<Item = Con
         (key, data)
     };
     match kind {
+        ReplicaWithdrawn if view.tailnet().is_some() => Box::new(std::iter::empty()),
         ReplicaWithdrawn => Box::new(view.replicas().filter_map(|replica| {
             let withdrawal = view.withdrawal(replica.id);
             let reason = withdrawal.client_port.as_ref().or(withdrawal.relay.as_ref())?;

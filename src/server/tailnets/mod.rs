@@ -10,7 +10,7 @@ pub(super) use site::{Common, Site};
 use futures::FutureExt;
 use quorumscale_cluster::tailnets::{HostedEvent, Opener};
 use quorumscale_netmap::Hub;
-use quorumscale_state::{State, TailnetId};
+use quorumscale_state::{Change, State, TailnetId};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -91,9 +91,8 @@ impl Sites {
             let due = tokio::select! {
                 event = changes.recv() => match event {
                     Ok(HostedEvent::Changed { root, tailnets }) => {
-                        let has_work = |id| root.hosted(id).is_some_and(|state| state.has_background_work());
-                        let changed = tailnets.iter().filter(|(id, changes)| !changes.is_empty() || has_work(**id));
-                        changed.map(|(id, _)| *id).collect()
+                        let is_due = |id, changes| root.hosted(id).is_some_and(|state| needs_leader(state, changes));
+                        tailnets.iter().filter(|(id, changes)| is_due(**id, changes)).map(|(id, _)| *id).collect()
                     }
                     Ok(HostedEvent::Replaced) | Err(RecvError::Lagged(_)) => unfinished(&root.view()),
                     Err(RecvError::Closed) => return,
@@ -123,6 +122,14 @@ impl Sites {
             metrics::gauge!("quorumscale_tailnets_running").set(running.len() as f64);
         }
     }
+}
+
+/// Returns true if the leader's tasks have to look at a tailnet after a write.
+fn needs_leader(state: &State, changes: &[Change]) -> bool {
+    // A replica's restart reaches every tailnet. A request for approval has no `Change`, but can cause an alert.
+    changes.iter().any(|change| !matches!(change, Change::ReplicasChanged(_)))
+        || changes.is_empty() && state.webhooks().next().is_some()
+        || state.has_background_work()
 }
 
 /// Returns the tailnets in which a previous leader may have left work.

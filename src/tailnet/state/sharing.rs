@@ -256,7 +256,10 @@ pub(crate) fn deliver(root: &mut Transaction) -> Result<(), Refused> {
             let notes = events.iter().map(|event| event.apply(txn)).collect::<Result<Vec<_>, _>>()?;
             // A command has at most one entry in each log.
             let note = notes.into_iter().flatten().reduce(|first, next| AdminAction {
-                detail: format!("{}; {} {}", first.detail, next.subject, next.detail),
+                detail: match first.subject == next.subject {
+                    true => format!("{}, and {}", first.detail, next.detail),
+                    false => format!("{}; also {}: {}", first.detail, next.subject, next.detail),
+                },
                 ..first
             });
             note.into_iter().for_each(|note| audit::record_note(txn, Origin::new("another tailnet", "sharing"), note));

@@ -61,10 +61,14 @@ pub enum UrlError {
 
 /// An address that may only be contacted if `outbound.allowed_networks` includes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{address} is {kind} address: to allow requests to it, add it to the outbound.allowed_networks setting")]
-pub struct RestrictedAddress {
-    address: IpAddr,
-    kind: &'static str,
+pub enum RestrictedAddress {
+    #[error("{address} is {kind} address: to allow requests to it, add it to the outbound.allowed_networks setting")]
+    Shown { address: IpAddr, kind: &'static str },
+    /// The address would reveal the replicas' internal DNS records to a hosted tailnet.
+    #[error(
+        "the host has a private address: use a public one, or ask a cluster operator to set outbound.allowed_networks"
+    )]
+    Hidden,
 }
 
 impl Outbound {
@@ -160,7 +164,11 @@ impl Outbound {
         let address = embedded_ipv4(address).map_or(address, IpAddr::V4);
         match restriction(address).or((self.is_public_only && is_private(address)).then_some("a private")) {
             Some(kind) if !self.allowed.get().iter().any(|network| network.contains(&address)) => {
-                Err(RestrictedAddress { address, kind })
+                Err(if self.is_public_only {
+                    RestrictedAddress::Hidden
+                } else {
+                    RestrictedAddress::Shown { address, kind }
+                })
             }
             _ => Ok(()),
         }

@@ -57,7 +57,7 @@ impl Workers {
         }
         let timed = move |cancellation| {
             let (started, _turn) = (Instant::now(), turn);
-            let result = work(&view, &Budget::new(&view, cancellation));
+            let result = at_low_priority(|| work(&view, &Budget::new(&view, cancellation)));
             _ = charge(started.elapsed(), Duration::MAX);
             result
         };
@@ -83,6 +83,17 @@ impl Workers {
         task.await
             .map_err(|_| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "evaluating the policy failed; see the log"))
     }
+}
+
+/// Runs work with the CPU time that nothing else needs. It gets a new thread, because a priority cannot be raised again.
+fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    let lowered = || {
+        // On Linux, this applies only to the calling thread.
+        #[cfg(target_os = "linux")]
+        let _ = rustix::process::setpriority_process(None, 19);
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(lowered).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 struct CancelOnDrop(Cancellation);

@@ -198,7 +198,8 @@ impl FailureLog {
         tracing::warn!(action, subject, detail, "an SSH session could not be recorded");
         let write = self.cluster.write_once(origin.clone().into(), Command::Note(entry.clone()));
         let is_written = matches!(tokio::time::timeout(WRITE_TIMEOUT, write).await, Ok(Ok(_)));
-        if !is_written && self.journal.backlog().audit.len() < MAX_DEFERRED {
+        // Only the default tailnet's journal is replicated, so a hosted tailnet's entry stays in the server log.
+        if !is_written && self.cluster.tailnet().is_default() && self.journal.backlog().audit.len() < MAX_DEFERRED {
             self.journal.audit(origin, entry).await;
         }
     }

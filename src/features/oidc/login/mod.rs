@@ -204,7 +204,7 @@ impl Oidc {
         let mut query = form_urlencoded::Serializer::new(String::new());
         query.append_pair("response_type", "code");
         query.append_pair("client_id", &idp.rules.client_id);
-        query.append_pair("redirect_uri", &redirect_uri(&sealed_state.server_url));
+        query.append_pair("redirect_uri", &redirect_uri(&sealed_state.server_url, self.environment.cluster.tailnet()));
         query.append_pair("scope", &idp.rules.scope.join(" "));
         query.append_pair("state", &state);
         query.append_pair("nonce", &self.states.secret(&attempt, "nonce"));
@@ -337,7 +337,7 @@ impl Oidc {
     ) -> Result<(Claims, Sensitive<String>), LoginError> {
         let exchange = Exchange {
             code,
-            redirect_uri: &redirect_uri(&sealed_state.server_url),
+            redirect_uri: &redirect_uri(&sealed_state.server_url, self.environment.cluster.tailnet()),
             verifier: &self.states.secret(attempt, "verifier"),
             nonce: &self.states.secret(attempt, "nonce"),
             now: self.now(),
@@ -620,8 +620,14 @@ fn confirm_path(id: &AuthId) -> String {
     format!("/register/confirm/{id}")
 }
 
-fn redirect_uri(server_url: &str) -> String {
-    format!("{server_url}/oidc/callback")
+/// Each tailnet has its own URI. With a shared one, a tailnet's provider could forward a user to another tailnet's
+/// provider, and would then be sent the code that it issued (RFC 9700, section 4.4).
+fn redirect_uri(server_url: &str, tailnet: quorumscale_state::TailnetId) -> String {
+    if tailnet.is_default() {
+        format!("{server_url}/oidc/callback")
+    } else {
+        format!("{server_url}/oidc/callback/{tailnet}")
+    }
 }
 
 /// Returns the request context for the audit log.

@@ -137,11 +137,10 @@ impl Policy {
         self.rules.iter().flatten().flat_map(|rule| &rule.external).map(|source| source.tailnet).collect()
     }
 
-    fn exposes(&self, to: TailnetId, name: &str) -> bool {
-        self.names
-            .external
-            .values()
-            .any(|external| external.id == Some(to) && external.exposed.iter().any(|it| it == name))
+    /// Returns the groups and tags that another tailnet may name.
+    fn exposed_to(&self, to: TailnetId) -> BTreeSet<&str> {
+        let entries = self.names.external.values().filter(|external| external.id == Some(to));
+        entries.flat_map(|external| &external.exposed).map(String::as_str).collect()
     }
 }
 
@@ -185,6 +184,9 @@ impl Search {
 
     /// An invitation opens all ports, unless the policy has rules for `autogroup:shared`.
     fn add_invitations(&mut self, from: Side, to: Side) {
+        if from.state.received_shares().all(|received| to.state.share(received.share).is_none()) {
+            return;
+        }
         let rules: Vec<_> = to.policy.rules.iter().flatten().filter(|rule| rule.admits_invited()).collect();
         let mut allowed: Vec<(BTreeSet<NodeId>, Traffic)> = Vec::new();
         for (alias, traffic) in rules.iter().flat_map(|rule| rule.shared_traffic()) {
@@ -195,6 +197,9 @@ impl Search {
                 share.recipients.iter().map(|(user, _)| *user).filter(|user| from.state.has_received(share.id, *user));
             let nodes = users.flat_map(|user| from.state.nodes_of_user(user)).filter(|node| is_client(node));
             let (sources, node): (Vec<_>, _) = (nodes.map(|node| node.id).collect(), share.terms.node);
+            if sources.is_empty() || !self.spend(allowed.len() + sources.len()) {
+                continue;
+            }
             let everything = rules.is_empty().then(|| Traffic::Packets { protocol: None, ports: [Ports::ALL].into() });
             let by_rules =
                 allowed.iter().filter(|(nodes, _)| nodes.contains(&node)).map(|(_, traffic)| traffic.clone());
@@ -207,10 +212,11 @@ impl Search {
 
     fn add_rules(&mut self, from: Side, to: Side) {
         let (source_tailnet, destination_tailnet) = (from.state.tailnet_id(), to.state.tailnet_id());
-        for rule in to.policy.rules.iter().flatten() {
+        let exposed = from.policy.exposed_to(destination_tailnet);
+        for rule in to.policy.rules.iter().flatten().filter(|_| !exposed.is_empty()) {
             let mut sources = BTreeSet::new();
             for source in rule.external.iter().filter(|source| source.tailnet == source_tailnet) {
-                if from.policy.exposes(destination_tailnet, &source.name)
+                if exposed.contains(source.name.as_str())
                     && let Ok(alias) = from.policy.names.alias(&source.name)
                 {
                     sources.extend(self.select(from, &alias));

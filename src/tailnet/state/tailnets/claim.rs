@@ -36,7 +36,10 @@ impl Claim {
         use table::*;
         let mut name = None;
         let claim = match key[0] {
-            Nodes::NUMBER => one::<Nodes>(state, key, |_, node| Some(Self::NodeKey(node.node_key))),
+            // Several tailnets may use the same public WireGuard server, which never connects to this one.
+            Nodes::NUMBER => {
+                one::<Nodes>(state, key, |_, node| node.wireguard.is_none().then_some(Self::NodeKey(node.node_key)))
+            }
             PreAuthKeys::NUMBER => one::<PreAuthKeys>(state, key, |_, key| Some(Self::AuthKey(key.prefix.clone()))),
             ApiKeys::NUMBER => one::<ApiKeys>(state, key, |_, key| Some(Self::ApiKey(key.prefix.clone()))),
             OauthClients::NUMBER => one::<OauthClients>(state, key, |id, _| Some(Self::Client(id))),
@@ -61,7 +64,7 @@ impl Claim {
         match self {
             Self::Domain(domain) => state.base_domain() == domain,
             Self::Name(name) => state.tailnet_name() == name,
-            Self::NodeKey(key) => state.node_by_key(key).is_some(),
+            Self::NodeKey(key) => state.node_by_key(key).is_some_and(|node| node.wireguard.is_none()),
             Self::AuthKey(prefix) => state.pre_auth_key_by_prefix(prefix).is_some(),
             Self::ApiKey(prefix) => state.api_key_by_prefix(prefix).is_some(),
             Self::Client(id) => state.oauth_client(id).is_some() || state.federated_identity(id).is_some(),

@@ -212,10 +212,10 @@ impl State {
 
     /// Looks up a node in any tailnet.
     pub fn locate_node(&self, key: &NodeKey) -> Option<(&State, &Arc<Node>)> {
-        if let Some(node) = self.node_by_key(key) {
-            return Some((self, node));
-        }
-        let state = self.hosted(*self.hosted.claims.get(&Claim::NodeKey(*key))?)?;
+        let state = match self.hosted.claims.get(&Claim::NodeKey(*key)) {
+            Some(id) => self.hosted(*id)?,
+            None => self,
+        };
         Some((state, state.node_by_key(key)?))
     }
 

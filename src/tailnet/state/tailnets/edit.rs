@@ -136,8 +136,8 @@ fn describe(before: &Tailnet, after: &Tailnet) -> Option<(&'static str, String)>
         (before.name != after.name).then(|| ("tailnet.rename", format!("was {}", before.name))),
         (before.quotas != after.quotas).then(|| {
             let text = format!(
-                "{nodes} nodes, {storage_mib} MiB, {writes_per_second} writes/s, {policy_seconds_per_minute} s/min of \
-                 policy checks, {relay_mbit_per_second} Mbit/s relayed"
+                "nodes: {nodes}, MiB: {storage_mib}, writes/s: {writes_per_second}, policy seconds/min: \
+                 {policy_seconds_per_minute}, relayed Mbit/s: {relay_mbit_per_second}"
             );
             ("tailnet.quota", text)
         }),
@@ -186,6 +186,7 @@ fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused
         txn.put::<SettingsTable>((), settings.clone());
         txn.update_counters(|last| (last.users, last.nodes) = (id.id_base(), id.id_base()));
         copy_replicas(txn);
+        record(txn, &tailnet, "tailnet.create", &format!("domain {}", settings.base_domain));
         let Some((id, hash)) = new.client.clone() else { return Ok(Done::Nothing) };
         let (scopes, tags, note) = ("all".parse().into_iter().collect(), Default::default(), KeyNote::default());
         apply::oauth::create(txn, OauthClient { id, hash: hash.into(), scopes, tags, created: txn.now(), note })
@@ -209,10 +210,14 @@ fn store(root: &mut Transaction, tailnet: &Tailnet, action: &str, detail: &str) 
         // Every map has the tailnet's name, and the access of every node depends on its status.
         txn.touch_all_nodes();
         txn.put::<TailnetTable>((), tailnet.clone());
-        let note = AdminAction { action: action.into(), subject: tailnet.name.clone(), detail: detail.into() };
-        apply::audit::record_note(txn, Origin::new("a cluster operator", "the cluster"), note);
+        record(txn, tailnet, action, detail);
         Ok(Done::Nothing)
     })
+}
+
+fn record(txn: &mut Transaction, tailnet: &Tailnet, action: &str, detail: &str) {
+    let note = AdminAction { action: action.into(), subject: tailnet.name.clone(), detail: detail.into() };
+    apply::audit::record_note(txn, Origin::new("a cluster operator", "the cluster"), note);
 }
 
 /// Returns the tailnet's ID and the time of its data.

@@ -123,7 +123,7 @@ impl Default for Quotas {
         Self {
             nodes: 1000,
             storage_mib: 64,
-            writes_per_second: 50,
+            writes_per_second: 20,
             policy_seconds_per_minute: 10,
             relay_mbit_per_second: 100,
         }

@@ -190,7 +190,7 @@ async fn quotas_bound_nodes_storage_and_writes() {
 
     quota(json!({"writesPerSecond": 1})).await;
     let create = |number| acme.call("POST", "/user", json!({"name": format!("user{number}")}));
-    let mut writes: futures::stream::FuturesUnordered<_> = (0..16).map(create).collect();
+    let mut writes: futures::stream::FuturesUnordered<_> = (0..32).map(create).collect();
     let refused = async {
         while !futures::StreamExt::next(&mut writes).await.unwrap().text.contains("limited to 1 writes per second") {}
     };
@@ -285,4 +285,17 @@ async fn export_restores_or_moves_a_tailnet() {
     let view = other.root.cluster.view();
     let loaded = quorumscale_state::State::load(view.rows().map(|row| (row.key, row.value.unwrap()))).unwrap();
     assert_eq!(loaded.hash(), view.hash());
+}
+
+#[tokio::test]
+async fn tailnets_may_use_the_same_wireguard_server() {
+    let host = Host::new();
+    let peer = json!({
+        "name": "exit", "tags": ["tag:server"], "endpoints": ["192.0.2.1:51820"], "routes": ["0.0.0.0/0"],
+        "publicKey": "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=",
+    });
+    for tenant in [host.create("acme").await, host.create("lab").await, host.tenant(host.root.clone()).await] {
+        tenant.world.set_policy(json!({"tagOwners": {"tag:server": []}})).await;
+        tenant.ok("POST", "/wireguard", json!({"peers": [peer]})).await;
+    }
 }

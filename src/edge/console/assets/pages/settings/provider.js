@@ -1,6 +1,6 @@
 // Sets up an identity provider from a preset.
 
-import { withTailnet } from "../../core/tailnet.js";
+import { currentTailnet, isHosted, withTailnet } from "../../core/tailnet.js";
 import { linkButton, writeButton } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
@@ -92,7 +92,7 @@ async function setUp(server, test) {
   };
   const description = [
     "At the provider, create a web application with this redirect URI:",
-    copyable(`${server}/oidc/callback`),
+    copyable(`${server}/oidc/callback${isHosted() ? `/${currentTailnet()?.id}` : ""}`),
   ];
   await form(`Single sign-on: ${name}`, fields, "Save", save, { description });
 }
