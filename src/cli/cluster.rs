@@ -179,13 +179,17 @@ impl Selector {
 }
 
 async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
-    client.get("getting cluster status", "/api/v1/cluster").await
+    let status: ClusterStatus = client.get("getting cluster status", "/api/v1/cluster").await?;
+    match super::tailnets::is_hosted(&status) {
+        true => Err(Error::message("only a cluster operator can see the replicas: run \"cluster status\" instead")),
+        false => Ok(status),
+    }
 }
 
 /// Shows the status. Fails if the cluster cannot write, so that scripts notice.
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let full: backup_status::FullStatus = context.client()?.get("getting cluster status", "/api/v1/cluster").await?;
-    if full.status.members.is_empty() && full.status.cluster_id.is_empty() && full.status.outside.is_none() {
+    if super::tailnets::is_hosted(&full.status) {
         return super::tailnets::show_status(context, &full.status);
     }
     let text = show::status(&full, context.terminal.style(), &context.invocation());

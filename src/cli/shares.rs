@@ -45,7 +45,7 @@ enum Command {
     /// List shares, the connected nodes of other tailnets, and this tailnet's ID
     #[command(visible_alias = "ls")]
     List,
-    /// End a share that this tailnet has created or accepted
+    /// Revoke a share that this tailnet has created or accepted
     #[command(visible_aliases = ["revoke", "leave"])]
     Delete {
         #[arg(value_name = "ID")]
@@ -86,7 +86,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Delete { id } => {
             let result: Value = client.delete("ending the share", &format!("{PATH}/{}", segment(&id))).await?;
-            context.show("Share ended", &result)
+            context.show("Share deleted", &result)
         }
     }
 }

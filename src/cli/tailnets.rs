@@ -265,6 +265,11 @@ async fn import(
     context.show(text, &tailnet)
 }
 
+/// Returns true for the status that a hosted tailnet gets.
+pub(super) fn is_hosted(status: &ClusterStatus) -> bool {
+    status.members.is_empty() && status.cluster_id.is_empty() && status.outside.is_none()
+}
+
 /// Shows `cluster status` in a hosted tailnet, where it has no replicas.
 pub(super) fn show_status(context: &mut Context<'_>, status: &ClusterStatus) -> Result<(), Error> {
     let state = match status.has_quorum {

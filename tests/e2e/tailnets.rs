@@ -146,7 +146,15 @@ async fn tailnets_survive_restores() {
     cluster.cli(1, &format!("tailnets export prod {export} {key}"));
     cluster.cli(1, "--tailnet prod users create mistake");
     cluster.cli(1, "--tailnet lab users create kept");
-    cluster.cli(1, &format!("tailnets import {export} --replace --force {key}"));
+    let late = Three::client(&cluster, 1, "late", &cluster.cli(1, "--tailnet prod preauthkeys create -u alice")).await;
+    // The second time, the export has none of the current sessions.
+    for _ in 0..2 {
+        cluster.cli(1, &format!("tailnets import {export} --replace --force {key}"));
+        let is_online = || cluster.json(1, &["--tailnet", "prod", "nodes", "list"])[0]["online"] == true;
+        eventually("db is online", TIMEOUT, is_online).await;
+        late.prints(&["status", "--json"], "NeedsLogin").await;
+    }
+    cluster.refuses(1, &format!("cluster snapshot inspect {export} {key}"), "export of one tailnet");
     assert!(!cluster.cli(1, "--tailnet prod users list").contains("mistake"));
     assert!(cluster.cli(1, "--tailnet lab users list").contains("kept"));
     three.check(&cluster, 1, "imported").await;
@@ -246,7 +254,7 @@ async fn user_chooses_a_tailnet_and_its_provider() {
     let (url, mut browser) = (login_url(&up).await, Browser::default());
     let page = browser.follow(&url, |_| false).await;
     assert!(!page.reply.body.contains("acme"), "the page should not list the tailnets");
-    assert_eq!(browser.submit(&page, "name=nothing", |_| false).await.reply.status, 404);
+    assert_eq!(browser.submit(&page, "name=nothing", |_| false).await.reply.status, 400);
     assert_eq!(browser.submit(&page, "name=ACME.internal", |_| false).await.reply.status, 200);
     let redirect = browser.send("GET", &url, "").await;
     assert_eq!(redirect.status, 302, "{}", redirect.body);

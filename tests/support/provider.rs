@@ -48,7 +48,7 @@ impl Provider {
 
     /// Follows `location` and logs in. Returns the callback URL that the provider redirects to, without visiting it.
     pub async fn log_in(&self, browser: &mut Browser, location: &str, account: &str) -> String {
-        let is_callback = |url: &str| url.contains("/oidc/callback?");
+        let is_callback = |url: &str| url.split('?').next().is_some_and(|start| start.contains("/oidc/callback"));
         let page = browser.follow(location, is_callback).await;
         if is_callback(&page.url) {
             // The browser already has a session with the provider.

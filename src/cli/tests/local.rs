@@ -440,6 +440,7 @@ Global Flags:
       --force            Do not ask for confirmation
   -o, --output string    Output format: 'text', 'json', 'json-line' or 'yaml' (default: text)
       --server urls      Comma-separated server URLs to use instead of the local socket, tried in order
+      --tailnet name     Tailnet to manage, if the cluster has several (default: the API key's tailnet, or \"default\")
 
 Use \"headscale nodes [command] --help\" for more information about a command.
 ";

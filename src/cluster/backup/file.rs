@@ -3,6 +3,7 @@
 use super::archive::{self, ArchiveError, Manifest, Totals};
 use super::envelope::{DecryptingReader, EncryptingWriter, EncryptionKey, MAGIC};
 use super::{BackupError, Contents};
+use crate::tailnets::export_file::MARKER;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -119,7 +120,13 @@ pub fn decode(
     let damaged = |reason: String| BackupError::Damaged { path: path.to_owned(), reason };
     // The reader's remaining limit doubles as a byte counter.
     let mut input = input.take(u64::MAX);
-    let (manifest, totals) = match archive::read(DecryptingReader::new(&mut input, path, encryption_key)?, each) {
+    let (mut content, mut start) = (DecryptingReader::new(&mut input, path, encryption_key)?, Vec::new());
+    content.by_ref().take(MARKER.len() as u64).read_to_end(&mut start).map_err(|error| damaged(error.to_string()))?;
+    if start == MARKER {
+        let source = io::Error::other("this is the export of one tailnet: use \"quorumscale tailnets import\"");
+        return Err(BackupError::Io { path: path.to_owned(), source });
+    }
+    let (manifest, totals) = match archive::read(start.as_slice().chain(content), each) {
         Ok(read) => read,
         Err(ArchiveError::TooNew(found)) => {
             return Err(BackupError::TooNew { path: path.to_owned(), found, known: Manifest::FORMAT });

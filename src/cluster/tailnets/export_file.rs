@@ -7,7 +7,7 @@ use std::error::Error;
 use std::io::{self, Read, Write};
 
 /// Distinguishes an export from a backup of the whole cluster.
-const MARKER: &[u8] = b"quorumscale tailnet export\n";
+pub(crate) const MARKER: &[u8] = b"quorumscale tailnet export\n";
 /// The maximum size of the content in bytes.
 const MAX_SIZE: u64 = 64 << 20;
 

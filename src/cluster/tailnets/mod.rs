@@ -16,7 +16,9 @@ use crate::write::credential;
 use crate::{Cluster, ClusterStatus, RequestContext, Unavailable, WriteError};
 use futures::future::BoxFuture;
 use quorumscale_state::tailnets::TailnetEdit;
-use quorumscale_state::{AnyCommand, AuthId, Command, Done, FeatureCommand, FeatureEdit, State, TailnetId};
+use quorumscale_state::{
+    AnyCommand, AuthId, Command, Done, FeatureCommand, FeatureEdit, LoginDecision, PendingLogin, State, TailnetId,
+};
 use quorumscale_util::sensitive::Sensitive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -122,9 +124,10 @@ impl Cluster {
         })
     }
 
-    /// Returns true if a login is pending in the default tailnet, where those without a tailnet wait.
-    pub fn is_unassigned_login(&self, auth_id: &AuthId) -> bool {
-        self.scope.is_some() && self.root_view().login(auth_id).is_some()
+    /// Returns a login that this hosted tailnet could adopt. Those without a tailnet wait in the default one.
+    pub fn unassigned_login(&self, auth_id: &AuthId) -> Option<Arc<PendingLogin>> {
+        self.scope.as_ref()?;
+        self.root_view().login(auth_id).filter(|login| login.verdict == LoginDecision::Waiting).cloned()
     }
 }
 

@@ -185,7 +185,8 @@ pub const SECTIONS: &[Section] = &[
     Section { title: "Outbound requests", access: Access::Admin, settings: &[
         Setting::new("outbound.allowed_networks", List, Unset,
             "The loopback and link-local networks that webhooks, log streams and federated identities may send \
-             requests to, such as 127.0.0.1/32. Public and private addresses are always allowed."),
+             requests to, such as 127.0.0.1/32. Public addresses are always allowed, and so are private ones \
+             except in a hosted tailnet."),
     ] },
     Section { title: "ID tokens", access: Access::Admin, settings: &[
         Setting::new("id_tokens.subject", Choice(&["name", "unique_id"]), Value("name"),

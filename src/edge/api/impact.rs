@@ -92,6 +92,7 @@ impl<'v> Change<'v> {
             self.routes(view),
             self.hosted(view),
             self.lock_keys(view),
+            self.shares(view),
             self.names(view),
             self.policy(view),
         ];
@@ -157,6 +158,16 @@ impl<'v> Change<'v> {
                 hosts.filter_map(|id| Some(&view.node(id)?.given_name)),
             ),
         ]
+    }
+
+    fn shares(&self, view: &State) -> Vec<Option<String>> {
+        let sent = view.shares().filter_map(|share| self.nodes.get(&share.terms.node)).map(|node| &node.given_name);
+        let is_deleted = |user| self.users.iter().any(|deleted| deleted.id == user);
+        let received = view.received_shares().filter(|share| is_deleted(share.user)).map(|share| &share.name);
+        vec![listing(
+            "Permanently revokes the shares with other tailnets of",
+            sent.chain(received).collect::<BTreeSet<_>>(),
+        )]
     }
 
     fn lock_keys(&self, view: &State) -> Vec<Option<String>> {

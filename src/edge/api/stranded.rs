@@ -26,7 +26,7 @@ pub struct StrandedList {
 pub struct StrandedClient {
     pub hostname: String,
     pub os: String,
-    /// The address that it connected from.
+    /// The address that it connected from. Empty after the import of a tailnet.
     pub address: String,
     pub since: String,
     /// The ID of the node that the backup has for this machine, if any.
@@ -37,7 +37,7 @@ async fn list(ReadState(view): ReadState) -> Json<StrandedList> {
     let render = |client: &restoration::StrandedClient| StrandedClient {
         hostname: client.hostname.clone(),
         os: client.os.clone(),
-        address: client.source.to_string(),
+        address: if client.source.is_unspecified() { String::new() } else { client.source.to_string() },
         since: client.since.to_string(),
         node: view.nodes_of_machine(&client.machine_key).next().map(|node| node.id.to_string()),
     };

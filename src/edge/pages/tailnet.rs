@@ -98,7 +98,7 @@ pub async fn choose(Extension(options): Extension<Arc<Options>>, Path(id): Path<
     };
     let Some(chosen) = options.cluster.view().find_tailnet(name.trim()) else {
         return refusal(
-            StatusCode::NOT_FOUND,
+            StatusCode::BAD_REQUEST,
             &format!("No tailnet is named \"{:.64}\". Ask your administrator.", name.trim()),
         );
     };

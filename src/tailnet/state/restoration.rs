@@ -142,6 +142,27 @@ pub(crate) fn begin(txn: &mut Transaction, replica: ReplicaId, source: &str) -> 
     Ok(Edited::audited(Done::Nothing, "cluster.restore", source, format!("data as of {}", restoration.data_time)))
 }
 
+/// Returns the clients whose logins `restored` doesn't have.
+pub(crate) fn lost_nodes<'s>(replaced: &'s State, restored: &State) -> impl Iterator<Item = &'s std::sync::Arc<Node>> {
+    replaced.nodes().filter(|node| restored.node_by_key(&node.node_key).is_none())
+}
+
+/// Lists the clients that an import strands. Unlike after a backup's restore, they are known, and their requests could
+/// not be routed to this tailnet otherwise.
+pub(crate) fn strand(txn: &mut Transaction, replaced: &State) {
+    let client = |node: &std::sync::Arc<Node>| StrandedClient {
+        machine_key: node.machine_key,
+        hostname: node.given_name.clone(),
+        os: audit::sanitize(&node.hostinfo.os),
+        source: Ipv4Addr::UNSPECIFIED.into(),
+        since: txn.now(),
+    };
+    let lost = lost_nodes(replaced, txn).filter(|node| node.wireguard.is_none());
+    for client in lost.take(MAX_STRANDED).map(client).collect::<Vec<_>>() {
+        txn.put::<StrandedClients>(client.machine_key.to_string(), client);
+    }
+}
+
 /// Applies [`RestorationEdit::Begin`] to the state of a cluster that has not started yet.
 pub fn prepare(state: &mut State, replica: ReplicaId, source: String, now: Time) -> Outcome {
     /// Log indexes serve as the IDs of audit entries, and grow faster than other IDs.

@@ -236,6 +236,22 @@ pub(crate) fn reconcile(txn: &mut Transaction) {
         if txn.user(user).is_none() {
             leave(txn, |received| received.user == user);
         }
+        if !txn.tables.shares.is_empty() && txn.user(user).is_none_or(|user| user.is_disabled()) {
+            close_invitations_of(txn, user);
+        }
+    }
+}
+
+/// Invalidates the codes that a user could have kept. Those who have already accepted keep their access.
+fn close_invitations_of(txn: &mut Transaction, user: UserId) {
+    let open = txn.shares().filter(|share| share.terms.sharer == Some(user) && share.is_open(txn.now()));
+    for share in open.cloned().collect::<Vec<_>>() {
+        match share.recipients.is_empty() {
+            true => txn.delete::<Shares>(&share.id),
+            false => {
+                txn.put::<Shares>(share.id, Share { terms: Terms { is_multi_use: false, ..share.terms }, ..share })
+            }
+        }
     }
 }
 
@@ -309,7 +325,9 @@ impl ShareEvent {
 }
 
 pub fn invalid_invitation() -> Refused {
-    Refused::Missing("this invitation has expired, was revoked or has already been used: ask for a new one".into())
+    Refused::Missing(
+        "this code is incomplete, has expired, was revoked or has already been used: ask for a new one".into(),
+    )
 }
 
 /// Adjusts the invitations after cluster time was moved back.

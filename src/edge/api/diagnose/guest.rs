@@ -56,9 +56,13 @@ fn not_shared(view: &State, source: &Node, name: &str) -> Finding {
     if let Err(denied) = view.authorize_applied(source) {
         return Stage::Access.failed(FindingCode::Other, format!("{} has no access: {denied}.", source.given_name));
     }
+    if view.lock_log().is_some() {
+        let text = "Nodes cannot be shared while this tailnet uses tailnet lock.";
+        return Stage::Access.failed(FindingCode::LockedOut, text).with_fix("Disable the lock to use the share.");
+    }
     Stage::Policy.failed(FindingCode::PolicyDenied, format!("{name} is not shared with {}.", source.given_name)).with_fix(
-        "An invitation covers only the untagged nodes of the user who accepted it, and only while the shared node has \
-         access in its own tailnet. See \"quorumscale shares list\".",
+        "An invitation covers only the untagged nodes of the user who accepted it. Otherwise, ask the other tailnet's \
+         admin: it may be suspended or use tailnet lock, or the node may have expired.",
     )
 }
 

@@ -117,7 +117,7 @@ pub async fn register(
     // Without a tailnet in its system policy, a client's login starts in the default tailnet.
     if options.cluster.view().tailnet().is_some() {
         let view = options.cluster.linearizable().await?;
-        if options.cluster.is_unassigned_login(&auth_id) {
+        if options.cluster.unassigned_login(&auth_id).is_some() {
             find_user(&view, principal, user, user_id)?;
             options.cluster.adopt_login(&auth_id).await.map_err(|error| ApiError::write(ACTION, error))?;
         }
@@ -198,6 +198,9 @@ pub async fn decide(
 ) -> Result<Json<types::Empty>, ApiError> {
     let auth_id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request("invalid auth_id").because(error))?;
     let view = options.cluster.linearizable().await?;
+    if !approve && options.cluster.unassigned_login(&auth_id).is_some() {
+        options.cluster.adopt_login(&auth_id).await.map_err(|error| ApiError::write("rejecting login", error))?;
+    }
     let command = match view.ssh_check(&auth_id) {
         Some(_) => Command::DecideSshCheck { auth_id: auth_id.clone(), approve, by: author.0 },
         None => Command::DecideLogin { auth_id: auth_id.clone(), approve },

@@ -1,6 +1,7 @@
 //! Lists the logins and SSH sessions that are awaiting approval, and reports the decision about one.
 
 use super::NodeJson;
+use crate::Options;
 use crate::auth::{Permission, Principal};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -10,11 +11,13 @@ use crate::rest::render;
 use crate::rest::request::ReadState;
 use crate::types;
 use axum::Json;
+use axum::extract::State;
 use quorumscale_state::{
     AuthId, LoginDecision, Node, NodeId, Owner, PendingLogin, SshCheck, SshVerdict, State as View, Time,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// Returns the operations. An auth ID is enough to open a login page, so each requires permission to register
 /// nodes.
@@ -86,16 +89,18 @@ enum AuthDecision {
 }
 
 async fn status(
+    State(options): State<Arc<Options>>,
     principal: Principal,
     Query(Selector { auth_id }): Query<Selector>,
     ReadState(view): ReadState,
 ) -> Result<Json<AuthStatus>, ApiError> {
     let id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
-    status_of(&view, &id, principal.member())
+    status_of(&options, &view, &id, principal.member())
 }
 
 /// A member sees no SSH checks, and only their own nodes.
 pub fn status_of(
+    options: &Options,
     view: &View,
     id: &AuthId,
     member: Option<quorumscale_state::UserId>,
@@ -110,7 +115,8 @@ pub fn status_of(
         return Ok(Json(AuthStatus { auth: render_check(view, check), existing_node: None, node: None, status }));
     }
     let missing = || ApiError::not_found(format!("login {id} has expired or does not exist: log in again on the node"));
-    let login = view.login(id).filter(|login| now < login.deadline).ok_or_else(missing)?;
+    let login = view.login(id).cloned().or_else(|| options.cluster.unassigned_login(id));
+    let login = &login.filter(|login| now < login.deadline).ok_or_else(missing)?;
     let (status, node) = match login.verdict {
         LoginDecision::Waiting => (AuthDecision::Pending, None),
         LoginDecision::Registered(node) => (AuthDecision::Approved, view.node(node)),

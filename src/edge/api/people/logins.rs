@@ -41,12 +41,13 @@ fn find<'v>(view: &'v View, me: &Myself, id: &str) -> Result<(AuthId, Option<&'v
 }
 
 async fn show(
+    State(options): State<Arc<Options>>,
     me: Myself,
     Path(id): Path<String>,
     ReadState(view): ReadState,
 ) -> Result<Json<pending::AuthStatus>, ApiError> {
     let (id, check) = find(&view, &me, &id)?;
-    pending::status_of(&view, &id, check.is_none().then_some(me.user.id))
+    pending::status_of(&options, &view, &id, check.is_none().then_some(me.user.id))
 }
 
 async fn approve(

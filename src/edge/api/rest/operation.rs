@@ -58,7 +58,7 @@ pub enum Reach {
 
 impl Reach {
     pub const CLUSTER: Self = Self::Default(
-        "this applies to the whole cluster: a cluster operator can do it in the default tailnet, without --tailnet",
+        "this applies to the whole cluster, so only a cluster operator can do it, in the default tailnet",
     );
 
     fn check(self, options: &Options) -> Result<(), ApiError> {

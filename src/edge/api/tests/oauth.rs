@@ -114,6 +114,9 @@ async fn token_is_limited_to_its_scopes() {
             "routes" => &["devices:routes"],
             "attributes" | "device-attributes" => &["devices:posture_attributes"],
             "settings" => &["feature_settings"],
+            "tailnet" => &["all"],
+            "tailnets" => &["tailnets"],
+            _ if path.contains("/device-invites") => &["device_invites"],
             _ if path.contains("/dns/") => &["dns"],
             _ if path.contains("services") => &["services"],
             _ if path.contains("/user-invites") => &[],
@@ -244,7 +247,7 @@ async fn token_gets_501_for_unsupported_operations() {
     let client = Client::new().await;
     let (_, secret) = create_client(&client, &["all"], &[]).await;
     let token_client = token_client(&client, &secret, "").await;
-    for (method, path) in [("GET", "/tailnet/-/contacts"), ("POST", "/device/1/device-invites")] {
+    for (method, path) in [("GET", "/tailnet/-/contacts"), ("DELETE", "/posture/integrations/1")] {
         assert_eq!(token_client.error(method, path, "{}").await.0, 501, "{method} {path}");
     }
 }

@@ -17,7 +17,7 @@ use http::{Request, StatusCode};
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::tailnets::Opener;
 use quorumscale_state::tailnets::Claim;
-use quorumscale_state::{State, TailnetId};
+use quorumscale_state::{State, TailnetId, restoration};
 use quorumscale_tailcfg::{AuthKeyText, NodeKey};
 use serde::Deserialize;
 use std::sync::Arc;
@@ -76,7 +76,12 @@ impl Dispatcher {
             Some(id) if hints.followup.as_deref().is_none_or(str::is_empty) => return self.call(id, request).await,
             Some(id) => id,
             None if path == REGISTER => hints.suggestion(&self.cluster.view()),
-            None => own.first().copied().unwrap_or(TailnetId::DEFAULT),
+            None => {
+                // A restored tailnet asks the client to log in again.
+                let view = self.cluster.view();
+                let is_restored = |id: &&TailnetId| view.of_tailnet(**id).and_then(restoration::latest).is_some();
+                own.iter().find(is_restored).or(own.first()).copied().unwrap_or(TailnetId::DEFAULT)
+            }
         };
         // The endpoint consults the leader about an unknown key, and a pending login can move while it waits.
         let response = self.call(first, request.clone()).await;

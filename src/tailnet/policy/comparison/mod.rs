@@ -74,7 +74,13 @@ pub fn compare(before: &str, after: &str, state: &State) -> Result<Comparison, P
 /// Like [`compare`], with the caller's budget.
 pub fn compare_within(before: &str, after: &str, state: &State, budget: &Budget) -> Result<Comparison, PolicyError> {
     let policies = [&Policy::parse_submitted(before, state)?, &Policy::parse_submitted(after, state)?];
-    Ok(compare_policies(policies, state, budget).unwrap_or_default())
+    let mut comparison = compare_policies(policies, state, budget).unwrap_or_default();
+    // Access from outside the tailnet comes first, so that it is never left out.
+    let (shared, is_complete) = super::sharing::comparison::changes(policies, state);
+    comparison.changes.splice(..0, shared);
+    comparison.more += comparison.changes.drain(MAX_CHANGES.min(comparison.changes.len())..).count();
+    comparison.is_complete &= is_complete;
+    Ok(comparison)
 }
 
 fn compare_policies(policies: [&Policy; 2], state: &State, budget: &Budget) -> Result<Comparison, OverBudget> {

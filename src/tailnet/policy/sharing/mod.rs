@@ -4,6 +4,7 @@
 //! tailnet's policy exposes. Nothing else creates one: foreign nodes are not part of the policy's tailnet, and their
 //! addresses are removed from all other rules, so `*` never includes them. [`Guests`] has the result for each node's map.
 
+pub(crate) mod comparison;
 mod guests;
 
 pub use guests::{Guest, GuestNode, Guests};

@@ -94,11 +94,18 @@ impl Directory {
 
     fn reindex_row(&mut self, id: TailnetId, old: &State, new: &State, key: &[u8]) {
         match key[0] {
-            Nodes::NUMBER => {
-                let machine = |state: &State| Some(state.node(NodeId::read(&key[1..])?)?.machine_key);
+            Nodes::NUMBER | table::StrandedClients::NUMBER => {
+                let machine = |state: &State| match key[0] {
+                    Nodes::NUMBER => Some(state.node(NodeId::read(&key[1..])?)?.machine_key),
+                    _ => Some(state.tables.stranded_clients.get(&String::read(&key[1..])?)?.machine_key),
+                };
                 let (before, after) = (machine(old), machine(new));
                 if before != after {
-                    let unused = before.filter(|machine| new.nodes_of_machine(machine).next().is_none());
+                    let is_known = |machine: &MachineKey| {
+                        new.nodes_of_machine(machine).next().is_some()
+                            || new.tables.stranded_clients.contains_key(&machine.to_string())
+                    };
+                    let unused = before.filter(|machine| !is_known(machine));
                     unused.into_iter().for_each(|machine| _ = self.machines.remove(&(machine, id)));
                     self.machines.extend(after.map(|machine| (machine, id)));
                 }
@@ -219,7 +226,7 @@ impl State {
         Some((state, state.node_by_key(key)?))
     }
 
-    /// Returns the tailnets in which a machine has a node.
+    /// Returns the tailnets in which a machine has a node, or lost one in an import.
     pub fn tailnets_of_machine(&self, machine: &MachineKey) -> impl Iterator<Item = TailnetId> {
         let own = self.nodes_of_machine(machine).next().map(|_| self.tailnet_id());
         let hosted = self.hosted.machines.range((*machine, TailnetId(0))..=(*machine, TailnetId(u64::MAX)));

@@ -1,9 +1,9 @@
 //! The commands with which cluster operators manage tailnets.
 
 use super::apply::{commit, missing, prepare, within};
-use super::{DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, Tailnet, TailnetId};
+use super::{DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, SettingScope, Tailnet, TailnetId};
 use crate::apply::{self, Edited, Transaction, Write};
-use crate::table::{Replicas, SettingsTable, TailnetTable, Withdrawals};
+use crate::table::{Replicas, SettingsTable, StoredSettings, TailnetTable, Withdrawals};
 use crate::*;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -231,23 +231,24 @@ fn import(
     let exported = content.open().map_err(Refused::ImportInvalid)?;
     let (id, data_time) = (exported.tailnet_id(), exported.clock());
     let tailnet = exported.tailnet().cloned().ok_or_else(|| missing(id))?;
+    let existing = root.hosted(id).cloned();
+    // An export must not undo an operator's decisions, such as a suspension during an incident.
+    let tailnet = existing.as_ref().and_then(|state| state.tailnet()).cloned().unwrap_or(tailnet);
     let name = name.unwrap_or(&tailnet.name).to_owned();
     check_name(&name)?;
-    let existing = root.hosted(id).cloned();
     if existing.is_some() && !replace {
         return Err(Refused::Conflict(format!(
-            "{} is already on this cluster: to replace its data with the export's, add --replace",
+            "{} is already on this cluster, which cannot hold a copy: to replace its data, add --replace",
             label(root, id)
         )));
     }
     remove(root, id);
     check_room(root)?;
-    let used = existing.and_then(|state| state.tables.counters.get(&()).map(|counters| **counters)).unwrap_or_default();
     let (copy_replicas, replica) = (replica_copier(root), root.replicas().next().map_or(ReplicaId(0), |it| it.id));
     let tailnet = Tailnet { name, deletion: None, sealed_key: sealed_key.into(), ..tailnet };
     let exported =
         super::export::rebased(&exported, root.index()).map_err(|e| Refused::ImportInvalid(e.to_string()))?;
-    let (_, state, (_, changes)) = prepare(root, exported, &mut |txn| {
+    let (_, state, (_, mut changes)) = prepare(root, exported, &mut |txn| {
         txn.put::<TailnetTable>((), tailnet.clone());
         txn.replicas().map(|replica| replica.id).collect::<Vec<_>>().iter().for_each(|id| {
             txn.delete::<Replicas>(id);
@@ -255,16 +256,44 @@ fn import(
         });
         copy_replicas(txn);
         apply::session::close_where(txn, |_| true);
-        txn.update_counters(|last| (last.users, last.nodes) = (last.users.max(used.users), last.nodes.max(used.nodes)));
+        existing.iter().for_each(|replaced| keep_from(replaced, txn));
         txn.touch_all_nodes();
-        let Edited { done, audit } = restoration::begin(txn, replica, "an export")?;
-        let origin = Origin::new("a cluster operator", "the cluster");
-        audit.into_iter().for_each(|note| apply::audit::record_note(txn, origin.clone(), note));
-        Ok(done)
+        restoration::begin(txn, replica, "an export")?;
+        existing.iter().for_each(|replaced| restoration::strand(txn, replaced));
+        record(txn, &tailnet, "tailnet.import", &format!("data as of {data_time}"));
+        Ok(Done::Nothing)
     })?;
+    if let Some(replaced) = existing {
+        // The replicas reopen the sessions of the streams that remain, and end the others.
+        changes.extend(restoration::lost_nodes(&replaced, &state).map(|node| Change::NodeRemoved(node.id)));
+        changes.extend(
+            replaced.sessions().filter(|id| state.sessions_of(id.node).all(|it| it != *id)).map(Change::SessionClosed),
+        );
+    }
     let writes = state.tables.rows().map(Write::inserting).collect();
     commit(root, id, Some(state), (writes, changes))?;
     Ok((id, data_time))
+}
+
+/// Carries over what an export must not roll back: the IDs that were issued, and the settings of operators.
+fn keep_from(replaced: &State, txn: &mut Transaction) {
+    let used = replaced.tables.counters.get(&()).map(|counters| **counters).unwrap_or_default();
+    txn.update_counters(|last| {
+        (last.users, last.nodes) = (last.users.max(used.users), last.nodes.max(used.nodes));
+        last.shares = last.shares.max(used.shares);
+    });
+    let is_operators = |key: &&String| SettingScope::of(key) == SettingScope::Operator;
+    let exported = txn.tables.stored_settings.clone();
+    exported.keys().filter(is_operators).for_each(|key| txn.delete::<StoredSettings>(key));
+    for (key, setting) in replaced.tables.stored_settings.iter().filter(|(key, _)| is_operators(key)) {
+        txn.put::<StoredSettings>(key.clone(), setting.as_ref().clone());
+    }
+    if let Some(settings) = txn.settings().cloned() {
+        txn.put::<SettingsTable>(
+            (),
+            Settings { base_domain: replaced.base_domain().into(), ..Settings::clone(&settings) },
+        );
+    }
 }
 
 /// Erases a tailnet, and ends its shares.

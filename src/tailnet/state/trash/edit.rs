@@ -115,6 +115,9 @@ fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, R
                 .take(per_name)
                 .map(|&(key, kind)| if kind == "user" { whole(key.0) } else { key..=key })
                 .collect(),
+            (_, None) if state.all_hosted().any(|it| it.purge_time().is_some() && it.tailnet_name() == target) => {
+                return Err(Refused::Missing(format!("{target} is a tailnet: use tailnet:{target}")));
+            }
             (_, None) => {
                 return Err(Refused::Missing(format!(
                     "{target:?} is not in the trash: see \"quorumscale trash list\""

@@ -146,7 +146,10 @@ async fn observe(seed: u64, has_activity: bool) -> (Vec<String>, BTreeSet<&'stat
                 let Call { id, method, path, body } = calls.pop().unwrap();
                 succeeded.extend(tenant.call(&method, &path, body).await.status.is_success().then_some(id));
                 // Maps and DNS responses follow from the state, and events from its changes.
-                assert!(Arc::ptr_eq(&before, &a.world.cluster.view()), "{id} changed another tailnet");
+                let after = a.world.cluster.view();
+                let is_own_use =
+                    !before.api_keys().map(|key| key.last_used).eq(after.api_keys().map(|key| key.last_used));
+                assert!(Arc::ptr_eq(&before, &after) || is_own_use, "{id} changed another tailnet");
                 assert!(changes.recv().now_or_never().is_none(), "{id} notified another tailnet");
             }
         }
@@ -164,4 +167,35 @@ async fn activity_elsewhere_is_invisible() {
         succeeded.extend(operations);
     }
     assert!(succeeded.len() >= 100, "too few operations succeeded to show anything: {}", succeeded.len());
+}
+
+#[tokio::test]
+async fn every_change_is_audited() {
+    // These records change without anyone's decision.
+    let is_bookkeeping = |kind: &str| {
+        ["clock", "request", "apikey"].iter().any(|word| kind.to_lowercase().replace(['_', ' '], "").contains(word))
+    };
+    let (mut unaudited, mut audited) = (BTreeSet::new(), BTreeSet::new());
+    for seed in 0..6 {
+        let host = Host::new();
+        let tenant = host.create("a").await;
+        populate(&tenant).await;
+        let (cluster, base) = (&tenant.world.cluster, tenant.world.cluster.tailnet().id_base());
+        for Call { id, method, path, body } in
+            (Generator { random: StdRng::seed_from_u64(seed), bases: vec![base] }).round()
+        {
+            let before = cluster.view();
+            tenant.call(&method, &path, body).await;
+            let after = cluster.view();
+            let mut changed = before.state_hash().differences(after.state_hash()).into_iter();
+            if after.audit().count() > before.audit().count() {
+                audited.insert(id);
+            } else if let Some(kind) = changed.find(|kind| !is_bookkeeping(kind)) {
+                unaudited.insert(format!("{id} changed {kind}"));
+            }
+        }
+    }
+    // A fake login is no different from a client's request, which is audited when it is decided.
+    unaudited.retain(|change| !change.starts_with("debugCreateNode"));
+    assert!(unaudited.is_empty() && audited.len() >= 30, "{unaudited:#?} {}", audited.len());
 }

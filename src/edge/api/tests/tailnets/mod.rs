@@ -274,7 +274,11 @@ async fn export_restores_or_moves_a_tailnet() {
     let bob = acme.world.user("bob").await;
     let (_, refusal) = host.root.error("POST", "/import/tailnet", json!({"export": export})).await;
     assert!(refusal.contains("--replace"), "{refusal}");
-    host.root.ok("POST", "/import/tailnet", json!({"export": export, "replace": true})).await;
+    host.root.ok("PATCH", "/tailnets/acme", json!({"isSuspended": true})).await;
+    acme.world.ok("PATCH", "/settings", json!({"values": {"smtp.password": "another"}})).await;
+    let restored = host.root.ok("POST", "/import/tailnet", json!({"export": export, "replace": true})).await;
+    assert_eq!(restored["isSuspended"], true, "an import should not undo an operator's decisions");
+    assert_eq!(acme.world.options.settings.value(&acme.world.cluster.view(), "smtp.password").unwrap(), "another");
     assert_eq!(acme.world.cluster.view().users().map(|user| user.id).collect::<Vec<_>>(), [alice]);
     assert!(acme.world.user("carol").await > bob, "IDs from after the export should not be issued again");
 
@@ -298,4 +302,18 @@ async fn tailnets_may_use_the_same_wireguard_server() {
         tenant.world.set_policy(json!({"tagOwners": {"tag:server": []}})).await;
         tenant.ok("POST", "/wireguard", json!({"peers": [peer]})).await;
     }
+}
+
+#[tokio::test]
+async fn admin_approves_a_login_that_has_no_tailnet_yet() {
+    let host = Host::new();
+    let (acme, lab) = (host.create("acme").await, host.create("lab").await);
+    let id = host.root.login("laptop", &[]).await;
+    let (status, body) = (format!("/auth/status?authId={id}"), json!({"user": "alice", "authId": id.to_string()}));
+    assert_eq!(acme.ok("GET", &status, Value::Null).await["status"], "pending");
+    acme.refuses("POST", "/auth/register", body.clone(), "user not found").await;
+    assert!(host.root.cluster.view().login(&id).is_some(), "a mistake should not move the login");
+    acme.world.user("alice").await;
+    acme.ok("POST", "/auth/register", body).await;
+    assert_eq!(lab.call("GET", &status, Value::Null).await.status, 404);
 }

@@ -144,3 +144,30 @@ async fn device_invites_have_tailscales_format() {
     pair.prod.ok("DELETE", &format!("/api/v2/device-invites/{}", text(&invite, "/id")), Value::Null).await;
     assert_eq!(pair.links(22), NONE);
 }
+
+#[tokio::test]
+async fn codes_end_with_their_creators_access() {
+    let pair = Pair::new().await;
+    let grace = pair.prod.world.user("grace").await;
+    let key = pair.prod.world.api_key(json!({"owner": "grace"})).await;
+    let body = json!({"nodeId": pair.db.to_string(), "isMultiUse": true});
+    let share = key.ok(&pair.host.network, "POST", "/shares", body).await;
+    pair.prod.world.cluster.write(Command::SetUserDisabled { user: grace, disabled: true }).await.unwrap();
+    pair.lab.refuses("POST", "/shares/accept", pair.acceptance(&share), "ask for a new one").await;
+}
+
+#[tokio::test]
+async fn previews_include_other_tailnets() {
+    let pair = Pair::new().await;
+    pair.share().await;
+    let owners = json!({"tag:db": [], "tag:web": []});
+    let grants = json!([{"src": ["autogroup:shared"], "dst": ["tag:db"], "ip": ["443"]}]);
+    pair.prod.world.set_policy(json!({"tagOwners": owners, "grants": grants})).await;
+    let body = json!({"policy": json!({"tagOwners": owners, "grants": []}).to_string()});
+    let comparison = pair.prod.ok("POST", "/policy/compare", body).await.to_string();
+    for text in ["loses access to tag:db (443)", "gains access to the shared nodes (all ports)"] {
+        assert!(comparison.contains(text), "{comparison}");
+    }
+    let impact = pair.prod.ok("POST", "/impact", json!({"targets": [format!("node:{}", pair.db)]})).await;
+    assert!(impact.to_string().contains("revokes the shares with other tailnets of: db"), "{impact}");
+}

@@ -22,8 +22,8 @@ async fn no_operation_ignores_a_parameter() {
     let client = Client::new().await;
     for operation in crate::v2::operations() {
         let path = operation.path.replace("{tailnet}", "-").replace("{id}", "1").replace(['{', '}'], "");
-        let (status, text) = client.error(operation.method.as_str(), &format!("{path}?limit=1"), "{}").await;
-        assert!(status == 400 && text.contains("unknown query parameter \"limit\""), "{path}: {status} {text}");
+        let (status, text) = client.error(operation.method.as_str(), &format!("{path}?page=1"), "{}").await;
+        assert!(status == 400 && text.contains("unknown query parameter \"page\""), "{path}: {status} {text}");
     }
     let (status, text) = client.error("GET", "/tailnet/-/users?role=admin&role=member", "").await;
     assert!(status == 400 && text.contains("\"role\" is repeated"), "{status} {text}");
@@ -33,12 +33,7 @@ async fn no_operation_ignores_a_parameter() {
 #[tokio::test]
 async fn unsupported_operations_return_501() {
     let client = Client::new().await;
-    for (method, path) in [
-        ("GET", "/tailnet/-/contacts"),
-        ("POST", "/device/1/device-invites"),
-        ("GET", "/device/1/device-invites"),
-        ("DELETE", "/posture/integrations/1"),
-    ] {
+    for (method, path) in [("GET", "/tailnet/-/contacts"), ("DELETE", "/posture/integrations/1")] {
         let (status, text) = client.error(method, path, "").await;
         assert!(status == 501 && text.starts_with(&format!("{method} /api/v2{path} is not")), "{status} {text}");
     }
