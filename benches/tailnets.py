@@ -6,6 +6,7 @@ Usage: benches/tailnets.py BINARY CLUSTER_DIRECTORY SERVER_URLS TAILNETS NODES (
 
 import http.client
 import json
+import os
 import pathlib
 import statistics
 import subprocess
@@ -17,7 +18,7 @@ from typing import Any
 BINARY, DIRECTORY, SERVERS = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3].split(",")
 TAILNETS, NODES = int(sys.argv[4]), int(sys.argv[5])
 ROUNDS = 200
-RUNS = 3
+RUNS = 5
 # A policy whose check is expensive, because it has to be compiled for its test.
 POLICY = json.dumps(
     {
@@ -36,11 +37,13 @@ class Api:
     def __init__(self, server: str, key: str) -> None:
         self.connection = http.client.HTTPConnection(server.removeprefix("http://"))
         self.key = key
+        self.retry_after = 0.0
 
     def send(self, path: str, body: Any, tailnet: str = "") -> tuple[int, Any]:
         headers = {"Authorization": f"Bearer {self.key}"} | ({"Quorumscale-Tailnet": tailnet} if tailnet else {})
         self.connection.request("POST", f"/api/v1{path}", json.dumps(body).encode(), headers)
         response = self.connection.getresponse()
+        self.retry_after = float(response.headers.get("Retry-After", 0))
         return response.status, json.load(response)
 
     def post(self, path: str, body: Any, tailnet: str = "") -> Any:
@@ -76,7 +79,7 @@ def make_noise(server: str, key: str, path: str, stop: threading.Event, done: li
         if status == 200:
             done.append(path)
         else:
-            stop.wait(0.1)
+            stop.wait(max(api.retry_after, 0.1))
 
 
 def measure_neighbor(api: Api) -> None:
@@ -143,7 +146,8 @@ def measure_memory(api: Api) -> None:
 def main() -> None:
     sys.stdout.reconfigure(line_buffering=True)
     key = cli("apikeys", "create")
-    for measure in [measure_neighbor, measure_creation, measure_memory]:
+    parts = [measure_neighbor] if os.environ.get("ONLY") else [measure_neighbor, measure_creation, measure_memory]
+    for measure in parts:
         measure(Api(SERVERS[0], key))
 
 
