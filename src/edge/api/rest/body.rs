@@ -174,8 +174,7 @@ fn normalize(schema: &Value, path: &str, object: Map<String, Value>, errors: &mu
         }
         match (schema::type_of(schema), value.as_number().and_then(integer)) {
             ("string", Some(whole)) => value = whole.to_string().into(),
-            ("integer", Some(whole)) => value = whole.into(),
-            _ => {}
+            _ => convert_integers(schema, &mut value),
         }
         for (n, item) in value.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut).enumerate() {
             *item = normalize(&schema["items"], &format!("{name}[{n}]."), std::mem::take(item), errors);
@@ -183,6 +182,16 @@ fn normalize(schema: &Value, path: &str, object: Map<String, Value>, errors: &mu
         valid.insert(field, value);
     }
     valid
+}
+
+/// Turns numbers such as `7.0` into integers where the schema has one, also in nested objects.
+fn convert_integers(schema: &Value, value: &mut Value) {
+    if let Some(whole) = value.as_number().and_then(integer).filter(|_| schema::type_of(schema) == "integer") {
+        *value = whole.into();
+    }
+    for (name, nested) in value.as_object_mut().filter(|_| schema["properties"].is_object()).into_iter().flatten() {
+        convert_integers(&schema["properties"][name.as_str()], nested);
+    }
 }
 
 /// Returns a description of the expected type if `value` does not match it. Types that are not listed here are left to

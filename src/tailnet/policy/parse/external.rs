@@ -58,6 +58,9 @@ fn source(document: &Document, names: &Names, text: &str) -> Result<ExternalSour
     let (kind, rest) = text.split_once("://").unwrap_or_default();
     let parts = rest.split_once('/').filter(|(_, name)| !name.is_empty());
     let (tailnet, name) = parts.ok_or_else(|| format!("src={text:?}: expected {kind}://TAILNET/NAME"))?;
+    if let Some(bare) = name.strip_prefix("tag:").or_else(|| name.strip_prefix("group:")) {
+        return Err(format!("src={text:?}: omit the prefix of the name, as in {kind}://{tailnet}/{bare}"));
+    }
     let external = names.external.get(tailnet).ok_or_else(|| {
         let hint = document.suggest(tailnet, names.external.keys().map(String::as_str));
         format!("src={text:?}: add {tailnet:?} to \"externalTailnets\"{hint}")

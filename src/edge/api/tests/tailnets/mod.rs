@@ -178,7 +178,7 @@ async fn quotas_bound_nodes_storage_and_writes() {
     let host = Host::new();
     let acme = host.create("acme").await;
     let quota = async |quotas: Value| host.root.ok("PATCH", "/tailnets/acme", json!({"quotas": quotas})).await;
-    quota(json!({"nodes": 1, "storageMib": 1})).await;
+    quota(json!({"nodes": 1.0, "storageMib": 1})).await;
     let user = acme.world.user("alice").await;
     let key = acme.ok("POST", "/preauthkey", json!({"user": user.to_string(), "reusable": true})).await;
     let key = text(&key, "/preAuthKey/key");

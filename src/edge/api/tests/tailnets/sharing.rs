@@ -111,6 +111,8 @@ async fn policies_share_only_what_both_allow() {
             {"src": ["*"], "dst": ["*"], "ip": ["*"]},
         ],
     });
+    let mistyped = json!({"policy": prod.to_string().replace("lab/ci", "lab/tag:ci")});
+    pair.prod.refuses("PUT", "/policy", mistyped, "as in tag://lab/ci").await;
     pair.prod.world.set_policy(prod).await;
     for (exposed, expected) in [
         (json!([]), &[][..]),
