@@ -1,7 +1,7 @@
 //! Nodes that are shared with another tailnet.
 //!
 //! An invitation is a [`Share`] in the node's tailnet. Accepting it adds a [`ReceivedShare`] to the recipient's. Each
-//! side only writes its own records, and a [`ShareEvent`] updates the other side in the same command.
+//! side only writes its own records, and a `ShareEvent` updates the other side in the same command.
 //!
 //! Both tailnets may use the same addresses, so a foreign node gets [`GuestAddresses`] in each tailnet that sees it.
 //! `policy::sharing` decides which nodes those are, from the invitations and both policies.
