@@ -500,7 +500,8 @@ log:
 
 outbound:
   # The loopback and link-local networks that webhooks, log streams and federated identities may
-  # send requests to, such as 127.0.0.1/32. Public and private addresses are always allowed.
+  # send requests to, such as 127.0.0.1/32. Public addresses are always allowed, and so are private
+  # ones except in a hosted tailnet.
   allowed_networks: []
 
 logtail:
