@@ -165,7 +165,7 @@ impl Site {
     }
 }
 
-/// `tailscale switch` tells tailnets apart by their domains.
+/// `tailscale switch` identifies a tailnet by its domain.
 fn clients(config: &Config) -> ClientSettings {
     ClientSettings { domain: config.dns.base_domain.clone(), ..client_settings::of(config) }
 }

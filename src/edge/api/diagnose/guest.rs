@@ -1,4 +1,4 @@
-//! Diagnoses a connection to a node of another tailnet. It reveals only what the source's own map contains.
+//! Diagnoses a connection to a node of another tailnet. The result uses only data from the source's map.
 
 use super::path::Link;
 use super::probes::{self, PingOrder};

@@ -43,7 +43,7 @@ pub fn router(issuer: Arc<Issuer>) -> Router {
         .with_state(issuer)
 }
 
-/// Like [`router`], for hosted tailnets. Each is an issuer of its own, at `/tailnets/ID`.
+/// Like [`router`], for hosted tailnets. Each has a separate issuer at `/tailnets/ID`.
 pub fn hosted_router(issuers: Opener<Arc<Issuer>>) -> Router {
     let document = |render: fn(&Signer) -> Value| {
         get(async move |State(issuers): State<Opener<Arc<Issuer>>>, Path(id): Path<u64>| {

@@ -9,7 +9,7 @@ use jsonc_parser::ast::Value;
 use quorumscale_state::{FEATURE_FORMAT, TailnetId};
 use std::collections::BTreeMap;
 
-/// Parses the section. Earlier releases ignored it, so whatever they accepted is at most a warning.
+/// Parses the section. Invalid entries are warnings, so that stored policies stay valid.
 pub(super) fn tailnets<'a>(document: &Document<'a>, value: &Value<'a>) -> BTreeMap<String, ExternalTailnet> {
     let entries = document.leniently(|| document.members(value, "\"externalTailnets\""));
     entries

@@ -195,7 +195,7 @@ pub(super) fn prepare(
     change: Change,
 ) -> Result<(Done, State, Writes), Refused> {
     let mut txn = Transaction::begin(&mut state, root.index(), root.now(), root.command_format());
-    // An idle tailnet cannot tell a jump of the clock from a pause between its own commands.
+    // An idle tailnet cannot distinguish a clock jump from a gap between its commands.
     if let Some(history) = root.tables.clock_history.get(&()) {
         txn.put::<table::ClockHistoryTable>((), clock_history::ClockHistory::clone(history));
     }
