@@ -288,6 +288,12 @@ impl Cluster {
         self.replica.writer.now()
     }
 
+    /// Returns the beat of this replica's periodic tasks. Polling on it keeps an idle replica asleep for longer.
+    #[doc(hidden)]
+    pub fn metronome(&self) -> quorumscale_util::timer_coalescing::Metronome {
+        self.replica.node.metronome()
+    }
+
     /// Makes this replica the source of `Time::cluster_now` for the whole process.
     #[doc(hidden)]
     pub fn install_clock(&self) {

@@ -112,7 +112,7 @@ impl FormerUrl {
                 }
             }
             self.urls.cluster.set_note("former server_url", problem);
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            self.urls.cluster.metronome().tick(CHECK_INTERVAL).await;
         }
     }
 

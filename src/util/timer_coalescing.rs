@@ -1,4 +1,4 @@
-//! Coalesces the timers of many connections to reduce wakeups.
+//! Coalesces the timers of many connections or periodic tasks to reduce wakeups.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -16,10 +16,43 @@ pub fn coalesce(deadline: Instant, period: Duration) -> Instant {
     deadline + Duration::from_nanos(u64::try_from(rest).unwrap_or_default())
 }
 
+/// A common beat for periodic tasks. Tasks whose periods are multiples of each other then share their wakeups.
+#[derive(Clone, Copy, Debug)]
+pub struct Metronome {
+    start: tokio::time::Instant,
+}
+
+impl Metronome {
+    pub fn start() -> Self {
+        Self { start: tokio::time::Instant::now() }
+    }
+
+    /// Returns the next multiple of `period` since the start, which is at most one period away.
+    pub fn next(self, period: Duration) -> tokio::time::Instant {
+        let now = tokio::time::Instant::now();
+        let into_period = (now - self.start).as_nanos() % period.as_nanos().max(1);
+        now + period - Duration::from_nanos(u64::try_from(into_period).unwrap_or_default())
+    }
+
+    /// Sleeps until [`Self::next`].
+    pub fn tick(self, period: Duration) -> tokio::time::Sleep {
+        tokio::time::sleep_until(self.next(period))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
+
+    #[tokio::test(start_paused = true)]
+    async fn periodic_tasks_share_their_ticks() {
+        let (metronome, ms) = (Metronome::start(), Duration::from_millis);
+        tokio::time::advance(ms(830)).await;
+        assert_eq!([250, 500, 1000].map(|period| metronome.next(ms(period))), [metronome.start + ms(1000); 3]);
+        metronome.tick(ms(250)).await;
+        assert_eq!(metronome.next(ms(250)), metronome.start + ms(1250));
+    }
 
     #[test]
     fn coalesces_timers_with_bounded_delay() {

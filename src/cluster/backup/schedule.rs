@@ -78,7 +78,7 @@ impl BackupScheduler {
         let mut planner = None;
         let mut schedule = self.backups.watch_schedule();
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            self.node.metronome().tick(CHECK_INTERVAL).await;
             if !self.node.is_leader() || !self.quorum.is_available() {
                 planner = None;
                 continue;

@@ -17,7 +17,7 @@ use quorumscale_state::{
 };
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the clocks must be behind if an earlier fault explains it. This allows for new readings from all replicas.
@@ -51,7 +51,7 @@ impl ClockKeeper {
 
     pub async fn run(mut self) {
         loop {
-            sleep(CHECK_INTERVAL).await;
+            self.node.metronome().tick(CHECK_INTERVAL).await;
             if let Some(command) = self.due()
                 && let Err(error) = self.writer.write_any(RequestContext::default(), command).await
             {

@@ -44,7 +44,7 @@ impl MachineWatch {
                 self.transfer_from_unhealthy(cause).await;
                 not_before = Instant::now() + if low { PAUSE_WHEN_LOW } else { PAUSE };
             }
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            self.node.metronome().tick(CHECK_INTERVAL).await;
         }
     }
 

@@ -66,7 +66,7 @@ impl Admitter {
     /// Adds and promotes invited replicas while this replica is the leader.
     pub async fn run(self) {
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            self.node.metronome().tick(CHECK_INTERVAL).await;
             let view = self.node.feed().view();
             let is_pending = |invitation: &&Arc<Invitation>| {
                 invitation.admission.as_ref().is_some_and(|admission| !admission.settled)

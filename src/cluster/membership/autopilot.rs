@@ -58,7 +58,7 @@ impl DeadReplicaCleanup {
         // member gets the full threshold.
         let mut last_seen = BTreeMap::new();
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            self.node.metronome().tick(CHECK_INTERVAL).await;
             if *settings.borrow() != autopilot {
                 return;
             }

@@ -71,7 +71,7 @@ impl PeerMonitor {
     pub async fn run(self) {
         let (mut placement, mut standby) = (Placement::default(), Standby::default());
         while !self.quorum.is_removed() {
-            let next = tokio::time::Instant::now() + CHECK_INTERVAL;
+            let next = self.node.metronome().next(CHECK_INTERVAL);
             let responses = self.prober.probe_all().await;
             if responses.values().flatten().any(|response| response.caller_removed) {
                 set_removed(&self.node, &self.quorum);

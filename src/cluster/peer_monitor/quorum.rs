@@ -181,7 +181,7 @@ impl QuorumWatch {
             tokio::select! {
                 () = self.node.stopping().cancelled() => return,
                 () = next_leader => {}
-                () = tokio::time::sleep(if last_contact.is_some() { POLL_INTERVAL } else { POLL_RETRY }) => {}
+                () = self.node.metronome().tick(if last_contact.is_some() { POLL_INTERVAL } else { POLL_RETRY }) => {}
             }
         }
     }

@@ -18,7 +18,7 @@ use openraft::{Instant as _, ServerState};
 use quorumscale_state::ReplicaId;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 /// No replica has this ID.
@@ -75,9 +75,10 @@ impl Elections {
 
     /// Sends heartbeats while this replica is the leader.
     pub async fn send_heartbeats(self: Arc<Self>) {
-        loop {
+        let mut leadership = self.node.leadership();
+        while leadership.wait_for(|leads| *leads).await.is_ok() {
             let timing = self.node.timing();
-            let next = Instant::now() + timing.heartbeat_interval;
+            let next = self.node.metronome().next(timing.heartbeat_interval);
             if self.node.is_leader() {
                 self.node.links().acknowledged.record_progress(&self.node.raft().metrics().borrow_watched());
                 let Ok(state) = self.voter_state().await else { return };

@@ -10,6 +10,7 @@ use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use quorumscale_state::{ReplicaId, Standing};
 use quorumscale_util::opaque::Opaque;
+use quorumscale_util::timer_coalescing::Metronome;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,6 +37,7 @@ pub struct RaftNode {
     runtime: Handle,
     stopping: CancellationToken,
     leads: watch::Sender<bool>,
+    metronome: Metronome,
 }
 
 impl RaftNode {
@@ -51,6 +53,7 @@ impl RaftNode {
             runtime: Handle::current(),
             stopping: CancellationToken::new(),
             leads: watch::Sender::new(false),
+            metronome: Metronome::start(),
         }
     }
 
@@ -61,6 +64,11 @@ impl RaftNode {
     /// Returns a random number that identifies this run of the process.
     pub fn incarnation(&self) -> u64 {
         self.incarnation
+    }
+
+    /// Returns the beat of this replica's periodic tasks.
+    pub fn metronome(&self) -> Metronome {
+        self.metronome
     }
 
     pub fn options(&self) -> &Options {

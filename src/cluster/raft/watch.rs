@@ -53,7 +53,7 @@ impl RaftWatch {
             tokio::select! {
                 () = self.node.stopping().cancelled() => return,
                 changed = metrics.changed() => if changed.is_err() { self.core_ended().await; return },
-                () = tokio::time::sleep(Duration::from_secs(1)) => {}
+                () = self.node.metronome().tick(Duration::from_secs(1)) => {}
             }
         }
     }

@@ -94,7 +94,8 @@ impl Reader {
     /// Reads in the background while replicas are far apart, so that checking a credential costs no round trip.
     pub async fn stay_fresh(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(REFRESH_INTERVAL).await;
+            let period = if self.node.timing().is_distant { REFRESH_INTERVAL } else { 4 * REFRESH_INTERVAL };
+            self.node.metronome().tick(period).await;
             if self.node.timing().is_distant && self.quorum.is_available() {
                 let this = self.clone();
                 // Each read has a timeout, which limits how many overlap.

@@ -30,7 +30,7 @@ pub(super) async fn run(cluster: &Cluster, liveness: &Liveness) {
             }
             sleep(RENEW_INTERVAL).await;
         } else {
-            sleep(if candidates.is_empty() { IDLE_INTERVAL } else { POLL_INTERVAL }).await;
+            cluster.metronome().tick(if candidates.is_empty() { IDLE_INTERVAL } else { POLL_INTERVAL }).await;
         }
     }
 }

@@ -242,7 +242,7 @@ impl Holder {
     async fn wait_for_change(&self, known: Option<VirtualIpLease>) {
         let configured = self.configured();
         loop {
-            sleep(if configured.is_some() { POLL_INTERVAL } else { IDLE_INTERVAL }).await;
+            self.cluster.metronome().tick(if configured.is_some() { POLL_INTERVAL } else { IDLE_INTERVAL }).await;
             if self.cluster.view().virtual_ip_lease() != known.as_ref() || self.configured() != configured {
                 return;
             }

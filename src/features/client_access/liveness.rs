@@ -32,7 +32,7 @@ impl Liveness {
         loop {
             let lease = cluster.view().virtual_ip_lease().filter(|lease| lease.phase != LeasePhase::Released).cloned();
             let Some(VirtualIpLease { epoch, holder, .. }) = lease else {
-                sleep(IDLE_INTERVAL).await;
+                cluster.metronome().tick(IDLE_INTERVAL).await;
                 continue;
             };
             if checked_epoch.replace(epoch) != Some(epoch) {

@@ -11,7 +11,6 @@ use quorumscale_state::{
 };
 use std::net::{IpAddr, SocketAddr};
 use tokio::sync::watch;
-use tokio::time::sleep;
 
 /// Keeps this replica's record up to date until the future is dropped.
 pub(super) async fn keep_record(
@@ -37,7 +36,7 @@ pub(super) async fn keep_record(
         tokio::select! {
             Ok(()) = readiness.changed() => {}
             Ok(()) = applied.changed(), if is_unrecorded => {}
-            () = sleep(IDLE_INTERVAL) => {}
+            () = cluster.metronome().tick(IDLE_INTERVAL) => {}
         }
     }
 }
@@ -52,7 +51,7 @@ pub(super) async fn keep_status(
     loop {
         let (config, resolution) = (config.borrow().clone(), resolution.borrow().clone());
         cluster.set_client_access(summarize(cluster, &config, liveness, resolution));
-        sleep(RENEW_INTERVAL).await;
+        cluster.metronome().tick(RENEW_INTERVAL).await;
     }
 }
 

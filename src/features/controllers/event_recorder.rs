@@ -23,7 +23,7 @@ use quorumscale_cluster::journal::{DeferredAudit, Journal};
 use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use quorumscale_state::Command;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{sleep_until, timeout_at};
 
 /// How often the status of the cluster is checked.
 const ROUND: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ async fn observe(cluster: &Cluster, journal: &Journal) {
     let mut observer = Observer::new(cluster.id(), journal.clone(), now());
     let (quorum, mut leadership) = (cluster.quorum(), cluster.leadership());
     loop {
-        let (started, next_round) = (now(), Instant::now() + ROUND);
+        let (started, next_round) = (now(), cluster.metronome().next(ROUND));
         let read = cluster.linearizable().await;
         let has_quorum = *quorum.borrow();
         match read {
@@ -77,7 +77,7 @@ async fn replicate(cluster: &Cluster, journal: &Journal) {
         if let Err(error) = &flushed {
             tracing::debug!(%error, "cannot replicate the journal yet");
         }
-        sleep(if flushed.is_ok() { FLUSH_INTERVAL } else { RETRY_INTERVAL }).await;
+        cluster.metronome().tick(if flushed.is_ok() { FLUSH_INTERVAL } else { RETRY_INTERVAL }).await;
     }
 }
 

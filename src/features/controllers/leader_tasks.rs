@@ -55,11 +55,9 @@ const RETURNING_CLIENTS: usize = 16;
 /// Runs the scheduled tasks whenever this replica is the leader, until `stop` is canceled.
 pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationToken) {
     let mut watch = ReplicaWatch::new(cluster.id(), offline_grace);
-    let mut round = tokio::time::interval(ROUND);
-    round.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            _ = round.tick() => {}
+            () = cluster.metronome().tick(ROUND) => {}
             () = stop.cancelled() => return,
         }
         if !cluster.is_leader() {

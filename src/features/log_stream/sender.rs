@@ -59,15 +59,14 @@ impl Sender {
 
     pub async fn run(mut self) {
         loop {
-            let delay = match self.step().await {
-                Ok(true) => continue,
-                Ok(false) => POLL_INTERVAL,
+            match self.step().await {
+                Ok(true) => {}
+                Ok(false) => self.cluster.metronome().tick(POLL_INTERVAL).await,
                 Err(error) => {
                     tracing::debug!(%error, "log streaming is waiting for the cluster");
-                    MIN_PERIOD
+                    tokio::time::sleep(MIN_PERIOD).await;
                 }
-            };
-            tokio::time::sleep(delay).await;
+            }
         }
     }
 

@@ -13,7 +13,7 @@ impl TailnetSettings {
     pub async fn report_file(self) {
         let replica = self.cluster.id();
         loop {
-            tokio::time::sleep(INTERVAL).await;
+            self.cluster.metronome().tick(INTERVAL).await;
             let view = self.cluster.view();
             if view.replica(replica).is_none() || !self.cluster.supports(FORMAT) || !*self.cluster.quorum().borrow() {
                 continue;

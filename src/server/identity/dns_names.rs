@@ -35,7 +35,7 @@ pub(super) async fn replicate(cluster: Cluster, mut source: ExtraRecordNames, re
         }
         tokio::select! {
             Ok(()) = applied.changed(), if !reserved.is_cancelled() => {}
-            () = tokio::time::sleep(INTERVAL) => {}
+            () = cluster.metronome().tick(INTERVAL) => {}
         }
     }
 }

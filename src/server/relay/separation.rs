@@ -12,7 +12,7 @@ use quorumscale_state::{NodeId, ReplicaId, Standing, State, TailnetId};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 const ROUND: Duration = Duration::from_secs(1);
 /// The number of rounds with traffic after which a client depends on the relay. Clients with a direct path also send
@@ -36,7 +36,7 @@ struct Client {
 pub async fn run(relay: Relay, cluster: Cluster, sites: Arc<Sites>, config: LiveConfig) {
     let mut clients = HashMap::<NodeId, Client>::new();
     loop {
-        sleep(ROUND).await;
+        cluster.metronome().tick(ROUND).await;
         let (users, now) = (quorumscale_derp::relay_users(&relay), Instant::now());
         clients.retain(|_, client| now - client.last_use < IDLE);
         if users.is_empty() || !config.borrow().server_url.reconnects() {

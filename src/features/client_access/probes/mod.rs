@@ -30,7 +30,6 @@ use quorumscale_state::{FEATURE_FORMAT, FeatureCommand, ReplicaId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tokio::time::sleep;
 
 /// How often reports are published and evaluated.
 const ROUND: Duration = Duration::from_millis(500);
@@ -73,13 +72,13 @@ pub(super) async fn run(cluster: &Cluster, file: &Config, config: &LiveConfig) {
             let client_port = Endpoint::of_client_port(file, &config.borrow().server_url);
             let report = Report { client_port, observations: observer.observe() };
             cluster.publish_probe_report(serde_json::to_vec(&report).expect("a report serializes to JSON").into());
-            sleep(ROUND).await;
+            cluster.metronome().tick(ROUND).await;
         }
     };
     let decide = async {
         loop {
             cluster.set_note("probes", withdraw_failing(cluster).await);
-            sleep(ROUND).await;
+            cluster.metronome().tick(ROUND).await;
         }
     };
     tokio::join!(observe, decide);
