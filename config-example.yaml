@@ -293,9 +293,12 @@ node:
     ha:
       # How often redundant subnet routers are probed. A router that does not respond loses its
       # routes to another. 0 disables probing.
-      probe_interval: 10s
+      probe_interval: 3s
       # How long a subnet router has to respond to a probe.
-      probe_timeout: 5s
+      probe_timeout: 2s
+    # Sends each client's subnet traffic through a healthy router in its home relay region, if there
+    # is one.
+    regional: false
 
 derp:
   server:

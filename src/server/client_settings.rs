@@ -2,12 +2,15 @@
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, Dns, LiveConfig};
-use quorumscale_controllers::router_prober;
+use quorumscale_controllers::{regional_routing, route_approver, router_prober, services};
 use quorumscale_dns::{DnsSettings, watch_extra_records};
-use quorumscale_netmap::{ClientSettings, Hub};
-use quorumscale_settings::restart_on_change;
-use quorumscale_util::supervisor::spawn_cancellable;
+use quorumscale_netmap::{ClientSettings, Environment, Hub};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_settings::{TailnetSettings, restart_on_change};
+use quorumscale_tailcfg::DerpMap;
+use quorumscale_util::supervisor::{spawn_cancellable, spawn_until};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -21,9 +24,42 @@ pub(super) fn of(config: &Config) -> ClientSettings {
     }
 }
 
-/// Applies configuration changes to the hub and restarts the subnet router prober when its settings change. Runs until
-/// `stop` is canceled.
-pub(super) fn follow(
+/// The inputs to one tailnet's network maps.
+pub(super) struct MapSources<'a> {
+    pub cluster: &'a Cluster,
+    pub policies: &'a Arc<CompiledPolicies>,
+    pub settings: &'a TailnetSettings,
+    pub config: &'a LiveConfig,
+    pub derp_map: watch::Receiver<Arc<DerpMap>>,
+    pub dns: watch::Receiver<Arc<DnsSettings>>,
+    pub offline_grace: Duration,
+}
+
+/// Starts a tailnet's hub, and the tasks that choose its routers and service hosts. They run until `stop` is canceled.
+pub(super) fn start_hub(sources: MapSources, of: fn(&Config) -> ClientSettings, stop: &CancellationToken) -> Hub {
+    let MapSources { cluster, policies, settings, config, derp_map, dns, offline_grace } = sources;
+    let ClientSettings { domain, taildrop, logtail, auto_update, messages } = of(&config.borrow());
+    let hub = Hub::start(Environment {
+        cluster: cluster.clone(),
+        policies: policies.clone(),
+        derp_map,
+        dns,
+        domain,
+        taildrop,
+        logtail,
+        auto_update,
+        messages,
+        offline_grace,
+    });
+    follow(config, of, cluster, &hub, stop);
+    spawn_cancellable(stop, regional_routing::run(cluster.clone(), settings.clone(), hub.clone()));
+    spawn_until(stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
+    services::start(cluster, &hub, policies, stop);
+    hub
+}
+
+/// Applies configuration changes to the hub, and restarts the subnet router prober when its settings change.
+fn follow(
     config: &LiveConfig,
     of: fn(&Config) -> ClientSettings,
     cluster: &Cluster,

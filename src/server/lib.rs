@@ -35,10 +35,10 @@ use quorumscale_config::{Config, PolicySource, Tls};
 #[doc(hidden)]
 pub use quorumscale_controllers::leader_tasks;
 use quorumscale_controllers::sharing::Sharing;
-use quorumscale_controllers::{delegation_monitor, event_recorder, route_approver, services, traffic_sampler};
+use quorumscale_controllers::{delegation_monitor, event_recorder, traffic_sampler};
 use quorumscale_diagnostics::gauges;
 use quorumscale_diagnostics::metrics;
-use quorumscale_netmap::{ClientSettings, Environment, Hub};
+use quorumscale_netmap::Hub;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::live::Live;
@@ -124,20 +124,16 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let relay = relay::RelayParts::new(&config, &cluster)?;
     let derp_map = relay_maps::start(&live, &cluster, &stop).await?;
     let dns = client_settings::dns(&live, &stop);
-    let ClientSettings { domain, taildrop, logtail, auto_update, messages } = client_settings::of(&live.borrow());
-    let hub = Hub::start(Environment {
-        cluster: cluster.clone(),
-        policies: policies.clone(),
+    let sources = client_settings::MapSources {
+        cluster: &cluster,
+        policies: &policies,
+        settings: &settings,
+        config: &live,
         derp_map: derp_map.clone(),
         dns: dns.clone(),
-        domain,
-        taildrop,
-        logtail,
-        auto_update,
-        messages,
         offline_grace: config.offline_grace,
-    });
-    client_settings::follow(&live, client_settings::of, &cluster, &hub, &stop);
+    };
+    let hub = client_settings::start_hub(sources, client_settings::of, &stop);
 
     // Each task needs its own `Notify`, because a notification wakes only one waiter.
     let (reload, reload_certificate) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
@@ -239,9 +235,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         &stop,
         identity::announce(cluster.clone(), identity, settings, live.clone(), names_reserved, stop.clone()),
     );
-    spawn_until(&stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
     spawn_cancellable(&stop, traffic_sampler::run(cluster.clone()));
-    services::start(&cluster, &hub, &policies, &stop);
     spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), live.clone()));

@@ -1,6 +1,6 @@
-//! Pings check whether a client with an open stream is responsive.
+//! Pings check whether a client with an open stream is responsive, and healthy subnet routers take over its routes.
 
-use crate::support::{Cluster, Fleet, Settings, Tailscaled, Up, eventually, request};
+use crate::support::{Cluster, Fleet, Settings, Tailscaled, Up, eventually, eventually_some, request};
 use std::time::Duration;
 
 /// Less than the 50 s after which an unresponsive connection is closed.
@@ -108,4 +108,47 @@ async fn standby_does_not_wait_for_the_grace_period() {
     routers[0].freeze();
     cluster.freeze(leader);
     eventually("the third router takes over", timeout, || is_primary(&cluster, 2)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_use_the_router_in_their_region() {
+    let mut cluster = Cluster::start(3).await;
+    let leader = cluster.leader(1).await;
+    cluster.create_user(1, "alice");
+    let (follower, key) = (leader % 3 + 1, cluster.cli(1, "preauthkeys create --user 1 --reusable"));
+    let join = async |name: &str, region: usize, flag: &str| {
+        let client = Tailscaled::start().await;
+        client.join(&cluster.url(follower), name, &key, &[flag]);
+        let map = || serde_json::from_slice::<serde_json::Value>(&client.tailscale(&["debug", "derp-map"]).stdout).ok();
+        let nth = || map()?["Regions"].as_object()?.keys().nth(region).cloned();
+        let region = eventually_some("the client has the relays", JOIN_TIMEOUT, nth).await;
+        assert!(client.tailscale(&["debug", "force-prefer-derp", &region]).status.success());
+        assert!(client.tailscale(&["debug", "restun"]).status.success());
+        client
+    };
+    // The leader's relay is not a home region, because the leader is killed.
+    let [east, west] = [follower, follower % 3 + 1].map(|replica| replica as usize - 1);
+    let mut routers = Vec::new();
+    for (name, region) in [("east", east), ("west", west)] {
+        routers.push(join(name, region, "--advertise-routes=10.9.0.0/24").await);
+        cluster.cli(1, &format!("nodes approve-routes -i {name} -r 10.9.0.0/24"));
+    }
+    let (desk, laptop) = (join("desk", east, "--accept-routes").await, join("laptop", west, "--accept-routes").await);
+    let uses = async |client: &Tailscaled, router: &str| {
+        client
+            .prints(&["ping", "--tsmp", "-c", "1", "--timeout", "2s", "10.9.0.1"], &format!("pong from {router} "))
+            .await;
+    };
+    uses(&laptop, "east").await;
+
+    cluster.cli(1, "settings set node.routes.regional true");
+    uses(&laptop, "west").await;
+    uses(&desk, "east").await;
+    let diagnosis = cluster.run(1, &["diagnose", "laptop", "10.9.0.1"]);
+    assert!(String::from_utf8_lossy(&diagnosis.stdout).contains("west"), "{diagnosis:?}");
+
+    cluster.kill_leader().await;
+    uses(&laptop, "west").await;
+    drop(routers.pop());
+    uses(&laptop, "east").await;
 }

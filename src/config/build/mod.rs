@@ -102,8 +102,9 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
         funnel,
         cluster,
     };
-    // The server reads this through the settings.
+    // The server reads these through the settings.
     reader.flag("metrics.per_node");
+    reader.flag("node.routes.regional");
     general::check_proxies(reader, &config);
     general::check_external_policy(reader);
     general::check_id_token_subject(reader);

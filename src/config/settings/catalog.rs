@@ -86,11 +86,13 @@ pub const SECTIONS: &[Section] = &[
             "The range of IPv6 addresses for new nodes. Existing nodes keep their addresses."),
         Setting::new("prefixes.allocation", Choice(&["sequential", "random"]), Value("sequential"),
             "The order in which addresses are assigned."),
-        Setting::new("node.routes.ha.probe_interval", Duration, Value("10s"),
+        Setting::new("node.routes.ha.probe_interval", Duration, Value("3s"),
             "How often redundant subnet routers are probed. A router that does not respond loses its routes to \
              another. 0 disables probing."),
-        Setting::new("node.routes.ha.probe_timeout", Duration, Value("5s"),
+        Setting::new("node.routes.ha.probe_timeout", Duration, Value("2s"),
             "How long a subnet router has to respond to a probe."),
+        Setting::new("node.routes.regional", Boolean, Value("false"),
+            "Sends each client's subnet traffic through a healthy router in its home relay region, if there is one."),
     ] },
     Section { title: "Identity provider", access: Access::Admin, settings: &[
         Setting::new("oidc.issuer", Text, Unset,

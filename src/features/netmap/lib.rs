@@ -35,7 +35,7 @@
 //! the tailnet, and sparse maps are never queued.
 //!
 //! Nodes that may use the same services share one catalog, which holds the services' attributes and DNS records
-//! (`src/features/netmap/render/service_catalog.rs`). Each stream stores one byte per service for its chosen host. A
+//! (`src/features/netmap/render/service_catalog.rs`). Clients that use the same hosts share their choices too. A
 //! full map splits the shared blocks at each host, so only the chosen hosts are rendered for the individual client. A
 //! change to a service wakes only its users and hosts (`src/features/netmap/service_audience.rs`).
 //!
@@ -243,6 +243,15 @@ impl Hub {
             mailbox.add(nodes, |changes| changes.guests = true);
         }
         self.inner.updates.request_round(Priority::Urgent);
+    }
+
+    /// Replaces the routers that serve their own regions, and moves the affected routes.
+    #[doc(hidden)]
+    pub fn set_regional_routers(&self, routers: quorumscale_policy::regional::RegionalRouters) {
+        if self.inner.policies.set_regional_routers(routers) {
+            add_to_all(&self.inner, |changes| changes.regional_routers = true);
+            self.inner.updates.request_round(Priority::Urgent);
+        }
     }
 
     /// Returns true while a stream is open, or its session has yet to be closed.

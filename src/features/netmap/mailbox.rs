@@ -34,6 +34,8 @@ pub(super) struct PendingChanges {
     pub services: bool,
     /// The client's peers in other tailnets changed.
     pub guests: bool,
+    /// The routers that serve their own regions changed.
+    pub regional_routers: bool,
     pub dns: bool,
     pub derp_map: bool,
     /// Replicas were added, removed or changed.

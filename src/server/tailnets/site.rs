@@ -11,9 +11,8 @@ use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_config::settings::Source;
 use quorumscale_config::{Config, LiveConfig, LoadError};
 use quorumscale_controllers::sharing::Sharing;
-use quorumscale_controllers::{route_approver, services};
 use quorumscale_dns::{Certificates, DnsSettings};
-use quorumscale_netmap::{ClientSettings, Environment, Hub};
+use quorumscale_netmap::{ClientSettings, Hub};
 use quorumscale_oidc::Oidc;
 use quorumscale_operations::id_token::Issuer;
 use quorumscale_policy::CompiledPolicies;
@@ -22,7 +21,7 @@ use quorumscale_state::{State, TailnetId};
 use quorumscale_tailcfg::DerpMap;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
-use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised};
+use quorumscale_util::supervisor::{spawn_cancellable, supervised};
 use quorumscale_web::KnownHosts;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
@@ -72,23 +71,17 @@ impl Site {
         let outbound = common.outbound.public_only(Live::derived(&live, |it| it.outbound_allowed_networks.clone()));
         let policies = Arc::new(CompiledPolicies::default());
         let dns = dns(&live, &common.live, &stop);
-        let ClientSettings { domain, taildrop, logtail, auto_update, messages } = clients(&live.borrow());
-        let hub = Hub::start(Environment {
-            cluster: cluster.clone(),
-            policies: policies.clone(),
+        let sources = client_settings::MapSources {
+            cluster: &cluster,
+            policies: &policies,
+            settings: &settings,
+            config: &live,
             derp_map: derp_map.clone(),
             dns: dns.clone(),
-            domain,
-            taildrop,
-            logtail,
-            auto_update,
-            messages,
             offline_grace: file.offline_grace,
-        });
+        };
+        let hub = client_settings::start_hub(sources, clients, &stop);
         hub.set_guests(common.sharing.guests(id));
-        client_settings::follow(&live, clients, &cluster, &hub, &stop);
-        spawn_until(&stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
-        services::start(&cluster, &hub, &policies, &stop);
         spawn_cancellable(&stop, user_approval::follow(cluster.clone(), settings.clone()));
         spawn_cancellable(&stop, backup_settings::follow_retention(cluster.clone(), settings.clone()));
         spawn_cancellable(&stop, quorumscale_oidc::report_hosted_providers(cluster.clone(), live.clone()));

@@ -1,5 +1,6 @@
 //! Caches the compiled form of the active policy.
 
+use super::regional::RegionalRouters;
 use super::sharing::{Guest, Guests};
 use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet, is_subject};
 use super::{Policy, PolicyView};
@@ -13,6 +14,7 @@ pub struct CompiledPolicies {
     cached: ArcSwapOption<CompiledPolicy>,
     compile_lock: Mutex<()>,
     guests: ArcSwap<Guests>,
+    regional_routers: ArcSwap<RegionalRouters>,
 }
 
 /// A policy compiled against one state.
@@ -77,6 +79,22 @@ impl CompiledPolicies {
     #[doc(hidden)]
     pub fn replace_guests(&self, guests: Arc<Guests>) -> Arc<Guests> {
         self.guests.swap(guests)
+    }
+
+    /// Returns the routers that serve their own regions.
+    #[doc(hidden)]
+    pub fn regional_routers(&self) -> Arc<RegionalRouters> {
+        self.regional_routers.load_full()
+    }
+
+    /// Replaces the regional routers, and returns true if they changed.
+    #[doc(hidden)]
+    pub fn set_regional_routers(&self, routers: RegionalRouters) -> bool {
+        let has_changed = **self.regional_routers.load() != routers;
+        if has_changed {
+            self.regional_routers.store(Arc::new(routers));
+        }
+        has_changed
     }
 
     /// Caches a view, unless the cache already holds one for a newer state.

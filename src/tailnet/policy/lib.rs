@@ -99,6 +99,7 @@ mod reachability;
 mod recording;
 #[cfg(test)]
 mod reference;
+pub mod regional;
 mod selector;
 mod selector_set;
 #[cfg(test)]

@@ -7,9 +7,11 @@ use super::attrs::{DISABLE_IPV4, PEER_ATTRIBUTES, SUGGEST_EXIT_NODE};
 use super::classes::{ClassId, ClassifiedDevice};
 use super::program::DestinationMatch;
 use super::ranges::{INTERNET, Range};
+use super::regional::RegionalRouters;
 use super::view::PolicyView;
 use ipnet::IpNet;
 use quorumscale_state::{Denied, Masquerade, Node, NodeId, Owner, State, Tag};
+use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
 
@@ -45,15 +47,38 @@ pub(super) type RouteAccessByClass = HashMap<(ClassId, NodeId), Arc<[RouteAccess
 impl PolicyView {
     /// Returns how `peer` appears to `viewer`, which must be able to see it.
     pub fn visibility(&self, state: &State, viewer: NodeId, peer: &Node) -> PeerVisibility {
+        self.regional_visibility(state, &RegionalRouters::default(), viewer, peer)
+    }
+
+    /// Like [`Self::visibility`], but prefers the routers in the viewer's region.
+    #[doc(hidden)]
+    pub fn regional_visibility(
+        &self,
+        state: &State,
+        regional: &RegionalRouters,
+        viewer: NodeId,
+        peer: &Node,
+    ) -> PeerVisibility {
         let masquerade = peer.wireguard.as_ref().and_then(|peer| peer.masquerade_by_node.get(&viewer)).copied();
         if peer.approved_routes.is_empty() || state.ingress_replica(viewer).is_some() {
             return self.with_peer_attributes(peer.id, PeerVisibility { masquerade, ..PeerVisibility::default() });
         }
         let routes = state.effective_routes(peer);
-        let primary = state.primary_routes(peer.id);
-        let is_chosen_router = |route: IpNet, tags: Option<&[Tag]>| match tags {
-            None => primary.contains(&route),
-            Some(tags) => first_router(state, route, tags) == Some(peer.id),
+        // An app connector can have tens of thousands of routes, so each router's are listed only once.
+        let direct = RefCell::new(HashMap::new());
+        let is_usable = |router: &Node, route: IpNet, tags: Option<&[Tag]>| match tags {
+            _ if !self.reach_each_other(viewer, router.id) || state.authorize_applied(router).is_err() => false,
+            Some(tags) => has_any_tag(router, tags),
+            None => {
+                let mut direct = direct.borrow_mut();
+                let routes = direct.entry(router.id).or_insert_with(|| self.direct_routes(state, viewer, router));
+                routes.binary_search(&route).is_ok()
+            }
+        };
+        let is_chosen_router = |route: IpNet, tags: Option<&[Tag]>| {
+            let near = regional.near(state, viewer, route).into_iter().find(|router| is_usable(router, route, tags));
+            let usual = || tags.map_or_else(|| state.primary_router(route), |tags| first_router(state, route, tags));
+            near.map(|router| router.id).or_else(usual) == Some(peer.id)
         };
         let (exits, routes) = self.visible_routes(viewer, peer.id, &routes, &is_chosen_router);
         self.with_peer_attributes(peer.id, PeerVisibility { routes, exits, masquerade, ..PeerVisibility::default() })
@@ -112,6 +137,16 @@ impl PolicyView {
             false => access.via.iter().any(|tags| is_chosen_router(**route, Some(tags))),
         });
         visible.map(|(route, _)| *route).partition(is_exit)
+    }
+
+    /// Returns the routes of a router that the viewer may use without `via`, sorted.
+    fn direct_routes(&self, state: &State, viewer: NodeId, router: &Node) -> Vec<IpNet> {
+        let routes = state.effective_routes(router);
+        if self.is_open() {
+            return routes;
+        }
+        let access = self.route_access(viewer, router.id, &routes);
+        routes.into_iter().zip(access.iter()).filter(|(_, access)| access.direct).map(|(route, _)| route).collect()
     }
 
     fn has_peer_attributes(&self, node: NodeId) -> bool {
@@ -193,14 +228,17 @@ fn is_exit(route: &IpNet) -> bool {
     route.prefix_len() == 0
 }
 
+fn has_any_tag(node: &Node, tags: &[Tag]) -> bool {
+    matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)))
+}
+
 /// Selects the router for a route among those with one of `tags`. Prefers online routers, then the primary router, then
 /// the lowest ID. An expired router is the last choice, so that the route's traffic doesn't leave the tailnet.
 fn first_router(state: &State, route: IpNet, tags: &[Tag]) -> Option<NodeId> {
-    let has_tag = |node: &Node| matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)));
     let may_route = |node: &Node| matches!(state.authorize_applied(node), Ok(_) | Err(Denied::Expired));
-    let routers = state.routers(route).filter_map(|id| state.node(id)).filter(|node| has_tag(node) && may_route(node));
-    let rank = |node: &Arc<Node>| {
-        (node.expired, !state.is_shown_online(node), !state.primary_routes(node.id).contains(&route), node.id)
-    };
+    let routers =
+        state.routers(route).filter_map(|id| state.node(id)).filter(|node| has_any_tag(node, tags) && may_route(node));
+    let primary = state.primary_router(route);
+    let rank = |node: &Arc<Node>| (node.expired, !state.is_shown_online(node), primary != Some(node.id), node.id);
     routers.min_by_key(|node| rank(node)).map(|node| node.id)
 }

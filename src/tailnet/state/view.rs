@@ -487,6 +487,12 @@ impl State {
         from_first.take_while(|(n, _)| *n == node).map(|(_, route)| *route).collect()
     }
 
+    /// Returns a subnet route's primary router.
+    #[doc(hidden)]
+    pub fn primary_router(&self, route: IpNet) -> Option<NodeId> {
+        self.tables.primaries.get(&route).map(|node| **node)
+    }
+
     /// Returns all auth keys, sorted by ID.
     pub fn pre_auth_keys(&self) -> impl Iterator<Item = &Arc<PreAuthKey>> + '_ {
         self.tables.pre_auth_keys.values()

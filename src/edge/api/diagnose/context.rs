@@ -3,12 +3,14 @@
 use super::probes::Preferences;
 use quorumscale_cluster::C2nError;
 use quorumscale_policy::PolicyView;
+use quorumscale_policy::regional::RegionalRouters;
 use quorumscale_state::{Node, Owner, State, Time, UserId};
 use std::sync::Arc;
 
 pub struct Context<'a> {
     pub view: &'a State,
     pub policy: &'a PolicyView,
+    pub regional_routers: Arc<RegionalRouters>,
     pub source: Arc<Node>,
     /// The caller, if they are a member.
     pub member: Option<UserId>,

@@ -197,7 +197,8 @@ fn routed(context: &Context, address: IpAddr) -> Way {
     let routes =
         view.nodes().flat_map(|node| node.hostinfo.routable_ips.iter().filter(covers).map(move |route| (node, *route)));
     let candidates = routes.filter(|(router, _)| context.may_name(router)).filter_map(|(router, route)| {
-        let is_received = context.is_peer(router) && policy.visibility(view, source.id, router).routes.contains(&route);
+        let received = || policy.regional_visibility(view, &context.regional_routers, source.id, router).routes;
+        let is_received = context.is_peer(router) && received().contains(&route);
         (is_received || context.may_inspect(router)).then_some((router, route, is_received))
     });
     let best = candidates.max_by_key(|(router, route, is_received)| {

@@ -108,7 +108,9 @@ async fn diagnose(
     let (policies, now) = (options.policies.clone(), cluster.now());
     let plan = READS.run(view.clone(), move |view, budget| {
         let policy = &policies.in_force(view);
-        Plan::new(&Context { view, policy, source, member, now, preferences, has_magic_dns }, &question, budget)
+        let regional_routers = policies.regional_routers();
+        let context = Context { view, policy, regional_routers, source, member, now, preferences, has_magic_dns };
+        Plan::new(&context, &question, budget)
     });
     let plan = plan.await?;
     let (hop_health, pings) = tokio::join!(probes::health(cluster, plan.hop()), probes::ping(cluster, plan.pings()));

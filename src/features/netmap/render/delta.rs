@@ -53,7 +53,13 @@ impl Renderer {
         };
         let own_changed =
             (may_differ || changes.derp_map || routes.attributes) && self.add_own(&context, sent, &mut message);
-        self.add_changed_peers(&context, changes, &routes.hosts, sent, &mut message);
+        self.add_changed_peers(
+            &context,
+            changes,
+            routes.hosts.as_deref().unwrap_or(&BTreeSet::new()),
+            sent,
+            &mut message,
+        );
         if is_ahead {
             self.add_visible_peers(&context, sent, &mut message);
         }
@@ -61,7 +67,8 @@ impl Renderer {
         // When a router goes offline or loses access, another may take over for only some viewers.
         let is_router = |id: &NodeId| state.node(*id).is_some_and(|node| !node.approved_routes.is_empty());
         let router_changed = |(id, change): (&NodeId, &NodeChange)| (change.online || change.key) && is_router(id);
-        if may_differ || changes.tailnet_lock || changes.nodes.iter().any(router_changed) {
+        let regions_changed = update_regional_routers(&context, changes, sent);
+        if may_differ || changes.tailnet_lock || regions_changed || changes.nodes.iter().any(router_changed) {
             self.add_differing_peers(&context, sent, &mut message);
         }
         if may_differ {
@@ -147,13 +154,12 @@ impl Renderer {
         }
         let visibility = context.visibility(peer);
         let (fingerprint, is_exit) = (visibility_fingerprint(&visibility), !visibility.exits.is_empty());
-        let services = sent.services.as_ref().map(|routes| routes.addresses_via(peer.id)).unwrap_or_default();
-        let Some(json) = self.nodes().peer_with_services(context.state, peer, visibility, services) else {
+        let Some(rendered) = self.peer_with_services(context, sent.services.as_deref(), peer, visibility) else {
             return remove_peer(peer.id, sent, message);
         };
         let expires = is_exit && sent.expired.contains(id) != peer.expired;
         message.exits_changed |= expires || sent.exits.contains(id) != is_exit;
-        message.changed.push(json);
+        message.add_changed(rendered);
         message.owner_returned |= may_have_lost_owner(context, peer, change, sent);
         sent.peers.insert(id);
         sent.set_visibility(id, fingerprint);
@@ -221,6 +227,16 @@ impl Renderer {
             message.dns = Some(dns);
         }
     }
+}
+
+/// Records the regional routers, and returns true if a route may have moved between the routers of a region.
+fn update_regional_routers(context: &RenderContext, changes: &PendingChanges, sent: &mut SentState) -> bool {
+    let routers = &context.regional_routers;
+    if Arc::ptr_eq(routers, &sent.regional_routers) {
+        return !routers.is_empty() && changes.nodes.iter().any(|(id, change)| change.record && routers.contains(*id));
+    }
+    sent.regional_routers = routers.clone();
+    true
 }
 
 /// Returns whether the client may have dropped the profile of a peer's owner. When a client rebuilds its map, it keeps

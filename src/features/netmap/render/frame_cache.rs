@@ -55,12 +55,16 @@ impl MessageDraft {
     pub fn full(message: &Message, blocks: Vec<Arc<PeerBlock>>) -> Self {
         METERS.generated_full.increment(1);
         let mut draft = Self::new(message);
-        if !blocks.is_empty() {
-            let at = draft.add_field(r#""Peers":["#, "]");
-            let part = |(n, block)| (at, SharedPart::Peers { block, is_first: n == 0 });
-            draft.shared.extend(blocks.into_iter().enumerate().map(part));
-        }
+        draft.add_peers(r#""Peers":["#, blocks);
         draft
+    }
+
+    fn add_peers(&mut self, start: &str, blocks: Vec<Arc<PeerBlock>>) {
+        if !blocks.is_empty() {
+            let at = self.add_field(start, "]");
+            let part = |(n, block)| (at, SharedPart::Peers { block, is_first: n == 0 });
+            self.shared.extend(blocks.into_iter().enumerate().map(part));
+        }
     }
 
     fn new(message: &Message) -> Self {
@@ -78,6 +82,7 @@ impl MessageDraft {
             let lists = filter.lists.iter().filter(|_| rules.get().len() == filter.json.len());
             draft.shared.extend(lists.map(|(at, list)| (start + at, SharedPart::Addresses(list.clone()))));
         }
+        draft.add_peers(r#""PeersChanged":["#, message.shared_changed());
         draft
     }
 

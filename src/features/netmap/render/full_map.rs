@@ -114,6 +114,7 @@ impl Renderer {
             messages: sent_messages,
             messages_due: None,
             visibilities: HashMap::new(),
+            regional_routers: context.regional_routers.clone(),
             services,
         };
         let tagged_profile = tagged_profile(&sent.own);

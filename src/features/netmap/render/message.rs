@@ -1,6 +1,8 @@
 //! The parts of a message and their JSON encoding. [`MessageDraft`](super::MessageDraft) adds the parts shared between
 //! streams.
 
+use super::peer_blocks::PeerBlock;
+use super::service_routes::RenderedPeer;
 use super::shared_list::Object;
 use super::{Json, filter_json};
 use quorumscale_policy::PacketFilter;
@@ -9,6 +11,7 @@ use quorumscale_tailcfg::tka::TkaInfo;
 use quorumscale_tailcfg::{ClientVersion, ControlDialPlan, Debug, DisplayMessage, MapResponse, UserProfile};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The parts of a message. Empty parts are omitted, which clients interpret as unchanged.
 #[derive(Debug, Default)]
@@ -16,6 +19,8 @@ pub struct Message {
     pub node: Option<Object>,
     pub derp_map: Option<Json>,
     pub changed: Vec<Json>,
+    /// The changed peers that precede those in `changed`, if any of them is compressed once for many streams.
+    pub changed_blocks: Vec<Arc<PeerBlock>>,
     pub removed: Vec<u64>,
     pub patches: Vec<Json>,
     pub dns: Option<Object>,
@@ -57,6 +62,7 @@ impl Message {
         node.is_none()
             && derp_map.is_none()
             && changed.is_empty()
+            && self.changed_blocks.is_empty()
             && removed.is_empty()
             && patches.is_empty()
             && dns.is_none()
@@ -69,6 +75,24 @@ impl Message {
             && constants.is_none()
     }
 
+    pub fn add_changed(&mut self, peer: RenderedPeer) {
+        match peer {
+            RenderedPeer::Small(json) => self.changed.push(json),
+            RenderedPeer::Shared(block) => {
+                let earlier = Some(std::mem::take(&mut self.changed)).filter(|peers| !peers.is_empty());
+                self.changed_blocks
+                    .extend(earlier.map(|peers| Arc::new(PeerBlock::new(peers))).into_iter().chain([block]));
+            }
+        }
+    }
+
+    /// Returns all changed peers in blocks, or nothing if none of them is shared.
+    pub fn shared_changed(&self) -> Vec<Arc<PeerBlock>> {
+        let has_rest = !self.changed_blocks.is_empty() && !self.changed.is_empty();
+        let rest = has_rest.then(|| Arc::new(PeerBlock::new(self.changed.clone())));
+        self.changed_blocks.iter().cloned().chain(rest).collect()
+    }
+
     /// Returns the filter if it has long lists of sources.
     pub fn large_filter(&self) -> Option<&PacketFilter> {
         self.filter.as_ref().filter(|filter| !filter.lists.is_empty())
@@ -76,7 +100,9 @@ impl Message {
 
     /// Returns true if the message has parts that are compressed once for all streams.
     pub fn has_shared_parts(&self) -> bool {
-        self.large_filter().is_some() || self.node.iter().chain(&self.dns).any(|object| object.whole().is_none())
+        self.large_filter().is_some()
+            || !self.changed_blocks.is_empty()
+            || self.node.iter().chain(&self.dns).any(|object| object.whole().is_none())
     }
 
     /// Encodes the message as JSON, omitting the fields with [shared parts](Self::has_shared_parts).
@@ -87,7 +113,7 @@ impl Message {
             control_time: time.map(Time::to_jiff),
             node: self.node.as_ref().and_then(Object::whole),
             derp_map: self.derp_map.as_deref(),
-            peers_changed: refs(&self.changed),
+            peers_changed: if self.changed_blocks.is_empty() { refs(&self.changed) } else { Vec::new() },
             peers_removed: &self.removed,
             peers_changed_patch: refs(&self.patches),
             dns_config: self.dns.as_ref().and_then(Object::whole),

@@ -9,6 +9,7 @@ mod full_map;
 mod funnel;
 mod groups;
 mod guests;
+mod host_choices;
 mod message;
 mod node;
 mod node_cache;
@@ -41,6 +42,7 @@ use peer_blocks::PeerBlockCache;
 use peer_list::PeerListCache;
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_policy::client_messages::MessageSettings;
+use quorumscale_policy::regional::RegionalRouters;
 use quorumscale_policy::sharing::Guest;
 use quorumscale_policy::{Attributes, CompiledPolicies, NetworkOptions, PacketFilter, PeerVisibility, PolicyView};
 use quorumscale_state::{Node, NodeId, Service, State};
@@ -48,7 +50,7 @@ use quorumscale_tailcfg::DerpMap;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use service_catalog::CatalogCache;
-use service_routes::ServiceRoutes;
+use service_routes::{HostCache, ServiceRoutes};
 use sparse_blocks::SparseBlockCache;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use tokio::sync::watch;
@@ -70,6 +72,7 @@ pub(super) struct Renderer {
     nodes: Mutex<NodeCache>,
     blocks: Mutex<PeerBlockCache>,
     catalogs: Mutex<CatalogCache>,
+    hosts: Mutex<HostCache>,
     frames: FrameCache,
 }
 
@@ -86,6 +89,7 @@ struct RenderContext<'a> {
     publishes: bool,
     /// The viewer's peers in other tailnets.
     guests: Option<Arc<[Guest]>>,
+    regional_routers: Arc<RegionalRouters>,
     /// The cached result of [`Self::is_ipv6_only`].
     ipv6_only: OnceLock<bool>,
 }
@@ -148,6 +152,7 @@ impl Renderer {
             blocks: Mutex::default(),
             sparse_blocks: Mutex::default(),
             catalogs: Mutex::default(),
+            hosts: Mutex::default(),
             frames: FrameCache::default(),
         }
     }
@@ -180,6 +185,7 @@ impl Renderer {
             has_access,
             publishes,
             guests,
+            regional_routers: self.policies.regional_routers(),
             ipv6_only: OnceLock::new(),
         })
     }
@@ -252,7 +258,7 @@ impl RenderContext<'_> {
 
     /// Returns the viewer-specific details of a peer.
     fn visibility(&self, peer: &Node) -> PeerVisibility {
-        let mut visibility = self.policy.visibility(self.state, self.viewer.id, peer);
+        let mut visibility = self.policy.regional_visibility(self.state, &self.regional_routers, self.viewer.id, peer);
         visibility.no_ipv4 |= peer.ipv6.is_some() && self.is_ipv6_only();
         visibility
     }

@@ -50,6 +50,8 @@ pub struct SentState {
     pub messages_due: Option<Time>,
     /// The fingerprints of viewer-specific peer details, for the peers that have any.
     pub visibilities: HashMap<u64, u64>,
+    /// The regional routers from which the peers' routes were derived.
+    pub regional_routers: Arc<quorumscale_policy::regional::RegionalRouters>,
     /// `None` if the client may not use any service.
     pub services: Option<Box<ServiceRoutes>>,
 }

@@ -1,6 +1,7 @@
 //! Builds the parts of maps that all viewers with access to the same services share
 //! (docs/contributing/protocol.md, "Services").
 
+use super::host_choices::SharedChoices;
 use super::shared_list::SharedList;
 use super::to_json;
 use foldhash::HashMap;
@@ -37,6 +38,7 @@ pub struct Catalog {
     pub attributes: Option<Arc<SharedList>>,
     /// The services' `ExtraRecords`.
     pub records: Option<Arc<SharedList>>,
+    pub choices: SharedChoices,
 }
 
 impl Catalog {
@@ -53,7 +55,9 @@ impl Catalog {
             by_target.extend(entry.targets.iter().map(|target| (*target, at)));
         }
         by_target.sort_unstable();
-        let mut catalog = Self { _names: names, has_ipv4, entries, by_target, attributes: None, records: None };
+        let choices = SharedChoices::new(&entries);
+        let mut catalog =
+            Self { _names: names, has_ipv4, entries, by_target, attributes: None, records: None, choices };
         (catalog.attributes, catalog.records) = match previous.filter(|previous| previous.has_same_services(&catalog)) {
             Some(previous) => (previous.attributes.clone(), previous.records.clone()),
             None => (catalog.render_attributes(), catalog.render_records(state)),

@@ -1,46 +1,22 @@
 //! Tracks the host through which a client reaches each service (docs/contributing/protocol.md, "Services").
 
+use super::host_choices::{HostChoices, MovedHosts};
 use super::peer_blocks::PeerBlock;
 use super::sent_state::SentState;
-use super::service_catalog::{Catalog, CatalogEntry};
+use super::service_catalog::Catalog;
 use super::shared_list::SharedList;
-use super::{RenderContext, Renderer};
+use super::{Json, RenderContext, Renderer};
 use crate::lock;
+use foldhash::HashMap;
 use ipnet::IpNet;
-use quorumscale_state::{MAX_SERVICE_HOSTS, NodeId, ServiceClient};
-use std::collections::BTreeSet;
+use quorumscale_policy::PeerVisibility;
+use quorumscale_state::{Node, NodeId, ServiceClient};
 use std::sync::Arc;
 
-/// A position in [`CatalogEntry::targets`]. A replica stores one for each pair of stream and service, so it is a byte.
-#[derive(Clone, Copy, Debug)]
-struct Choice(u8);
-
-const _: () = assert!(MAX_SERVICE_HOSTS <= Choice::NONE.0 as usize);
-
-impl Choice {
-    const NONE: Self = Self(u8::MAX);
-
-    fn host(self, entry: &CatalogEntry) -> Option<NodeId> {
-        entry.targets.get(usize::from(self.0)).copied()
-    }
-}
-
-/// The inputs to the choice of a host.
-#[derive(Clone, Copy, Debug)]
-struct Chooser {
-    viewer: NodeId,
-    /// Fixed for the stream's lifetime, so that reopening its session doesn't move the client.
-    client: ServiceClient,
-}
-
-impl Chooser {
-    /// Chooses the peer that receives a service's traffic. A host that serves itself needs none.
-    fn choose(self, entry: &CatalogEntry) -> Choice {
-        let host = entry.routing.as_ref().and_then(|routing| routing.host_for(self.client));
-        let at = host.filter(|host| *host != self.viewer).and_then(|host| entry.targets.binary_search(&host).ok());
-        at.and_then(|at| u8::try_from(at).ok()).map_or(Choice::NONE, Choice)
-    }
-}
+/// A host of this many services is rendered and compressed once for each class of clients.
+const MANY_SERVICES: usize = 32;
+/// The limit for those renderings. 500 services on three hosts need about 7 MiB.
+const MAX_HOST_BYTES: usize = 16 << 20;
 
 /// The services in the map of a client that may use at least one.
 ///
@@ -48,88 +24,65 @@ impl Chooser {
 /// belong to at most one peer after every message.
 #[derive(Debug)]
 pub struct ServiceRoutes {
-    chooser: Chooser,
-    catalog: Arc<Catalog>,
-    /// The chosen host of each entry in the catalog.
-    choices: Box<[Choice]>,
+    /// Fixed for the stream's lifetime, so that reopening its session doesn't move the client.
+    client: ServiceClient,
+    choices: Arc<HostChoices>,
 }
 
 /// The differences between two [`ServiceRoutes`].
 #[derive(Debug, Default)]
 pub struct RouteChanges {
     /// The peers that gained or lost addresses.
-    pub hosts: BTreeSet<NodeId>,
+    pub hosts: Option<MovedHosts>,
     /// Whether the list of services or the details of a service changed.
     pub attributes: bool,
 }
 
+/// A peer with the addresses of the services that a client reaches through it.
+pub enum RenderedPeer {
+    Small(Json),
+    Shared(Arc<PeerBlock>),
+}
+
+/// The renderings of the hosts of many services, by the ID of the choices. Each is valid while the host's rendering
+/// without services, which is stored with it, stays the same.
+#[derive(Debug, Default)]
+pub struct HostCache {
+    blocks: HashMap<(u64, NodeId), (Json, Arc<PeerBlock>)>,
+    bytes: usize,
+}
+
 impl ServiceRoutes {
     fn new(context: &RenderContext, catalog: Arc<Catalog>) -> Self {
-        let chooser = Chooser { viewer: context.viewer.id, client: context.state.service_client(context.viewer.id) };
-        Self { chooser, choices: catalog.entries.iter().map(|entry| chooser.choose(entry)).collect(), catalog }
+        let client = context.state.service_client(context.viewer.id);
+        Self { client, choices: HostChoices::of(catalog, context.viewer.id, client) }
     }
 
     /// Returns the `services/` attributes of the client's own node.
     pub fn attributes(&self) -> Option<&Arc<SharedList>> {
-        self.catalog.attributes.as_ref()
+        self.choices.catalog.attributes.as_ref()
     }
 
     /// Returns the services' `ExtraRecords`.
     pub fn records(&self) -> Option<&Arc<SharedList>> {
-        self.catalog.records.as_ref()
+        self.choices.catalog.records.as_ref()
     }
 
     /// Returns the addresses of the services that the client reaches through a peer.
-    pub fn addresses_via(&self, peer: NodeId) -> Vec<IpNet> {
-        let Self { catalog, choices, .. } = self;
-        let chosen = catalog.positions_of(peer).filter(|at| choices[*at].host(&catalog.entries[*at]) == Some(peer));
-        chosen.flat_map(|at| catalog.addresses(&catalog.entries[at].service)).map(IpNet::from).collect()
+    fn addresses_via(&self, peer: NodeId) -> Vec<IpNet> {
+        let addresses = self.choices.through(peer).flat_map(|entry| self.choices.catalog.addresses(&entry.service));
+        addresses.map(IpNet::from).collect()
     }
 
-    fn entries(&self) -> impl Iterator<Item = (&Arc<CatalogEntry>, Choice)> {
-        self.catalog.entries.iter().zip(self.choices.iter().copied())
-    }
-
-    /// Switches to another catalog, choosing a host only for the services that changed.
-    fn update(&mut self, catalog: Arc<Catalog>) -> RouteChanges {
-        if Arc::ptr_eq(&self.catalog, &catalog) {
+    /// Switches to another catalog.
+    fn update(&mut self, viewer: NodeId, catalog: Arc<Catalog>) -> RouteChanges {
+        if Arc::ptr_eq(&self.choices.catalog, &catalog) {
             return RouteChanges::default();
         }
         let fingerprint = |catalog: &Catalog| catalog.attributes.as_ref().map(|list| list.fingerprint);
-        let attributes = fingerprint(&self.catalog) != fingerprint(&catalog);
-        let (choices, hosts) = self.carry_over(&catalog);
-        (self.catalog, self.choices) = (catalog, choices);
-        RouteChanges { hosts, attributes }
-    }
-
-    /// Returns the choices for a new catalog, and the peers whose addresses change.
-    fn carry_over(&self, new: &Catalog) -> (Box<[Choice]>, BTreeSet<NodeId>) {
-        let (old, mut hosts) = (&self.catalog, BTreeSet::new());
-        let mut choices = Vec::with_capacity(new.entries.len());
-        // Both catalogs are sorted by name.
-        let mut known = self.entries().peekable();
-        for entry in &new.entries {
-            let is_same = |other| Arc::ptr_eq(other, entry) && old.has_ipv4 == new.has_ipv4;
-            if let Some((_, choice)) = known.next_if(|(other, _)| is_same(*other)) {
-                choices.push(choice);
-                continue;
-            }
-            let name = &entry.service.name;
-            while let Some((gone, choice)) = known.next_if(|(other, _)| other.service.name < *name) {
-                hosts.extend(choice.host(gone));
-            }
-            let before = known.next_if(|(other, _)| other.service.name == *name);
-            let choice = self.chooser.choose(entry);
-            let (from, to) = (before.and_then(|(other, choice)| choice.host(other)), choice.host(entry));
-            let has_other_addresses =
-                |other: &CatalogEntry| old.addresses(&other.service).ne(new.addresses(&entry.service));
-            if from != to || before.is_some_and(|(other, _)| has_other_addresses(other)) {
-                hosts.extend(from.into_iter().chain(to));
-            }
-            choices.push(choice);
-        }
-        hosts.extend(known.filter_map(|(gone, choice)| choice.host(gone)));
-        (choices.into(), hosts)
+        let attributes = fingerprint(&self.choices.catalog) != fingerprint(&catalog);
+        let old = std::mem::replace(&mut self.choices, HostChoices::of(catalog, viewer, self.client));
+        RouteChanges { hosts: Some(self.choices.moved_since(&old)), attributes }
     }
 }
 
@@ -141,12 +94,9 @@ impl Renderer {
 
     /// Updates a stream's routes to the context's state, and returns the changes to send.
     pub(super) fn update_service_routes(&self, context: &RenderContext, sent: &mut SentState) -> RouteChanges {
-        let all = |routes: &ServiceRoutes| RouteChanges {
-            hosts: routes.entries().filter_map(|(entry, choice)| choice.host(entry)).collect(),
-            attributes: true,
-        };
+        let all = |routes: &ServiceRoutes| RouteChanges { hosts: Some(routes.choices.hosts()), attributes: true };
         match (&mut sent.services, self.catalog(context)) {
-            (Some(routes), Some(catalog)) => routes.update(catalog),
+            (Some(routes), Some(catalog)) => routes.update(context.viewer.id, catalog),
             (routes, Some(catalog)) => all(routes.insert(Box::new(ServiceRoutes::new(context, catalog)))),
             (routes, None) => routes.take().as_deref().map(all).unwrap_or_default(),
         }
@@ -172,7 +122,7 @@ impl Renderer {
         blocks: Vec<Arc<PeerBlock>>,
     ) -> Vec<Arc<PeerBlock>> {
         let Some(routes) = &sent.services else { return blocks };
-        let (mut targets, mut peers) = (routes.catalog.targets().peekable(), sent.peers.iter().map(NodeId));
+        let (mut targets, mut peers) = (routes.choices.catalog.targets().peekable(), sent.peers.iter().map(NodeId));
         let mut parts = Vec::with_capacity(blocks.len());
         for block in blocks {
             if targets.peek().is_none() {
@@ -195,10 +145,41 @@ impl Renderer {
 
     /// Renders a peer with its services' addresses. Returns `None` if the client reaches no service through it.
     fn chosen_host(&self, context: &RenderContext, routes: &ServiceRoutes, peer: NodeId) -> Option<Arc<PeerBlock>> {
-        let addresses = Some(routes.addresses_via(peer)).filter(|addresses| !addresses.is_empty())?;
+        routes.choices.through(peer).next()?;
         let peer = context.state.node(peer)?;
-        let visibility = context.visibility(peer);
-        let json = self.nodes().peer_with_services(context.state, peer, visibility, addresses)?;
-        Some(Arc::new(PeerBlock::new(vec![json])))
+        Some(match self.peer_with_services(context, Some(routes), peer, context.visibility(peer))? {
+            RenderedPeer::Small(json) => Arc::new(PeerBlock::new(vec![json])),
+            RenderedPeer::Shared(block) => block,
+        })
+    }
+
+    /// Renders a peer with its services' addresses. Returns `None` if clients would reject its name.
+    pub(super) fn peer_with_services(
+        &self,
+        context: &RenderContext,
+        routes: Option<&ServiceRoutes>,
+        peer: &Arc<Node>,
+        visibility: PeerVisibility,
+    ) -> Option<RenderedPeer> {
+        let render = |visibility| {
+            let addresses = routes.map(|routes| routes.addresses_via(peer.id)).unwrap_or_default();
+            self.nodes().peer_with_services(context.state, peer, visibility, addresses)
+        };
+        let Some(routes) = routes.filter(|routes| routes.choices.through(peer.id).nth(MANY_SERVICES).is_some()) else {
+            return render(visibility).map(RenderedPeer::Small);
+        };
+        let (key, plain) = ((routes.choices.id, peer.id), self.nodes().peer(context.state, peer, visibility.clone())?);
+        if let Some((_, block)) = lock(&self.hosts).blocks.get(&key).filter(|(known, _)| Arc::ptr_eq(known, &plain)) {
+            return Some(RenderedPeer::Shared(block.clone()));
+        }
+        let json = render(visibility)?;
+        let mut cache = lock(&self.hosts);
+        if cache.bytes > MAX_HOST_BYTES {
+            *cache = HostCache::default();
+        }
+        cache.bytes += json.get().len();
+        let block = Arc::new(PeerBlock::new(vec![json]));
+        cache.blocks.insert(key, (plain, block.clone()));
+        Some(RenderedPeer::Shared(block))
     }
 }

@@ -1,4 +1,4 @@
-//! Tests that the router of a `via` grant is one that the client can use.
+//! Tests the choice of a router for each client, by `via` grants and by region.
 
 use super::views::ClientView;
 use super::*;
@@ -69,4 +69,39 @@ async fn via_route_skips_a_locked_out_router_until_it_is_signed() {
     wait_for_router(&mut client, &mut view, SECOND).await;
     edit(LockEdit::Sign { node: LAPTOP, signature: signature(FIRST) }).await;
     wait_for_router(&mut client, &mut view, FIRST).await;
+}
+
+async fn move_to_region(tailnet: &Tailnet, id: NodeId, region: i32) {
+    let hostinfo = Hostinfo::clone(&tailnet.cluster.view().node(id).unwrap().hostinfo);
+    let update =
+        NodeUpdate { hostinfo: Some(Hostinfo { preferred_derp: Some(region), ..hostinfo }), ..tailnet.update(id) };
+    tailnet.write(Command::Report(vec![ClientReport::Update(update)])).await;
+}
+
+#[tokio::test]
+async fn client_prefers_a_permitted_router_in_its_region() {
+    const PRIMARY: NodeId = NodeId(2);
+    let (tailnet, _streams) = with_via_routers().await;
+    let serve = |ids: &[NodeId]| {
+        let view = tailnet.cluster.view();
+        tailnet.hub.set_regional_routers(ids.iter().map(|id| &**view.node(*id).unwrap()).collect());
+    };
+    for (id, region) in [(LAPTOP, 1), (PRIMARY, 1), (FIRST, 2), (SECOND, 3)] {
+        move_to_region(&tailnet, id, region).await;
+    }
+    serve(&[PRIMARY, FIRST, SECOND]);
+    let (mut client, mut view) = (tailnet.open(LAPTOP).await, ClientView::default());
+    // The router in the laptop's region lacks the grant's tag.
+    wait_for_router(&mut client, &mut view, FIRST).await;
+    move_to_region(&tailnet, LAPTOP, 3).await;
+    wait_for_router(&mut client, &mut view, SECOND).await;
+
+    let text = json!({"grants": [{"src": ["*"], "dst": [ROUTE], "ip": ["*"]}]}).to_string();
+    tailnet.write(Command::SetPolicy { text, author: String::new(), expected_version: None }).await;
+    serve(&[PRIMARY, FIRST]);
+    wait_for_router(&mut client, &mut view, PRIMARY).await;
+    move_to_region(&tailnet, LAPTOP, 2).await;
+    wait_for_router(&mut client, &mut view, FIRST).await;
+    tailnet.write(Command::SetApprovedRoutes { id: FIRST, routes: [].into() }).await;
+    wait_for_router(&mut client, &mut view, PRIMARY).await;
 }

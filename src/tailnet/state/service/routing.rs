@@ -53,7 +53,22 @@ struct Cohort {
     slots: Vec<NodeId>,
 }
 
+impl ServiceClient {
+    /// Returns a value that is equal for clients which use the same hosts, unless they are hosts themselves. `starts`
+    /// has the [`ServiceRouting::cohort_starts`] of all their services, sorted.
+    #[doc(hidden)]
+    pub fn class(self, starts: &[u64]) -> (u64, usize) {
+        (self.node.0 % SLOTS as u64, starts.partition_point(|start| *start <= self.online_since))
+    }
+}
+
 impl ServiceRouting {
+    /// Returns the log index at which each cohort starts.
+    #[doc(hidden)]
+    pub fn cohort_starts(&self) -> impl Iterator<Item = u64> + '_ {
+        self.cohorts.iter().map(|cohort| cohort.since)
+    }
+
     /// Returns the host that a client uses, or `None` if there are no targets. A client that is a target uses itself.
     pub fn host_for(&self, client: ServiceClient) -> Option<NodeId> {
         if self.targets.contains(&client.node) {

@@ -163,6 +163,11 @@ export const LABELS = {
     manual: "guides/routing#subnet-routers",
     help: "How long a router has to respond before failover.",
   },
+  "node.routes.regional": {
+    label: "Regional routing",
+    manual: "guides/routing#regional-routing",
+    help: "Each machine uses a subnet router in its own relay region.",
+  },
   "oidc.issuer": {
     label: "Issuer URL",
     manual: "guides/oidc#set-up-a-provider",
