@@ -11,6 +11,7 @@ use super::identifier::{self, Identifier};
 use super::nodes;
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
+use quorumscale_api::shares::ShareList;
 use quorumscale_api::types::{Empty, LockEnabled, LockStatus, Machine, MachineList};
 use serde_json::json;
 
@@ -84,6 +85,12 @@ async fn allow(context: &mut Context<'_>, node: Option<&Identifier>) -> Result<(
     let status: LockStatus = context.client()?.post("allowing initialization", CONSENT, &body).await?;
     if node.is_none() {
         context.warn("the first node to use this consent chooses the trusted keys: use --node to allow only one node");
+    }
+    // The consent has been given, so an error here must not fail the command.
+    let shares = context.client()?.get::<ShareList>("listing shares", "/api/v1/shares").await;
+    if shares.is_ok_and(|shares| !shares.guests.is_empty()) {
+        context
+            .warn("enabling the lock disconnects the nodes that are shared with other tailnets: see \"shares list\"");
     }
     context.show(show::status(context, &status, &MachineList::default(), Timestamp::now()), &status)
 }

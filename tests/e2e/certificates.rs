@@ -90,11 +90,15 @@ fn text(output: &Output) -> String {
 
 /// Starts a node whose client orders certificates from this CA.
 async fn machine(pebble: &Pebble, cluster: &Cluster, at: u64, name: &str) -> Tailscaled {
+    let key = cluster.ok(at, &["preauthkeys", "create", "--tags", "tag:web"]);
+    machine_with_key(pebble, cluster, at, name, &key).await
+}
+
+async fn machine_with_key(pebble: &Pebble, cluster: &Cluster, at: u64, name: &str, key: &str) -> Tailscaled {
     let (directory, trusted) = (pebble.directory(), pebble.https_certificate());
     let trusted = trusted.to_str().expect("a UTF-8 path");
     let environment = [("TS_DEBUG_ACME_DIRECTORY_URL", directory.as_str()), ("SSL_CERT_FILE", trusted)];
     let daemon = Tailscaled::start_with(&environment).await;
-    let key = cluster.ok(at, &["preauthkeys", "create", "--tags", "tag:web"]);
     let joined = daemon.up(&cluster.url(at), &[&format!("--hostname={name}"), &format!("--authkey={key}")]);
     joined.expect("the node joins");
     daemon
@@ -164,6 +168,20 @@ async fn node_certificate_survives_failover() {
         cert(&web, dir.path(), "*.web.net.example.com").status.success()
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hosted_tailnet_gets_certificates_for_its_own_domain() {
+    let cluster = cluster().await;
+    let resolver = Resolver::start([1, 2, 3].map(|id| cluster.address(id))).await;
+    resolver.open();
+    let pebble = Pebble::with_resolver(resolver.address).await;
+    cluster.cli(1, "tailnets create lab --domain lab.example.org");
+    let key = cluster.cli(1, "--tailnet lab preauthkeys create --tags tag:web");
+    let (web, dir) = (machine_with_key(&pebble, &cluster, 2, "web", &key).await, tempfile::tempdir().unwrap());
+    assert!(!cert(&web, dir.path(), "web.net.example.com").status.success());
+    let output = cert(&web, dir.path(), "web.lab.example.org");
+    assert!(output.status.success(), "tailscale cert: {}", text(&output));
 }
 
 const POLICY: &str = r#"{

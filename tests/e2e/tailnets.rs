@@ -134,6 +134,51 @@ async fn share_survives_a_leader_kill_and_ends_on_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn share_survives_a_wrong_clock_and_a_lost_quorum() {
+    let settings = Settings { clocks: true, config: "node: {expiry: 90d}\n".into(), ..Settings::default() };
+    let mut cluster = Cluster::start_with(3, settings).await;
+    let leader = cluster.leader(1).await;
+    let survivor = leader % 3 + 1;
+    for tailnet in ["prod", "lab"] {
+        cluster.cli(1, &format!("tailnets create {tailnet}"));
+        cluster.cli(1, &format!("--tailnet {tailnet} settings set node.expiry 90d"));
+    }
+    let desk = Three::client(&cluster, survivor, "desk", &key_in(&cluster, "default")).await;
+    let three = Three::join(&cluster, desk, [survivor, leader]).await;
+
+    cluster.set_clock(leader, 365 * 24 * 3600);
+    let is_reported = || cluster.status(survivor).is_some_and(|status| status.to_string().contains("ahead"));
+    eventually("the wrong clock is reported", TIMEOUT, is_reported).await;
+    three.check(&cluster, leader, "skewed").await;
+    cluster.set_clock(leader, 0);
+
+    let lost = [leader, survivor % 3 + 1];
+    lost.into_iter().for_each(|replica| cluster.kill(replica));
+    eventually("the quorum is lost", TIMEOUT, || cluster.log(survivor).contains("no quorum")).await;
+    cluster.refuses(survivor, "--tailnet lab users create bob", "quorum");
+    reaches(&three.laptop, "db.prod.internal", three.port).await;
+
+    lost.into_iter().for_each(|replica| cluster.start_replica(replica));
+    three.check(&cluster, survivor, "recovered").await;
+    cluster.cli(survivor, "cluster verify");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn operator_inspects_a_hosted_tailnet() {
+    let (cluster, client) = (Cluster::start(1).await, Tailscaled::start().await);
+    cluster.cli(1, "tailnets create lab");
+    cluster.cli(1, "settings set metrics.per_node true");
+    client.join(&cluster.url(1), "laptop", &key_in(&cluster, "lab"), &[]);
+    let get = async |path: &str| {
+        request("GET", &format!("http://{}:9090{path}", cluster.address(1)), &[], b"").await.expect("a page")
+    };
+    assert!(get("/metrics/nodes").await.body.contains("node=\"laptop\",tailnet=\"lab\"}"));
+    assert!(get("/debug/nodestore?tailnet=lab").await.body.contains("laptop"));
+    assert!(!get("/debug/nodestore").await.body.contains("laptop"));
+    assert_eq!(get("/debug/nodestore?tailnet=nothing").await.status, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn tailnets_survive_restores() {
     let mut cluster = Cluster::start(1).await;
     cluster.cli(1, "tailnets create prod");

@@ -2,10 +2,12 @@
 
 use crate::rest::problem::ApiError;
 use axum::http::Method;
-use quorumscale_limits::{OverLimit, RequestLimiter, RequestLimits, RequestPermit};
-use quorumscale_state::Actor;
+use quorumscale_cluster::tailnets::is_operator;
+use quorumscale_limits::{OverLimit, Pacer, RequestLimiter, RequestLimits, RequestPermit};
+use quorumscale_state::{Actor, TailnetId};
 use std::collections::HashMap;
 use std::sync::LazyLock;
+use std::time::Duration;
 
 /// Leaves room for bulk scripts, whose concurrent writes share a disk sync.
 pub const OPERATOR: RequestLimits = RequestLimits { per_minute: 60_000, concurrent: 256 };
@@ -61,8 +63,38 @@ impl PrincipalLimiter {
     }
 }
 
+/// Waits until a hosted tailnet may have a large body parsed, which takes CPU time that the other tailnets share.
+pub async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Result<(), ApiError> {
+    /// Smaller bodies are covered by the limit on requests, so a tailnet can always revoke access.
+    const SMALL: usize = 16 << 10;
+    const MAX_WAIT: Duration = Duration::from_secs(5);
+    static PARSED: LazyLock<Pacer<TailnetId>> = LazyLock::new(|| Pacer::new(Duration::from_secs(30)));
+    let Some(tailnet) = tailnet.filter(|id| !id.is_default() && bytes > SMALL && !is_operator()) else { return Ok(()) };
+    let wait = PARSED.reserve(tailnet, bytes as f64, f64::from(1 << 20), MAX_WAIT).map_err(|wait| {
+        metrics::counter!("quorumscale_limited_total", "what" => "API requests").increment(1);
+        ApiError::too_many_requests("this tailnet is limited to 1 MiB of large requests per second", wait)
+    })?;
+    tokio::time::sleep(wait).await;
+    Ok(())
+}
+
 /// Returns the error for a request over a limit. `subject` is the start of its sentence.
 pub fn refusal(subject: &str, limit: OverLimit) -> ApiError {
     metrics::counter!("quorumscale_limited_total", "what" => "API requests").increment(1);
     ApiError::too_many_requests(&format!("{subject} {limit}"), limit.wait())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn large_bodies_use_up_only_their_own_tailnets_budget() {
+        let [busy, other] = [1, 2].map(|n| Some(TailnetId(TailnetId::HOSTED.end - n)));
+        assert!(admit_body(busy, 60 << 20).await.is_ok());
+        assert!(admit_body(busy, 1 << 20).await.is_err());
+        for (tailnet, bytes) in [(busy, 100), (other, 1 << 20), (Some(TailnetId::DEFAULT), 60 << 20)] {
+            assert!(admit_body(tailnet, bytes).await.is_ok());
+        }
+    }
 }

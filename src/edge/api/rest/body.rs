@@ -9,6 +9,8 @@ use super::error_text::{MAX_EXAMPLES, scrub_value};
 use super::problem::ApiError;
 use super::request::{RFC_3339, camel_case, parse_timestamp};
 use super::schema;
+use crate::Options;
+use crate::auth::request_limits;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
@@ -16,6 +18,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The default limit on a request body, in bytes.
@@ -56,9 +59,13 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
 
 /// Reads a raw body of at most `limit` bytes.
 pub async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, ApiError> {
+    let tailnet = request.extensions().get::<Arc<Options>>().map(|options| options.cluster.tailnet());
     let mut body = request.into_body();
     match Limited::new(&mut body, limit).collect().await {
-        Ok(body) => Ok(body.to_bytes()),
+        Ok(body) => {
+            let bytes = body.to_bytes();
+            request_limits::admit_body(tailnet, bytes.len()).await.map(|()| bytes)
+        }
         Err(error) if error.is::<LengthLimitError>() => {
             // A timeout is harmless: the client sees a closed connection instead of the error.
             let _ = tokio::time::timeout(DISCARD_TIMEOUT, discard(body)).await;
