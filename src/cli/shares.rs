@@ -81,6 +81,11 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let mut parts: Vec<_> =
                 tables.iter().flatten().map(|table| table.render(context.terminal.style())).collect();
             parts.extend(parts.is_empty().then(|| "Nothing is shared.".to_owned()));
+            let sent = list.sent.iter().map(|share| (&share.id, &share.problem));
+            let all = sent.chain(list.received.iter().map(|share| (&share.id, &share.problem)));
+            let inactive =
+                all.filter_map(|(id, problem)| Some(format!("Share {id} is inactive: {}.", problem.as_ref()?)));
+            parts.extend(inactive.map(|line| sanitize(&line)));
             parts.push(format!("In another tailnet's policy, this tailnet's externalID is \"{}\".", list.tailnet_id));
             context.show(parts.join("\n\n"), &list)
         }
@@ -101,7 +106,7 @@ fn shares(list: &ShareList) -> Table {
         let users = Cell::list(&share.recipients);
         table.row(vec![share.id.as_str().into(), "sent".into(), share.node.as_str().into(), users, expires.into()]);
     }
-    for ReceivedShare { id, node, user } in &list.received {
+    for ReceivedShare { id, node, user, .. } in &list.received {
         table.row([id, "received", node, user, ""].map(Into::into).into());
     }
     table

@@ -10,6 +10,8 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+#[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, ReplicaId, TailnetId};
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;

@@ -30,7 +30,8 @@ use futures::future::LocalBoxFuture;
 use quorumscale_certificates::acme;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::journal::Journal;
-use quorumscale_cluster::tailnets::Tailnets;
+#[allow(clippy::disallowed_types, reason = "starts the hosted tailnets")]
+use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_config::{Config, PolicySource, Tls};
 #[doc(hidden)]
 pub use quorumscale_controllers::leader_tasks;
@@ -155,7 +156,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let journal = Journal::open(&config.data_dir);
     let (hosts, sharing) = (routers::hosts(&config, &live, &cluster), Sharing::default());
     let sites = tailnets::Sites::new(tailnets::Common {
-        tailnets: Tailnets::of(&cluster).expect("a replica should start with the default tailnet's handle"),
+        tailnets: cluster.tailnets().expect("a replica should start with the default tailnet's handle"),
         sharing: sharing.clone(),
         hub: hub.clone(),
         file: Arc::new(config.clone()),

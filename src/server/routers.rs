@@ -130,6 +130,7 @@ impl Components<'_> {
         let prefixes = [prefixes.v4.map(Into::into), prefixes.v6.map(Into::into)];
         let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
         let metrics = metrics::router(recorder, pages, |pages| access.guard(pages))
+            .layer(Extension(debug::HostedTailnets(sites.opener(|site| ready(site.debug())))))
             .merge(node_metrics(settings.clone(), cluster.clone()));
         let public =
             quorumscale_web::common(public, quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()))

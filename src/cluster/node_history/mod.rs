@@ -14,6 +14,8 @@ pub(crate) use store::NodeHistory;
 use crate::peer::ConnectionPurpose;
 use crate::{C2nError, Cluster, NodeQuery};
 use futures::future::join_all;
+#[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, ReplicaId, Time};
 use std::time::Duration;
 use tokio::time::timeout;

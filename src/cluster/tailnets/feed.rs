@@ -3,6 +3,8 @@
 use crate::feed::subscription::Subscribers;
 use crate::status::notes::Notes;
 use quorumscale_limits::Pacer;
+#[allow(clippy::disallowed_types, reason = "implements tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Batch, Change, State, TailnetId};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};

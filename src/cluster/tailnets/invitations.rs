@@ -2,6 +2,8 @@
 
 use crate::{Cluster, Unavailable};
 use quorumscale_state::sharing::{Share, login_name};
+#[allow(clippy::disallowed_types, reason = "connects tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, TailnetId, UserId};
 use quorumscale_util::sensitive::Sensitive;
 

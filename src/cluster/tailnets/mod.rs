@@ -1,8 +1,9 @@
 //! Handles for hosted tailnets.
 //!
 //! A hosted tailnet's [`Cluster`] reads only its state, wraps every command so that it applies there, and encrypts with
-//! its own key. Code that works with such a handle needs no checks of its own. Only the default tailnet's handle yields
-//! [`Tailnets`], which can name the others.
+//! its own key. Code that works with such a handle needs no checks of its own. Its fields are private, and no method
+//! returns another tailnet's handle or records. Only the default tailnet's handle yields [`Tailnets`], through
+//! [`OpenTailnets`].
 
 pub mod export_file;
 mod feed;
@@ -15,6 +16,8 @@ pub use invitations::Offer;
 use crate::write::credential;
 use crate::{Cluster, ClusterStatus, RequestContext, Unavailable, WriteError};
 use futures::future::BoxFuture;
+#[allow(clippy::disallowed_types, reason = "implements tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::TailnetEdit;
 use quorumscale_state::{
     AnyCommand, AuthId, Command, Done, FeatureCommand, FeatureEdit, LoginDecision, PendingLogin, State, TailnetId,
@@ -44,12 +47,19 @@ pub fn is_operator() -> bool {
 #[derive(Clone)]
 pub struct Tailnets(Cluster);
 
-impl Tailnets {
+/// The only way to get [`Tailnets`]. As with [`AcrossTailnets`], an import of this trait must state its reason.
+pub trait OpenTailnets {
     /// Returns `None` for the handle of a hosted tailnet.
-    pub fn of(cluster: &Cluster) -> Option<Self> {
-        cluster.scope.is_none().then(|| Self(cluster.clone()))
-    }
+    fn tailnets(&self) -> Option<Tailnets>;
+}
 
+impl OpenTailnets for Cluster {
+    fn tailnets(&self) -> Option<Tailnets> {
+        self.scope.is_none().then(|| Tailnets(self.clone()))
+    }
+}
+
+impl Tailnets {
     /// Returns the default tailnet's handle, whose view contains the hosted tailnets.
     pub fn root(&self) -> &Cluster {
         &self.0

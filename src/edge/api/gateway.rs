@@ -19,6 +19,8 @@ use axum::http::{Extensions, HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use quorumscale_cluster::tailnets::Opener;
+#[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{SecretHash, State as View, TailnetId, key_parts};
 use std::sync::Arc;

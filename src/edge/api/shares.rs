@@ -19,7 +19,7 @@ use quorumscale_state::sharing::{self, INVITATION_LIFETIME, Share, ShareEdit, Te
 use quorumscale_state::{Done, FeatureEdit, NodeId, State as View, TailnetId, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
@@ -62,6 +62,8 @@ pub struct SentShare {
     pub url: Option<String>,
     /// The login names of the users who have accepted.
     pub recipients: Vec<String>,
+    /// Why no node can use the share although it was accepted.
+    pub problem: Option<String>,
 }
 
 #[derive(Deserialize, JsonSchema, Serialize)]
@@ -71,6 +73,8 @@ pub struct ReceivedShare {
     pub node: String,
     /// The user whose nodes can reach it.
     pub user: String,
+    /// Why no node can use the share. Only lists have this field.
+    pub problem: Option<String>,
 }
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
@@ -144,6 +148,7 @@ impl SentShare {
             code,
             url,
             recipients: share.recipients.iter().map(|(_, name)| name.clone()).collect(),
+            problem: None,
         }
     }
 }
@@ -151,7 +156,7 @@ impl SentShare {
 impl ReceivedShare {
     fn of(view: &View, received: &sharing::ReceivedShare) -> Self {
         let user = view.user(received.user).map_or("", |user| login_name(user)).into();
-        Self { id: received.share.to_string(), node: received.name.clone(), user }
+        Self { id: received.share.to_string(), node: received.name.clone(), user, problem: None }
     }
 }
 
@@ -233,13 +238,38 @@ pub(crate) async fn finish(options: &Options, ctx: WriteContext, text: &str) -> 
     Ok(Json(Empty {}))
 }
 
+const LOCKED: &str = "this tailnet uses tailnet lock";
+
+/// Explains an inactive share from this tailnet's own state, so that nothing about the recipients' is revealed.
+fn why_unused(view: &View, share: &Share) -> String {
+    match view.node(share.terms.node).map(|node| view.authorize_applied(node)) {
+        _ if view.lock_log().is_some() => LOCKED.into(),
+        Some(Err(denied)) => format!("the node has no access: {denied}"),
+        _ => "no rule for autogroup:shared covers the node, or the recipients have no nodes with access".into(),
+    }
+}
+
+fn why_unreachable(view: &View, received: &sharing::ReceivedShare, is_active: bool) -> Option<&'static str> {
+    if view.lock_log().is_some() {
+        Some(LOCKED)
+    } else if !view.nodes_of_user(received.user).any(|node| view.authorize_applied(node).is_ok()) {
+        Some("the user has no untagged node with access")
+    } else {
+        (!is_active).then_some("the other tailnet currently gives no access to the node: ask its admin")
+    }
+}
+
 async fn list(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ReadState(view): ReadState,
 ) -> Json<ShareList> {
-    let mut guests = BTreeMap::<_, GuestNode>::new();
+    let (mut guests, mut active) = (BTreeMap::<_, GuestNode>::new(), BTreeSet::new());
     for (viewer, guest) in options.policies.guests().iter() {
+        active.extend(guest.inbound.iter().chain(&guest.outbound).filter_map(|permit| match permit.reason {
+            Reason::Invitation(id) => Some(id),
+            Reason::Rule => None,
+        }));
         let entry = guests.entry(guest.id()).or_insert_with(|| GuestNode {
             name: guest.peer.name.clone(),
             addresses: guest.addresses.iter().map(|address| address.to_string()).collect(),
@@ -251,10 +281,18 @@ async fn list(
         entry.by_policy |= guest.inbound.iter().chain(&guest.outbound).any(|permit| permit.reason == Reason::Rule);
     }
     guests.values_mut().flat_map(|guest| [&mut guest.reaches, &mut guest.reached_by]).for_each(|names| names.sort());
+    let sent = |share: &Share| SentShare {
+        problem: (!share.recipients.is_empty() && !active.contains(&share.id)).then(|| why_unused(&view, share)),
+        ..SentShare::of(&options, &principal, &view, share)
+    };
+    let received = |received: &sharing::ReceivedShare| ReceivedShare {
+        problem: why_unreachable(&view, received, active.contains(&received.share)).map(Into::into),
+        ..ReceivedShare::of(&view, received)
+    };
     Json(ShareList {
         tailnet_id: view.tailnet_id().to_string(),
-        sent: view.shares().map(|share| SentShare::of(&options, &principal, &view, share)).collect(),
-        received: view.received_shares().map(|received| ReceivedShare::of(&view, received)).collect(),
+        sent: view.shares().map(sent).collect(),
+        received: view.received_shares().map(received).collect(),
         guests: guests.into_values().collect(),
     })
 }

@@ -14,7 +14,11 @@ use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use quorumscale_cluster::tailnets::{Tailnets, is_operator};
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use quorumscale_cluster::tailnets::OpenTailnets;
+use quorumscale_cluster::tailnets::is_operator;
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit};
 use quorumscale_state::{Done, FeatureEdit, SecretHash, State as View, TailnetId};
 use quorumscale_util::sensitive::Sensitive;
@@ -216,7 +220,7 @@ fn summary(options: &Options, id: TailnetId) -> Result<Json<TailnetSummary>, Api
 }
 
 fn seal(options: &Options, key: &[u8; 32]) -> Result<String, ApiError> {
-    let sealed = Tailnets::of(&options.cluster).and_then(|tailnets| tailnets.seal_key(key));
+    let sealed = options.cluster.tailnets().and_then(|tailnets| tailnets.seal_key(key));
     sealed.ok_or_else(|| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "this replica is still starting: try again"))
 }
 
@@ -320,7 +324,7 @@ async fn export(
         ApiError::conflict("the default tailnet cannot be exported alone: use \"quorumscale cluster snapshot save\"")
     })?;
     let failed = || ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "exporting the tailnet failed; see the log");
-    let key = Tailnets::of(&options.cluster).and_then(|tailnets| tailnets.key_of(&state)).ok_or_else(failed)?;
+    let key = options.cluster.tailnets().and_then(|tailnets| tailnets.key_of(&state)).ok_or_else(failed)?;
     let subject = format!("tailnet {id} ({})", state.tailnet_name());
     AdminActions::record_or_fail(&options, &ctx, admin_action("tailnet.export", subject, "")).await?;
     let content = task::spawn_blocking(move || PackedTailnet::of(&state)).await.map_err(|_| failed())?;

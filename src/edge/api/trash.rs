@@ -8,6 +8,8 @@ use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::request::{ReadState, WriteContext};
 use axum::Json;
 use axum::extract::State;
+#[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::trash::{self, TrashEdit, TrashItem};
 use quorumscale_state::{Done, FeatureEdit};
 use schemars::JsonSchema;

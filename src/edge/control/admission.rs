@@ -7,6 +7,8 @@ use super::noise::{self, Accepted, HandshakeError};
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits, QueueSlot, SourceNetwork};
 use quorumscale_netmap::RoundGate;
+#[allow(clippy::disallowed_types, reason = "runs before a tailnet is selected")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::net::IpAddr;
 

@@ -10,6 +10,8 @@ use axum::routing::post;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use quorumscale_cluster::{Cluster, Unavailable};
+#[allow(clippy::disallowed_types, reason = "the relay serves all tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Node, State, Time};
 use quorumscale_tailcfg::NodeKey;
 use serde::{Deserialize, Serialize};

@@ -3,6 +3,8 @@
 use super::Relay;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::Pacer;
+#[allow(clippy::disallowed_types, reason = "the relay serves all tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, TailnetId};
 use quorumscale_tailcfg::NodeKey;
 use std::time::Duration;

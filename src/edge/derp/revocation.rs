@@ -3,8 +3,12 @@
 use super::Relay;
 use super::authorize::is_client;
 use futures::future::OptionFuture;
+#[allow(clippy::disallowed_types, reason = "the relay serves all tailnets")]
+use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_cluster::tailnets::{HostedEvent, Tailnets};
 use quorumscale_cluster::{Cluster, FeedEvent};
+#[allow(clippy::disallowed_types, reason = "the relay serves all tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Change, NodeId, State};
 use std::sync::Arc;
 use tokio::sync::broadcast::error::RecvError;
@@ -12,7 +16,7 @@ use tokio::sync::broadcast::error::RecvError;
 /// Returns a task that disconnects deleted, expired, unapproved and disabled nodes, and closes connections that use a
 /// rotated node key. It runs until the relay or the cluster stops.
 pub fn disconnect_revoked(relay: Relay, cluster: Cluster) -> impl Future<Output = ()> {
-    let hosted = Tailnets::of(&cluster).map(|tailnets| in_hosted_tailnets(relay.clone(), tailnets));
+    let hosted = cluster.tailnets().map(|tailnets| in_hosted_tailnets(relay.clone(), tailnets));
     let own = in_own_tailnet(relay, cluster);
     async move { _ = tokio::join!(own, OptionFuture::from(hosted)) }
 }

@@ -7,6 +7,8 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use quorumscale_cluster::Cluster;
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_tailcfg::NetInfo;
 use quorumscale_util::live::Live;
 use std::fmt::{Display, Write};
@@ -49,10 +51,13 @@ fn render(cluster: &Cluster) -> String {
     let mut traffic =
         Family::new("quorumscale_node_traffic_bytes_total", "counter", "Bytes sent and received, by path.");
     let view = cluster.view();
-    for node in view.nodes().filter(|node| node.wireguard.is_none()) {
+    let tailnets = view.all_tailnets().filter(|tailnet| tailnet.purge_time().is_none());
+    let nodes = tailnets.flat_map(|tailnet| tailnet.nodes().map(move |node| (tailnet, node)));
+    for (view, node) in nodes.filter(|(_, node)| node.wireguard.is_none()) {
         // Names are DNS labels, which need no escaping.
+        let tailnet = view.tailnet().map(|tailnet| format!(",tailnet=\"{}\"", tailnet.name)).unwrap_or_default();
         let (labels, network) =
-            (format!("id=\"{}\",node=\"{}\"", node.id, node.given_name), NetInfo::of(&node.hostinfo));
+            (format!("id=\"{}\",node=\"{}\"{tailnet}", node.id, node.given_name), NetInfo::of(&node.hostinfo));
         let home =
             node.hostinfo.preferred_derp.and_then(|home| network.relay_latencies().remove(&u32::try_from(home).ok()?));
         online.add(&labels, Some(u8::from(view.is_shown_online(node))));

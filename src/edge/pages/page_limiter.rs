@@ -7,6 +7,8 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
+#[allow(clippy::disallowed_types, reason = "runs before a tailnet is selected")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{AuthId, LoginDecision, SshVerdict};
 use quorumscale_web::ClientIp;

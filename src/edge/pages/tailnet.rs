@@ -8,7 +8,11 @@ use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::WriteError;
-use quorumscale_cluster::tailnets::{Opener, Tailnets};
+#[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
+use quorumscale_cluster::tailnets::OpenTailnets;
+use quorumscale_cluster::tailnets::Opener;
+#[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{AuthId, PendingLogin, Refused, State as View, TailnetId};
 use quorumscale_web::error::{self, error_page};
@@ -90,7 +94,7 @@ pub async fn choose(Extension(options): Extension<Arc<Options>>, Path(id): Path<
     let link = format!("/register/{id}");
     let refusal = |status, text: &str| error::page(status, text).link(&link, "Go back").into_response();
     let name = form_urlencoded::parse(&form).find(|(key, _)| key == "name").unwrap_or_default().1;
-    let Some(tailnets) = Tailnets::of(&options.cluster) else {
+    let Some(tailnets) = options.cluster.tailnets() else {
         return refusal(
             StatusCode::CONFLICT,
             "This login already has a tailnet. For another, run \"tailscale login\".",

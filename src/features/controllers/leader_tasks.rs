@@ -26,8 +26,11 @@
 #[cfg(test)]
 mod tests;
 
-use quorumscale_cluster::tailnets::Tailnets;
+#[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
+use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_cluster::{Cluster, PeerContact, Unavailable, WriteError};
+#[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Command, Probe, Replica, ReplicaId, SessionId, Standing, State, TailnetId, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -71,7 +74,7 @@ pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationTo
         }
         for (id, probes) in watch.failovers(&view, Instant::now()) {
             // A hosted tailnet may have to wait for its quota.
-            let tailnet = Tailnets::of(&cluster).map_or_else(|| cluster.clone(), |tailnets| tailnets.open(id));
+            let tailnet = cluster.tailnets().map_or_else(|| cluster.clone(), |tailnets| tailnets.open(id));
             tokio::spawn(async move { propose(&tailnet, Command::Probed(probes)).await });
         }
     }

@@ -7,6 +7,8 @@ use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_policy::Policy;
 use quorumscale_policy::sharing::{self, Guests, Links, MAX_LINKS, Side};
 use quorumscale_state::sharing::ShareEdit;
+#[allow(clippy::disallowed_types, reason = "connects tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{FeatureEdit, KindHash, NodeId, PolicyText, State, TailnetId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};

@@ -3,7 +3,10 @@
 
 use futures::StreamExt;
 use quorumscale_cluster::Cluster;
-use quorumscale_cluster::tailnets::Tailnets;
+#[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
+use quorumscale_cluster::tailnets::OpenTailnets;
+#[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, State, TailnetId, Time};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,7 +43,7 @@ async fn sample(cluster: &Cluster) {
             if is_recent(cluster.last_traffic_sample(node), cluster.now()) {
                 return;
             }
-            let own = Tailnets::of(cluster).map(|tailnets| tailnets.open(TailnetId::of_node(node)));
+            let own = cluster.tailnets().map(|tailnets| tailnets.open(TailnetId::of_node(node)));
             if let Err(error) = own.as_ref().unwrap_or(cluster).sample_traffic(node, TIME_LIMIT).await {
                 tracing::debug!(%node, %error, "cannot read the node's traffic counters");
             }

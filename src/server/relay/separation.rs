@@ -8,6 +8,8 @@ use crate::tailnets::Sites;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;
 use quorumscale_derp::{Relay, RelayUser};
+#[allow(clippy::disallowed_types, reason = "the relay serves all tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, ReplicaId, Standing, State, TailnetId};
 use std::collections::HashMap;
 use std::sync::Arc;

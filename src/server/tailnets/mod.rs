@@ -10,6 +10,8 @@ pub(super) use site::{Common, Site};
 use futures::FutureExt;
 use quorumscale_cluster::tailnets::{HostedEvent, Opener};
 use quorumscale_netmap::Hub;
+#[allow(clippy::disallowed_types, reason = "starts the hosted tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Change, State, TailnetId};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

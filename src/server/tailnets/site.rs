@@ -11,6 +11,7 @@ use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_config::settings::Source;
 use quorumscale_config::{Config, LiveConfig, LoadError};
 use quorumscale_controllers::sharing::Sharing;
+use quorumscale_diagnostics::debug::TailnetParts;
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_netmap::{ClientSettings, Hub};
 use quorumscale_oidc::Oidc;
@@ -51,6 +52,7 @@ pub(crate) struct Site {
     _stop: DropGuard,
     pub hub: Hub,
     pub issuer: Arc<Issuer>,
+    config: LiveConfig,
     control: quorumscale_control::Options,
     machine: OnceLock<Router>,
     api_parts: (quorumscale_api::Options, LocalSettings),
@@ -127,6 +129,7 @@ impl Site {
                 stop: stop.clone(),
             },
             hub,
+            config: live.clone(),
             machine: OnceLock::new(),
             api_parts: (api, local),
             api: OnceLock::new(),
@@ -144,6 +147,11 @@ impl Site {
     pub fn api(&self) -> Arc<TailnetApi> {
         let (options, local) = &self.api_parts;
         self.api.get_or_init(|| TailnetApi::new(options.clone(), Some(local.clone()))).clone()
+    }
+
+    pub fn debug(&self) -> TailnetParts {
+        let quorumscale_control::Options { cluster, policies, hub, .. } = self.control.clone();
+        TailnetParts { cluster, policies, hub, config: self.config.clone() }
     }
 
     pub async fn pages(&self) -> Arc<quorumscale_pages::Options> {

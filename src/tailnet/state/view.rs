@@ -3,6 +3,8 @@
 use super::index::Indexes;
 use super::table::{self, Tables};
 use super::*;
+#[allow(clippy::disallowed_types, reason = "implements tailnets")]
+use crate::tailnets::AcrossTailnets;
 use imbl::OrdSet;
 use ipnet::IpNet;
 use quorumscale_tailcfg::{MachineKey, NodeKey};

@@ -11,10 +11,13 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::Cluster;
-use quorumscale_cluster::tailnets::Tailnets;
+#[allow(clippy::disallowed_types, reason = "runs before a tailnet is selected")]
+use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_state::SecretHash;
 use quorumscale_state::people::directory;
+#[allow(clippy::disallowed_types, reason = "runs before a tailnet is selected")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_web::ClientIp;
 use std::net::{IpAddr, Ipv4Addr};
@@ -84,7 +87,7 @@ fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
     let claim = view
         .has_hosted()
         .then(|| claim_of(headers).or_else(|| Some(Claim::ScimToken(SecretHash::of(&presented(headers)?).0))));
-    let home = claim.flatten().and_then(|claim| Some(Tailnets::of(cluster)?.open(view.claimant(&claim)?)));
+    let home = claim.flatten().and_then(|claim| Some(cluster.tailnets()?.open(view.claimant(&claim)?)));
     let cluster = home.as_ref().filter(|home| home.view().is_active()).unwrap_or(cluster);
     if !headers.contains_key(header::AUTHORIZATION) {
         return console::is_known(&cluster.view(), headers);

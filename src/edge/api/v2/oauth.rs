@@ -12,6 +12,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 use quorumscale_cluster::Cluster;
+#[allow(clippy::disallowed_types, reason = "an operator's token can name a tailnet")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Scope, Tag, TailnetId};
 use quorumscale_util::request_id::TraceId;
 use quorumscale_util::sensitive::Sensitive;

@@ -15,6 +15,8 @@ use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{State as View, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

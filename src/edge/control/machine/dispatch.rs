@@ -16,6 +16,8 @@ use futures::future::BoxFuture;
 use http::{Request, StatusCode};
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::tailnets::Opener;
+#[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{State, TailnetId, restoration};
 use quorumscale_tailcfg::{AuthKeyText, NodeKey};

@@ -20,6 +20,8 @@ use quorumscale_cluster::first_use;
 use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_policy::CompiledPolicies;
+#[allow(clippy::disallowed_types, reason = "a pending login can move to another tailnet")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{
     AdoptedKey, AuthId, Command, Done, FEATURE_FORMAT, FeatureCommand, LoginDecision, MAX_LOGINS,

@@ -27,6 +27,8 @@ use super::Relay;
 use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;
 use quorumscale_state::ReplicaId;
+#[allow(clippy::disallowed_types, reason = "the relay serves all tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_tailcfg::NodeKey;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,7 +3,8 @@
 use super::revocation::{cluster, log_in};
 use super::*;
 use quorumscale_cluster::Cluster;
-use quorumscale_cluster::tailnets::Tailnets;
+#[allow(clippy::disallowed_types, reason = "sets up several tailnets")]
+use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_state::tailnets::{NewTailnet, Quotas, TailnetEdit};
 use quorumscale_state::{Command, FeatureEdit, Owner, SecretHash, TailnetId};
 use std::sync::Arc;
@@ -31,7 +32,7 @@ async fn host(root: &Cluster, key: NodeKey) {
         note: Default::default(),
         preapproved: false,
     };
-    let hosted = Tailnets::of(root).unwrap().open(TailnetId(TailnetId::HOSTED.start));
+    let hosted = root.tailnets().unwrap().open(TailnetId(TailnetId::HOSTED.start));
     for command in [auth_key, log_in(3, key)] {
         hosted.write(command).await.unwrap();
     }

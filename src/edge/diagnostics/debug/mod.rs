@@ -17,6 +17,8 @@
 //! | `pprof/cmdline` | The server's command line |
 //! | `gc` | Returns free memory to the operating system |
 //!
+//! With `?tailnet=NAME`, a page shows a hosted tailnet.
+//!
 //! The first CPU profile allocates about 170 MiB. `gc` releases about 70 MiB of that memory, and the rest stays
 //! allocated until the next restart. Go's other profiles, such as `heap`, are not available.
 
@@ -32,15 +34,19 @@ mod vars;
 pub use access::DebugAccess;
 
 use crate::metrics::{Handle, Page};
-use axum::extract::Query;
+use axum::extract::{Extension, Query};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use futures::future::OptionFuture;
 use quorumscale_cluster::Cluster;
+use quorumscale_cluster::tailnets::Opener;
 use quorumscale_config::{LiveConfig, PolicySource};
 use quorumscale_derp::Relay;
 use quorumscale_netmap::{Hub, PingOutcome, StreamOptions};
 use quorumscale_policy::{CompiledPolicies, PolicyView};
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Node, NodeId, State};
 use quorumscale_tailcfg::DerpMap;
 use serde_json::{Map, Value, json};
@@ -71,24 +77,52 @@ pub struct DebugContext {
     pub metrics: Handle,
 }
 
+/// A hosted tailnet's own components.
+pub struct TailnetParts {
+    pub cluster: Cluster,
+    pub policies: Arc<CompiledPolicies>,
+    pub hub: Hub,
+    pub config: LiveConfig,
+}
+
+/// The request extension that makes the pages accept `?tailnet=`.
+#[derive(Clone)]
+pub struct HostedTailnets(pub Opener<TailnetParts>);
+
+impl DebugContext {
+    /// Returns the tailnet and the nodes that a query names.
+    async fn select(
+        &self,
+        hosted: Option<Extension<HostedTailnets>>,
+        query: &HashMap<String, String>,
+    ) -> Result<(Self, NodeQuery), Unknown> {
+        let mut ctx = self.clone();
+        if let Some(name) = query.get("tailnet").filter(|name| !self.cluster.view().is_named(name)) {
+            let opening = self.cluster.view().find_tailnet(name).zip(hosted).map(|(id, Extension(open))| open.0(id));
+            let TailnetParts { cluster, policies, hub, config } =
+                OptionFuture::from(opening).await.flatten().ok_or_else(|| Unknown::Tailnet(name.clone()))?;
+            ctx = Self { cluster, policies, hub, config, ..ctx };
+        }
+        let nodes = NodeQuery::of(&ctx.cluster.view(), query)?;
+        Ok((ctx, nodes))
+    }
+}
+
 /// Returns all debug pages.
 pub fn pages(ctx: &DebugContext) -> Vec<Page> {
     let page = |path, title, make: fn(&DebugContext, &NodeQuery) -> DebugPage| {
         let ctx = ctx.clone();
-        let handler = get(async move |headers: HeaderMap, Query(query): Query<HashMap<String, String>>| {
-            match NodeQuery::of(&ctx.cluster.view(), &query) {
-                Ok(selection) => make(&ctx, &selection).respond(&headers),
+        let handler =
+            get(async move |headers: HeaderMap, hosted, Query(query)| match ctx.select(hosted, &query).await {
+                Ok((ctx, selection)) => make(&ctx, &selection).respond(&headers),
                 Err(unknown) => unknown.into_response(),
-            }
-        });
+            });
         Page { path, title, handler }
     };
     let pinged = ctx.clone();
-    let ping = get(async move |headers: HeaderMap, Query(query): Query<HashMap<String, String>>| {
-        match NodeQuery::of(&pinged.cluster.view(), &query) {
-            Ok(selection) => ping(&pinged, &selection, &headers).await,
-            Err(unknown) => unknown.into_response(),
-        }
+    let ping = get(async move |headers: HeaderMap, hosted, Query(query)| match pinged.select(hosted, &query).await {
+        Ok((ctx, selection)) => ping(&ctx, &selection, &headers).await,
+        Err(unknown) => unknown.into_response(),
     });
     vec![
         page("overview", "Summary of nodes, users, policy and relays", overview),
@@ -130,26 +164,30 @@ struct NodeQuery {
     is_named: bool,
 }
 
-/// The error returned when the `node` query parameter does not match any node.
+/// A query parameter that matches nothing.
 #[derive(Debug, thiserror::Error)]
-#[error("no node has the ID, address or name {0:?}")]
-struct UnknownNode(String);
+enum Unknown {
+    #[error("no node has the ID, address or name {0:?}")]
+    Node(String),
+    #[error("no tailnet is named {0:?}: see \"quorumscale tailnets list\"")]
+    Tailnet(String),
+}
 
-impl IntoResponse for UnknownNode {
+impl IntoResponse for Unknown {
     fn into_response(self) -> Response {
         (StatusCode::NOT_FOUND, format!("{self}\n")).into_response()
     }
 }
 
 impl NodeQuery {
-    fn of(view: &State, query: &HashMap<String, String>) -> Result<Self, UnknownNode> {
+    fn of(view: &State, query: &HashMap<String, String>) -> Result<Self, Unknown> {
         let Some(name) = query.get("node") else {
             return Ok(Self { nodes: view.nodes().take(SHOWN_NODES).cloned().collect(), is_named: false });
         };
         let by_id = name.parse::<NodeId>().ok().and_then(|id| view.node(id));
         let by_ip = || name.parse().ok().and_then(|ip| view.node_by_ip(ip));
         let node = by_id.or_else(by_ip).or_else(|| view.node_by_name(name));
-        let node = node.ok_or_else(|| UnknownNode(name.clone()))?;
+        let node = node.ok_or_else(|| Unknown::Node(name.clone()))?;
         Ok(Self { nodes: vec![node.clone()], is_named: true })
     }
 

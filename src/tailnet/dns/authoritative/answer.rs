@@ -6,6 +6,8 @@ use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Qu
 use hickory_proto::rr::{DNSClass, Name, RecordType};
 use hickory_proto::serialize::binary::{BinDecodable, BinDecoder};
 use quorumscale_state::State;
+#[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
+use quorumscale_state::tailnets::AcrossTailnets;
 
 /// The maximum size of a UDP response. Larger responses could be fragmented in transit.
 const MAX_UDP: u16 = 1232;

@@ -2,6 +2,8 @@
 
 use super::{Link, Permit};
 use quorumscale_state::sharing::{GuestAddresses, login_name};
+#[allow(clippy::disallowed_types, reason = "connects tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Node, NodeId, Owner, State, TailnetId, UserId};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

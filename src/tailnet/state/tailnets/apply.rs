@@ -4,6 +4,8 @@ use super::directory::stored_key;
 use super::{Claim, SettingScope, TailnetId};
 use crate::apply::{self, Transaction, Write};
 use crate::table::{self, Logins, Table};
+#[allow(clippy::disallowed_types, reason = "implements tailnets")]
+use crate::tailnets::AcrossTailnets;
 use crate::*;
 use serde::{Deserialize, Serialize};
 

@@ -162,45 +162,77 @@ impl Directory {
     }
 }
 
-/// Queries across tailnets. They find nothing in the view of a hosted tailnet.
 #[doc(hidden)]
 impl State {
     pub fn has_hosted(&self) -> bool {
         !self.hosted.tailnets.is_empty()
     }
+}
 
+/// Queries across tailnets, for the code that routes between them or serves cluster operators. They find nothing in a
+/// hosted tailnet's view. They are not methods of [`State`], so that no other code can call them in the default tailnet
+/// either: the linter rejects an import of this trait that doesn't state its reason.
+pub trait AcrossTailnets {
     /// Returns a hosted tailnet, even if it is in the trash.
-    pub fn hosted(&self, id: TailnetId) -> Option<&Arc<State>> {
+    fn hosted(&self, id: TailnetId) -> Option<&Arc<State>>;
+
+    /// Returns the hosted tailnets sorted by ID, including those in the trash.
+    fn all_hosted(&self) -> impl Iterator<Item = &Arc<State>>;
+
+    /// Returns this tailnet and the hosted ones.
+    fn all_tailnets(&self) -> impl Iterator<Item = &State>;
+
+    /// Returns this tailnet or a hosted one.
+    fn of_tailnet(&self, id: TailnetId) -> Option<&State>;
+
+    /// Returns the size of a hosted tailnet's records.
+    fn stored_bytes(&self, id: TailnetId) -> u64;
+
+    /// Returns the tailnet that has a name or key.
+    fn claimant(&self, claim: &Claim) -> Option<TailnetId>;
+
+    /// Looks up a tailnet outside the trash by its ID, name or domain.
+    fn find_tailnet(&self, text: &str) -> Option<TailnetId>;
+
+    /// Returns the hosted tailnet whose domain contains a lowercase name.
+    fn hosted_zone(&self, name: &str) -> Option<&Arc<State>>;
+
+    /// Looks up a node in any tailnet.
+    fn locate_node(&self, key: &NodeKey) -> Option<(&State, &Arc<Node>)>;
+
+    /// Returns the tailnets in which a machine has a node, or lost one in an import.
+    fn tailnets_of_machine(&self, machine: &MachineKey) -> impl Iterator<Item = TailnetId>;
+
+    /// Returns the hosted tailnets for which [`State::may_share`] is true.
+    fn sharing_tailnets(&self) -> impl Iterator<Item = TailnetId>;
+}
+
+impl AcrossTailnets for State {
+    fn hosted(&self, id: TailnetId) -> Option<&Arc<State>> {
         self.hosted.tailnets.get(&id).map(|hosted| &hosted.state)
     }
 
-    /// Returns the hosted tailnets sorted by ID, including those in the trash.
-    pub fn all_hosted(&self) -> impl Iterator<Item = &Arc<State>> {
+    fn all_hosted(&self) -> impl Iterator<Item = &Arc<State>> {
         self.hosted.tailnets.values().map(|hosted| &hosted.state)
     }
 
-    /// Returns this tailnet and the hosted ones.
-    pub fn all_tailnets(&self) -> impl Iterator<Item = &State> {
+    fn all_tailnets(&self) -> impl Iterator<Item = &State> {
         std::iter::once(self).chain(self.all_hosted().map(AsRef::as_ref))
     }
 
-    /// Returns this tailnet or a hosted one.
-    pub fn of_tailnet(&self, id: TailnetId) -> Option<&State> {
+    fn of_tailnet(&self, id: TailnetId) -> Option<&State> {
         if id == self.tailnet_id() { Some(self) } else { self.hosted(id).map(AsRef::as_ref) }
     }
 
-    /// Returns the size of a hosted tailnet's records.
-    pub fn stored_bytes(&self, id: TailnetId) -> u64 {
+    fn stored_bytes(&self, id: TailnetId) -> u64 {
         self.hosted.tailnets.get(&id).map_or(0, |hosted| hosted.stored_bytes)
     }
 
-    /// Returns the tailnet that has a name or key.
-    pub fn claimant(&self, claim: &Claim) -> Option<TailnetId> {
+    fn claimant(&self, claim: &Claim) -> Option<TailnetId> {
         self.hosted.claims.get(claim).copied().or_else(|| claim.is_held_by(self).then(|| self.tailnet_id()))
     }
 
-    /// Looks up a tailnet outside the trash by its ID, name or domain.
-    pub fn find_tailnet(&self, text: &str) -> Option<TailnetId> {
+    fn find_tailnet(&self, text: &str) -> Option<TailnetId> {
         if self.is_named(text) {
             return Some(self.tailnet_id());
         }
@@ -211,14 +243,12 @@ impl State {
         by_id.or_else(|| claimed(Claim::Name(text.clone()))).or_else(|| claimed(Claim::Domain(text)))
     }
 
-    /// Returns the hosted tailnet whose domain contains a lowercase name.
-    pub fn hosted_zone(&self, name: &str) -> Option<&Arc<State>> {
+    fn hosted_zone(&self, name: &str) -> Option<&Arc<State>> {
         let mut suffixes = std::iter::successors(Some(name), |name| Some(name.split_once('.')?.1));
         self.hosted(*suffixes.find_map(|suffix| self.hosted.claims.get(&Claim::Domain(suffix.into())))?)
     }
 
-    /// Looks up a node in any tailnet.
-    pub fn locate_node(&self, key: &NodeKey) -> Option<(&State, &Arc<Node>)> {
+    fn locate_node(&self, key: &NodeKey) -> Option<(&State, &Arc<Node>)> {
         let state = match self.hosted.claims.get(&Claim::NodeKey(*key)) {
             Some(id) => self.hosted(*id)?,
             None => self,
@@ -226,15 +256,13 @@ impl State {
         Some((state, state.node_by_key(key)?))
     }
 
-    /// Returns the tailnets in which a machine has a node, or lost one in an import.
-    pub fn tailnets_of_machine(&self, machine: &MachineKey) -> impl Iterator<Item = TailnetId> {
+    fn tailnets_of_machine(&self, machine: &MachineKey) -> impl Iterator<Item = TailnetId> {
         let own = self.nodes_of_machine(machine).next().map(|_| self.tailnet_id());
         let hosted = self.hosted.machines.range((*machine, TailnetId(0))..=(*machine, TailnetId(u64::MAX)));
         own.into_iter().chain(hosted.map(|(_, id)| *id))
     }
 
-    /// Returns the hosted tailnets for which [`State::may_share`] is true.
-    pub fn sharing_tailnets(&self) -> impl Iterator<Item = TailnetId> {
+    fn sharing_tailnets(&self) -> impl Iterator<Item = TailnetId> {
         self.hosted.sharing.iter().copied()
     }
 }

@@ -4,6 +4,8 @@ use super::apply::{commit, missing, prepare, within};
 use super::{DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, SettingScope, Tailnet, TailnetId};
 use crate::apply::{self, Edited, Transaction, Write};
 use crate::table::{Replicas, SettingsTable, StoredSettings, TailnetTable, Withdrawals};
+#[allow(clippy::disallowed_types, reason = "implements tailnets")]
+use crate::tailnets::AcrossTailnets;
 use crate::*;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

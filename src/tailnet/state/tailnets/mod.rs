@@ -22,6 +22,8 @@ mod export;
 
 pub use apply::{OperatorAccess, TailnetCommand};
 pub use claim::Claim;
+#[allow(clippy::disallowed_types, reason = "the definition")]
+pub use directory::AcrossTailnets;
 pub(crate) use directory::{Directory, ROW_PREFIX};
 pub use edit::{NewTailnet, TailnetEdit};
 pub(crate) use edit::{purge_deleted, restore_deleted};

@@ -3,6 +3,8 @@
 use super::*;
 use crate::apply::{Edited, Transaction, dns, fixed_addresses, keys, service_hosts, services};
 use crate::table::*;
+#[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
+use crate::tailnets::AcrossTailnets;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

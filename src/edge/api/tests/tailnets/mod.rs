@@ -7,8 +7,11 @@ use super::callers::{Secret, sign_in, text, token};
 use super::*;
 use crate::gateway::{HEADER, HostedApis, TailnetApi};
 use futures::FutureExt;
-use quorumscale_cluster::tailnets::Tailnets;
+#[allow(clippy::disallowed_types, reason = "sets up several tailnets")]
+use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_state::TailnetId;
+#[allow(clippy::disallowed_types, reason = "sets up several tailnets")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use std::collections::HashMap;
 use std::sync::Mutex;
 
@@ -27,7 +30,7 @@ struct Tenant {
 }
 
 fn options_of(root: &Options, id: TailnetId) -> Options {
-    let cluster = Tailnets::of(&root.cluster).unwrap().open(id);
+    let cluster = root.cluster.tailnets().unwrap().open(id);
     let config = quorumscale_config::settings::Source::for_hosted_tailnet("https://hs.example.net").unwrap();
     Options {
         settings: quorumscale_settings::TailnetSettings::new(cluster.clone(), config),

@@ -7,6 +7,8 @@ use crate::machine::node_lookup::now;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::Cluster;
+#[allow(clippy::disallowed_types, reason = "runs before a tailnet is selected")]
+use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tka::{Aum, AumHash, NodeKeySignature};
 use quorumscale_state::{LockEdit, LockRefusal, NodeId, Refused, State};
 use quorumscale_tailcfg::MachineKey;

@@ -89,7 +89,7 @@ function sentTable(canWrite) {
     key: (/** @type {SentShare} */ share) => share.id,
     columns: [
       { header: "Machine", cell: ({ nodeId, node }) => cell(h("a", { href: `#/machines/${nodeId}` }, node)) },
-      { header: "Accepted by", cell: ({ recipients }) => names(recipients) },
+      { header: "Accepted by", cell: ({ recipients, problem }) => cell(names(recipients), inactive(problem)) },
       { header: "Invitation", cell: invitationStatus },
       { header: "Options", cell: options },
       { header: "", cell: actions },
@@ -110,9 +110,13 @@ function invitationStatus({ isOpen, expiresAt, isMultiUse, recipients }) {
  * @param {ReceivedShare[]} all
  */
 function byShare(all) {
-  /** @type {Map<string, { id: string, node: string, users: string[] }>} */
+  /** @type {Map<string, { id: string, node: string, users: string[], problem: string | null }>} */
   const shares = new Map();
-  for (const { id, node, user } of all) shares.set(id, { id, node, users: [...(shares.get(id)?.users ?? []), user] });
+  for (const { id, node, user, problem } of all) {
+    const known = shares.get(id);
+    // The share is active if any of its users can reach the machine.
+    shares.set(id, { id, node, users: [...(known?.users ?? []), user], problem: known ? known.problem && problem : problem });
+  }
   return [...shares.values()];
 }
 
@@ -131,7 +135,7 @@ function receivedTable(canWrite) {
     key: (/** @type {Row} */ row) => row.id,
     columns: [
       { header: "Machine", cell: ({ node }) => copyValue(node) },
-      { header: "Users", cell: ({ users }) => names(users) },
+      { header: "Users", cell: ({ users, problem }) => cell(names(users), inactive(problem)) },
       { header: "", cell: actions },
     ],
     empty: () => emptyState({ title: "No invitations have been accepted" }),
@@ -154,6 +158,9 @@ function guestTable() {
     empty: () => emptyState({ title: "No machines of other tailnets are connected" }),
   });
 }
+
+/** @param {string | null} problem */
+const inactive = (problem) => problem && `Inactive: ${problem}`;
 
 /** @param {string[]} list */
 const names = (list) => h("span", { class: list.length ? "wrap" : "soft" }, few(list) || "None");

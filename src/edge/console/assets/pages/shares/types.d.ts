@@ -13,12 +13,14 @@ export interface SentShare {
   code: string | null;
   url: string | null;
   recipients: string[];
+  problem: string | null;
 }
 
 export interface ReceivedShare {
   id: string;
   node: string;
   user: string;
+  problem: string | null;
 }
 
 export interface Guest {
