@@ -221,7 +221,9 @@ async fn ssh_check_requires_owner_login() {
         let redirect = browser.send("GET", &format!("{}{page}", cluster.url(1)), "").await;
         let callback = provider.log_in(&mut browser, redirect.header("location"), "carol").await;
         browser.copy_cookies(&host(&cluster, 1), &host(&cluster, 3));
-        browser.follow(&at(&cluster, &callback, 1, 3), |_| false).await
+        let form = browser.follow(&at(&cluster, &callback, 1, 3), |_| false).await;
+        assert!(form.reply.body.contains("Is this your SSH session?"), "{form:?}");
+        browser.submit(&form, &form.token(), |_| false).await
     };
     let (action, approved) = tokio::join!(wait, login);
     assert!(approved.reply.body.contains("SSH session authorized"), "{approved:?}");

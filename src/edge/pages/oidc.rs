@@ -1,11 +1,11 @@
 //! The browser-facing side of OIDC logins.
 //!
 //! The provider redirects to `/oidc/callback`, and `/register/confirm/{auth_id}` receives the form in which the user
-//! confirms that the node is theirs. `/console/login` starts a sign-in to the web console. Any replica can serve any of
-//! these steps.
+//! confirms that the node or SSH session is theirs. `/console/login` starts a sign-in to the web console. Any replica
+//! can serve any of these steps.
 
 use super::login::{expiry_text, node_details, now, show_decided};
-use super::{Options, registered};
+use super::{Options, registered, ssh_check};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Extension, Path, RawQuery};
@@ -16,9 +16,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use quorumscale_oidc::{
     AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, LoginRedirect,
-    RegisteredMachine,
+    PendingRequest, RegisteredMachine,
 };
-use quorumscale_state::{AuthId, Refused};
+use quorumscale_state::{AuthId, Refused, User};
 use quorumscale_web::ClientIp;
 use quorumscale_web::error::{self, error_page};
 use quorumscale_web::page::{Page, escape};
@@ -166,39 +166,59 @@ async fn callback(
         return test.map_or_else(|error| console_refusal(&error), |rows| test_report(&rows));
     }
     match oidc.finish(&params).await {
-        Ok(CallbackOutcome::Confirm(confirmation)) => {
-            let id = &confirmation.login.id;
-            let page = Page::new("Node registration", "Is this your machine?")
-                .html(&node_details(&confirmation.login))
-                .text(&format!(
-                    "You are logged in as {}. If you just ran \"tailscale up\" on this machine, add it to the network \
-                     under your account.",
-                    user_label(&confirmation.user)
-                ))
-                .form(&format!("/register/confirm/{id}"), (TOKEN, &confirmation.token), "Add this machine")
-                .note(&format!(
-                    "If someone else sent you this link, close this page. Adding their machine would give them access \
-                     to the network as you. {}",
-                    expiry_text(&confirmation.login, now(&options.cluster.view()))
-                ));
+        Ok(outcome) => show_outcome(&options, outcome).await,
+        Err(error) if oidc.is_for_console(params.state) => console_refusal(&error),
+        Err(error) => refusal(&error),
+    }
+}
+
+async fn show_outcome(options: &Options, outcome: CallbackOutcome) -> Response {
+    match outcome {
+        CallbackOutcome::Confirm(confirmation) => {
+            let page = confirmation_page(options, &confirmation.request, &confirmation.user, &confirmation.token);
             let mut response = page.into_response();
             set_cookie(&mut response, &confirmation.cookie);
             set_cookie(&mut response, &confirmation.reload_cookie);
             response
         }
-        Ok(CallbackOutcome::SessionApproved) => Page::new("Approved", "SSH session authorized")
+        CallbackOutcome::SessionApproved => Page::new("Approved", "SSH session authorized")
             .text("Your SSH session will continue automatically. You can close this page.")
             .into_response(),
-        Ok(CallbackOutcome::Decided(id)) => show_decided(&options, &id).await,
-        Ok(CallbackOutcome::SignedIn { cookie, login }) => {
+        CallbackOutcome::Decided(id) => match ssh_check::show_decided(options, &id) {
+            Some(response) => response,
+            None => show_decided(options, &id).await,
+        },
+        CallbackOutcome::SignedIn { cookie, login } => {
             let page = login.map(|id| format!("#/approve/{id}")).unwrap_or_default();
             let mut response =
                 redirect_to(&format!("{}{page}", options.cluster.view().console_path())).unwrap_or_default();
             set_cookie(&mut response, &cookie);
             response
         }
-        Err(error) if oidc.is_for_console(params.state) => console_refusal(&error),
-        Err(error) => refusal(&error),
+    }
+}
+
+fn confirmation_page(options: &Options, request: &PendingRequest, user: &User, token: &str) -> Page {
+    let view = options.cluster.view();
+    let user = user_label(user);
+    match request {
+        PendingRequest::Login(login) => Page::new("Node registration", "Is this your machine?")
+            .html(&node_details(login))
+            .text(&format!(
+                "You are logged in as {user}. If you just ran \"tailscale up\" on this machine, add it to the network \
+                 under your account."
+            ))
+            .form(&format!("/register/confirm/{}", login.id), (TOKEN, token), "Add this machine")
+            .note(&format!(
+                "If someone else sent you this link, close this page. Adding their machine would give them access to \
+                 the network as you. {}",
+                expiry_text(login, now(&view))
+            )),
+        PendingRequest::SshCheck(check) => Page::new("Authentication check", "Is this your SSH session?")
+            .html(&ssh_check::details(&view, check))
+            .text(&format!("You are logged in as {user}. If you just started this session, approve it."))
+            .form(&format!("/register/confirm/{}", check.id), (TOKEN, token), "Approve this session")
+            .note("If someone else sent you this link, close this page. They may have access to your machine."),
     }
 }
 
@@ -218,7 +238,14 @@ async fn confirm(
     };
     let is_token = |name: &str| name == TOKEN || name == OLDER_TOKEN;
     let token = form_urlencoded::parse(&form).find(|(name, _)| is_token(name)).map(|(_, value)| value);
-    match oidc.confirm(&id, &token.unwrap_or_default(), &cookies(&headers), ip).await {
+    let token = token.unwrap_or_default();
+    if oidc.is_for_ssh_check(&token) {
+        return match oidc.confirm_ssh_check(&id, &token, &cookies(&headers), ip).await {
+            Ok(outcome) => show_outcome(&options, outcome).await,
+            Err(error) => refusal(&error),
+        };
+    }
+    match oidc.confirm(&id, &token, &cookies(&headers), ip).await {
         Ok(RegisteredMachine { node, renewed, cookie }) => {
             let heading = if renewed { "Node reauthenticated" } else { "Node registered" };
             let mut response = registered::page(&options, node, heading).into_response();
@@ -309,7 +336,7 @@ fn with_remedy(reason: &str, remedy: &str) -> String {
     format!("{reason}. {remedy}").trim_end().to_owned()
 }
 
-fn user_label(user: &quorumscale_state::User) -> String {
+fn user_label(user: &User) -> String {
     let texts = [&user.email, &user.name];
     let account = texts.into_iter().find(|text| !text.is_empty()).cloned().unwrap_or_default();
     match user.display_name.as_str() {

@@ -1,8 +1,8 @@
 //! The page for an SSH session that requires approval (docs/contributing/protocol.md, "SSH checks").
 //!
-//! Like the login pages, it redirects to the OpenID provider, where the owner of the source node approves the session
-//! by logging in. Without a provider, that user or an administrator approves it in the console, so the link itself grants
-//! no access.
+//! Like the login pages, it redirects to the OpenID provider, where the owner of the source node logs in and then
+//! confirms the session. Without a provider, that user or an administrator approves it in the console, so the link
+//! itself grants no access.
 
 use super::login::{NO_PROVIDER, approve_link, has_accounts, program};
 use super::{Options, oidc};
@@ -47,13 +47,31 @@ pub async fn show(options: &Options, id: &AuthId, query: Option<&str>) -> Option
             None if options.oidc.get().is_some() => waiting(options, &view, &check).note(NO_PROVIDER).into_response(),
             None => waiting(options, &view, &check).into_response(),
         },
-        SshVerdict::Approved => Page::new("Approved", "Approved")
-            .text("Your SSH session will continue automatically. You can close this page.")
-            .into_response(),
-        SshVerdict::Rejected => Page::new("Rejected", "Rejected")
-            .text("An administrator rejected this SSH session. To try again, reconnect.")
-            .into_response(),
+        SshVerdict::Approved => approved(),
+        SshVerdict::Rejected => rejected(),
     })
+}
+
+/// Returns the page for a decided SSH check, or `None` if there is no such check with this ID.
+pub fn show_decided(options: &Options, id: &AuthId) -> Option<Response> {
+    let view = options.cluster.view();
+    match find(&view, id)?.verdict {
+        SshVerdict::Waiting => None,
+        SshVerdict::Approved => Some(approved()),
+        SshVerdict::Rejected => Some(rejected()),
+    }
+}
+
+fn approved() -> Response {
+    Page::new("Approved", "Approved")
+        .text("Your SSH session will continue automatically. You can close this page.")
+        .into_response()
+}
+
+fn rejected() -> Response {
+    Page::new("Rejected", "Rejected")
+        .text("An administrator rejected this SSH session. To try again, reconnect.")
+        .into_response()
 }
 
 fn find<'v>(view: &'v View, id: &AuthId) -> Option<&'v Arc<SshCheck>> {
@@ -76,13 +94,6 @@ fn waiting(options: &Options, view: &View, check: &SshCheck) -> Page {
     let id = &check.id;
     let approve = if options.has_console { approve_link(options, id) } else { String::new() };
     let next_step = if has_accounts(options) { " If it is yours, sign in with your passkey or password." } else { "" };
-    let rows = [
-        ("From", node(view, check.source)),
-        ("To", node(view, check.destination)),
-        ("Local user", check.local_user.clone()),
-        ("Approval valid for", check_period_text(check)),
-    ];
-    let rows = rows.iter().map(|(name, value)| format!("<dt>{name}</dt><dd><bdi>{}</bdi></dd>", escape(value)));
     let remaining = check.deadline.since(now(view)).as_millis() as u64;
     let remaining = match remaining.div_ceil(60_000) {
         0 | 1 => "This request expires within a minute.".to_owned(),
@@ -90,13 +101,25 @@ fn waiting(options: &Options, view: &View, check: &SshCheck) -> Page {
     };
     Page::new("Authentication check", "Authentication check")
         .watch(WAITING)
-        .html(&format!("<dl>{}</dl>", rows.collect::<String>()))
+        .html(&details(view, check))
         .text(&format!("This SSH session requires approval.{next_step}"))
         .html(&approve)
         .text("An administrator can approve it with the following command:")
         .command(&format!("{} auth approve --auth-id {id}{}", program(), super::tailnet::flag(options)))
         .text("To reject it, replace \"approve\" with \"reject\".")
         .note(&format!("You can run the command on any server in the cluster. {remaining}"))
+}
+
+/// Returns the session's nodes, local user and check period as an HTML list.
+pub fn details(view: &View, check: &SshCheck) -> String {
+    let rows = [
+        ("From", node(view, check.source)),
+        ("To", node(view, check.destination)),
+        ("Local user", check.local_user.clone()),
+        ("Approval valid for", check_period_text(check)),
+    ];
+    let rows = rows.iter().map(|(name, value)| format!("<dt>{name}</dt><dd><bdi>{}</bdi></dd>", escape(value)));
+    format!("<dl>{}</dl>", rows.collect::<String>())
 }
 
 /// Returns the node's name and owner for display.

@@ -60,7 +60,9 @@ mod user_access;
 
 pub use access_rules::AccessDenied;
 pub use error::LoginError;
-pub use login::{CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, LoginRedirect, RegisteredMachine};
+pub use login::{
+    CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, LoginRedirect, PendingRequest, RegisteredMachine,
+};
 pub use provider_report::{report_hosted_providers, report_providers};
 pub use role_review::{are_roles_stored, revoke_unlisted_roles};
 

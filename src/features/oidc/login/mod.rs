@@ -27,7 +27,8 @@
 //!   matches. If UserInfo is temporarily unavailable, or if the token has no email address and the server cannot fetch
 //!   UserInfo, the login fails and can be retried.
 //! - **Confirmation.** The user sees the node's details and confirms on a page that is protected against cross-site
-//!   requests. Following someone else's login link is therefore not enough to register that person's node.
+//!   requests. Following someone else's link is therefore not enough to register that person's node or to approve
+//!   their SSH session.
 //! - **Sizes.** A subject can be up to 255 bytes. A user name or email address over 254 bytes, or a picture URL over
 //!   2,048 bytes, is dropped, and a display name is truncated to 254 characters. The server logs each value that it
 //!   drops or truncates. During a login, each provider response must arrive within 10 seconds and fit in 1 MiB.
@@ -113,7 +114,7 @@ pub struct CallbackParams<'a> {
 
 /// The result of a successful callback.
 pub enum CallbackOutcome {
-    /// The user must confirm that the machine is theirs.
+    /// The user must confirm that the machine or the SSH session is theirs.
     Confirm(Box<Confirmation>),
     /// The SSH session was approved.
     SessionApproved,
@@ -127,9 +128,15 @@ pub enum CallbackOutcome {
     },
 }
 
+/// The request that a confirmation page shows.
+pub enum PendingRequest {
+    Login(Arc<PendingLogin>),
+    SshCheck(Arc<SshCheck>),
+}
+
 /// The data for the confirmation page.
 pub struct Confirmation {
-    pub login: Arc<PendingLogin>,
+    pub request: PendingRequest,
     pub user: User,
     /// The token that the form must submit.
     pub token: String,
@@ -178,6 +185,9 @@ struct SealedConfirmation {
     expiry: Option<Time>,
     #[serde(rename = "d")]
     deadline: Time,
+    /// Whether `id` belongs to an SSH check instead of a login.
+    #[serde(rename = "c", default, skip_serializing_if = "std::ops::Not::not")]
+    is_ssh_check: bool,
 }
 
 impl Oidc {
@@ -272,9 +282,11 @@ impl Oidc {
         }
         match sealed_state.purpose {
             LoginPurpose::Registration(id) => {
-                self.show_confirmation(&attempt, self.confirmation_token(idp, id, &user, &claims)).await
+                self.show_confirmation(&attempt, self.confirmation_token(idp, id, false, &user, &claims)).await
             }
-            LoginPurpose::SshSession(id) => self.approve_session(&id, &user, params.ip).await,
+            LoginPurpose::SshSession(id) => {
+                self.show_confirmation(&attempt, self.confirmation_token(idp, id, true, &user, &claims)).await
+            }
             LoginPurpose::Console(login) => {
                 let cookie = self.sign_in(user, params.ip).await?;
                 Ok(CallbackOutcome::SignedIn { cookie, login })
@@ -447,31 +459,69 @@ impl Oidc {
         })
     }
 
-    /// Prepares the confirmation page. A login link can be sent to anyone, so users must see the machine before it is
-    /// registered to them.
+    /// Prepares the confirmation page. A link can be sent to anyone, so users must see the machine or the SSH session
+    /// before it is approved in their name.
     async fn show_confirmation(&self, callback: &LoginAttempt, token: String) -> Result<CallbackOutcome, LoginError> {
-        let (attempt, SealedConfirmation { id, user, .. }) =
+        let (attempt, SealedConfirmation { id, user, is_ssh_check, .. }) =
             self.confirmations.open(&token).ok_or(LoginError::ForeignState)?;
         let view = self.environment.cluster.linearizable().await?;
-        let login = self.login(&view, &id)?;
-        if login.verdict != LoginDecision::Waiting {
+        let (is_waiting, request) = if is_ssh_check {
+            let check = self.own_ssh_check(&view, &id, user)?;
+            (check.verdict == SshVerdict::Waiting, PendingRequest::SshCheck(check))
+        } else {
+            let login = self.login(&view, &id)?;
+            (login.verdict == LoginDecision::Waiting, PendingRequest::Login(login))
+        };
+        if !is_waiting {
             return Ok(CallbackOutcome::Decided(id));
         }
         let user = User::clone(view.user(user).ok_or(LoginError::Gone)?);
         let cookie = self.cookie(&self.confirmations, &attempt, confirm_path(&id), true);
         let reload_cookie = self.reload_cookie(callback, &token);
-        Ok(CallbackOutcome::Confirm(Box::new(Confirmation { login, user, token, cookie, reload_cookie })))
+        Ok(CallbackOutcome::Confirm(Box::new(Confirmation { request, user, token, cookie, reload_cookie })))
     }
 
-    fn confirmation_token(&self, idp: &DiscoveredProvider, id: AuthId, user: &User, claims: &Claims) -> String {
+    fn confirmation_token(
+        &self,
+        idp: &DiscoveredProvider,
+        id: AuthId,
+        is_ssh_check: bool,
+        user: &User,
+        claims: &Claims,
+    ) -> String {
         let confirmation = SealedConfirmation {
             id,
             user: user.id,
             provider_id: user.provider_id.clone(),
             expiry: idp.rules.use_expiry_from_token.then_some(claims.expiry),
             deadline: self.now() + self.lifetime(),
+            is_ssh_check,
         };
         self.confirmations.seal(&confirmation).1
+    }
+
+    /// Decrypts and validates a confirmation token, and checks that it was issued to this browser.
+    fn open_confirmation(
+        &self,
+        id: &AuthId,
+        token: &str,
+        cookies: &Cookies,
+    ) -> Result<(LoginAttempt, SealedConfirmation), LoginError> {
+        let (attempt, confirmation) =
+            self.confirmations.open::<SealedConfirmation>(token).ok_or(LoginError::ForeignState)?;
+        if confirmation.id != *id {
+            return Err(LoginError::ForeignState);
+        }
+        self.check_cookie(&self.confirmations, &attempt, cookies)?;
+        if confirmation.deadline <= self.now() {
+            return Err(LoginError::Gone);
+        }
+        Ok((attempt, confirmation))
+    }
+
+    /// Returns true if the confirmation token belongs to an SSH check.
+    pub fn is_for_ssh_check(&self, token: &str) -> bool {
+        self.confirmations.open::<SealedConfirmation>(token).is_some_and(|(_, confirmation)| confirmation.is_ssh_check)
     }
 
     /// Registers the machine after the user has submitted the confirmation form.
@@ -482,15 +532,7 @@ impl Oidc {
         cookies: &Cookies,
         ip: IpAddr,
     ) -> Result<RegisteredMachine, LoginError> {
-        let (attempt, confirmation) =
-            self.confirmations.open::<SealedConfirmation>(token).ok_or(LoginError::ForeignState)?;
-        if confirmation.id != *id {
-            return Err(LoginError::ForeignState);
-        }
-        self.check_cookie(&self.confirmations, &attempt, cookies)?;
-        if confirmation.deadline <= self.now() {
-            return Err(LoginError::Gone);
-        }
+        let (attempt, confirmation) = self.open_confirmation(id, token, cookies)?;
         let (node, renewed) = self.register(&confirmation, ip).await?;
         metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "registered").increment(1);
         tracing::info!(%node, who = confirmation.provider_id, %ip, "registered node through OIDC");
@@ -552,21 +594,34 @@ impl Oidc {
         }
     }
 
-    /// Approves an SSH check if the user owns the source node.
-    async fn approve_session(&self, id: &AuthId, user: &User, ip: IpAddr) -> Result<CallbackOutcome, LoginError> {
+    /// Approves an SSH check after the user has submitted the confirmation form.
+    pub async fn confirm_ssh_check(
+        &self,
+        id: &AuthId,
+        token: &str,
+        cookies: &Cookies,
+        ip: IpAddr,
+    ) -> Result<CallbackOutcome, LoginError> {
+        let (_, confirmation) = self.open_confirmation(id, token, cookies)?;
         let cluster = &self.environment.cluster;
         let view = cluster.linearizable().await?;
-        let check = self.ssh_check(&view, id)?;
-        if view.node(check.source).is_none_or(|node| node.owner != Owner::User(user.id)) {
-            return Err(LoginError::NotYourSession);
-        }
+        let check = self.own_ssh_check(&view, id, confirmation.user)?;
         if check.verdict != SshVerdict::Waiting {
             return Ok(CallbackOutcome::Decided(id.clone()));
         }
-        let by = format!("oidc {}", user.provider_id);
+        let by = format!("oidc {}", confirmation.provider_id);
         let command = Command::DecideSshCheck { auth_id: id.clone(), approve: true, by };
-        cluster.write_once(origin(&user.provider_id, ip), command).await?;
+        cluster.write_once(origin(&confirmation.provider_id, ip), command).await?;
         Ok(CallbackOutcome::SessionApproved)
+    }
+
+    /// Returns an SSH check if the user owns its source node.
+    fn own_ssh_check(&self, view: &State, id: &AuthId, user: UserId) -> Result<Arc<SshCheck>, LoginError> {
+        let check = self.ssh_check(view, id)?;
+        if view.node(check.source).is_none_or(|node| node.owner != Owner::User(user)) {
+            return Err(LoginError::NotYourSession);
+        }
+        Ok(check)
     }
 
     fn login(&self, view: &State, id: &AuthId) -> Result<Arc<PendingLogin>, LoginError> {

@@ -269,13 +269,21 @@ async fn only_source_owner_approves_ssh_check() {
         let mut browser = Browser::default();
         let redirect = browser.get(world.site(1), &format!("/auth/{id}")).await;
         let query = world.fake.login(redirect.location(), world.fake.person(profile));
-        browser.callback(world.site(2), &query).await
+        let page = browser.callback(world.site(2), &query).await;
+        (browser, page)
     };
-    let other = visit("dave").await;
+    let (_, other) = visit("dave").await;
     assert!(other.status == 403 && other.text.contains("cannot approve this SSH session"), "{}", other.text);
     assert_eq!(world.cluster.view().ssh_check(&id).unwrap().verdict, SshVerdict::Waiting);
-    let owner = visit("carol").await;
+    let (mut browser, form) = visit("carol").await;
+    assert!(form.text.contains("Is this your SSH session?") && form.text.contains("laptop"), "{}", form.text);
+    assert_eq!(Browser::default().submit(world.site(3), &form).await.status, 400);
+    // Following the link is not enough to approve the session.
+    assert_eq!(world.cluster.view().ssh_check(&id).unwrap().verdict, SshVerdict::Waiting);
+    let owner = browser.submit(world.site(3), &form).await;
     assert!(owner.status == 200 && owner.text.contains("SSH session authorized"), "{}", owner.text);
+    let again = browser.submit(world.site(1), &form).await;
+    assert!(again.status == 200 && again.text.contains("continue automatically"), "{}", again.text);
     let view = world.cluster.view();
     assert_eq!(view.ssh_check(&id).unwrap().verdict, SshVerdict::Approved);
     let page = Browser::default().get(world.site(3), &format!("/auth/{id}")).await;
