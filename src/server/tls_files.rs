@@ -2,9 +2,11 @@
 //! don't notify this server.
 
 use super::StartError;
+use quorumscale_certificates::certificate_expiry::not_after;
 use quorumscale_certificates::served_certificate::{ServedCertificate, acceptor};
 use quorumscale_config::TlsFiles;
 use quorumscale_derp::{Certificate, CertificateError};
+use quorumscale_state::Time;
 use rustls::sign::CertifiedKey;
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,6 +70,13 @@ impl TlsReload {
             Ok(key) => key,
             Err(error) => return Some(error.to_string()),
         };
+        let now = Time::cluster_now();
+        if let Some(end) = key.cert.first().and_then(|first| not_after(first))
+            && end <= now
+            && self.served.end().is_some_and(|current| now < current)
+        {
+            return Some(format!("the certificate in {} expired at {end}", self.files.cert.display()));
+        }
         if self.served.set(key) {
             tracing::info!(file = %self.files.cert.display(), "reloaded the TLS certificate");
         }
@@ -108,5 +117,24 @@ mod tests {
         assert!(reload.poll().is_some() && served() == before);
         write(&files.key, &second.1);
         assert_eq!((reload.poll(), served() == before), (None, false));
+    }
+
+    #[test]
+    fn expired_certificate_does_not_replace_valid_one() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let files = TlsFiles { cert: dir.path().join("cert.pem"), key: dir.path().join("key.pem") };
+        let key = rcgen::KeyPair::generate().expect("a key");
+        std::fs::write(&files.key, key.serialize_pem()).expect("a file");
+        let write = |year: i32| {
+            let mut params = rcgen::CertificateParams::new(["vpn.example".to_owned()]).expect("parameters");
+            params.not_after = rcgen::date_time_ymd(year, 1, 1);
+            std::fs::write(&files.cert, params.self_signed(&key).expect("a certificate").pem()).expect("a file");
+        };
+        write(2099);
+        let reload = TlsReload::open(&files).unwrap_or_else(|error| panic!("{error}"));
+        let before = reload.served.end();
+        write(2021);
+        assert!(reload.poll().is_some_and(|error| error.contains("expired at 2021-01-01")));
+        assert_eq!(reload.served.end(), before);
     }
 }
