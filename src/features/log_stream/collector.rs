@@ -108,6 +108,8 @@ fn authorization(scheme: Scheme, user: &str, token: &str) -> Result<HeaderValue,
 fn remedy(status: StatusCode) -> &'static str {
     match status.as_u16() {
         300..=399 => "redirects are not followed, so set the URL that it redirects to",
+        // Fluent Bit also returns 400 for an unknown path.
+        400 => "check the URL's path, and that the collector accepts Splunk's event format and the compression",
         401 | 403 => "check the token",
         404 | 405 => "check the URL, whose path is usually /services/collector/event",
         413 => "allow requests of up to 1 MB",

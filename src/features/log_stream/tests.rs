@@ -152,7 +152,9 @@ async fn evictions_are_reported_to_destination() {
 #[tokio::test]
 async fn failures_keep_the_position() {
     let mut fixture = Fixture::new().await;
-    for (status, remedy) in [(403, "check the token"), (302, "redirects are not followed"), (503, "health")] {
+    for (status, remedy) in
+        [(400, "path"), (403, "check the token"), (302, "redirects are not followed"), (503, "health")]
+    {
         fixture.received.lock().unwrap().status = StatusCode::from_u16(status).unwrap();
         // A new configuration doesn't wait for the previous one's retry delay.
         fixture.configure(fixture.collector()).await;
