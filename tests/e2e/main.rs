@@ -72,6 +72,7 @@ mod stateful_set;
 mod storage;
 mod stories;
 mod streams;
+mod swarm;
 mod tagged_login;
 mod taildrive;
 mod tailnet_api;

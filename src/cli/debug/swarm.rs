@@ -11,12 +11,15 @@ use clap::Args;
 use futures::{StreamExt, TryStreamExt};
 use quorumscale_api::types::PreAuthKey;
 use quorumscale_config::duration;
-use quorumscale_swarm::{AuthKeys, Dialer, LastPhase, Plan, Progress, Report, SPARES, Server};
+use quorumscale_swarm::{AuthKeys, Dialer, ExtraPhases, LastPhase, Plan, Progress, Report, SPARES, Server};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 
 const MAX_NODES: u64 = 500_000;
+/// The latency of each reconnect and each workday operation is kept in memory.
+const MAX_RECONNECTS: u64 = 10_000_000;
+const MAX_WORKDAY: Duration = Duration::from_secs(7 * 24 * 3600);
 /// How many keys are created at the same time.
 pub(super) const KEY_CONCURRENCY: usize = 32;
 /// How long the created keys are valid, in case the command is killed before it deletes them.
@@ -24,7 +27,7 @@ const KEY_LIFETIME: &str = "1h";
 
 #[derive(Debug, Args)]
 pub(super) struct Swarm {
-    /// Comma-separated URLs of the servers to distribute the nodes across (default: port 8080 on 127.0.0.1)
+    /// Comma-separated HTTP or HTTPS URLs of the servers to distribute the nodes across (default: port 8080 on 127.0.0.1)
     #[arg(long, value_name = "urls", default_value = "http://127.0.0.1:8080", value_parser = go_format::strings)]
     servers: Vec<Vec<String>>,
     /// Reusable auth key, or @FILE with one single-use key per line
@@ -45,6 +48,9 @@ pub(super) struct Swarm {
     /// Set to "fleet" to fill an empty cluster with users, tags and a policy that gives each node fewer than 300 peers
     #[arg(long, value_name = "string", value_parser = ["fleet"], conflicts_with_all = ["auth_key", "user", "single_use"])]
     policy: Option<String>,
+    /// With --auth-key, expect the peers of "--policy fleet" in a cluster that already has the fleet's users and policy
+    #[arg(long, requires = "auth_key")]
+    assume_fleet: bool,
     /// Number of concurrent registrations and initial map requests
     #[arg(long, value_name = "uint", default_value = "32", value_parser = go_format::uint)]
     concurrency: u64,
@@ -54,6 +60,16 @@ pub(super) struct Swarm {
     /// Number of nodes that disconnect and reconnect
     #[arg(long, value_name = "uint", default_value = "10", value_parser = go_format::uint)]
     flaps: u64,
+    /// Number of reconnects for measuring the servers' CPU time per reconnect
+    #[arg(long, value_name = "uint", value_parser = go_format::uint)]
+    reconnects: Option<u64>,
+    /// Simulate a working day of this length, in which laptops sleep and roam and CI nodes come and go; requires
+    /// reusable keys in --auth-key that are not ephemeral
+    #[arg(long, value_name = "duration", requires = "auth_key")]
+    workday: Option<String>,
+    /// Shell command to start together with --workday
+    #[arg(long, value_name = "command", requires = "workday")]
+    workday_command: Option<String>,
     /// How long to measure resource usage while all streams are idle
     #[arg(long, value_name = "duration", default_value = "0s", hide_default_value = true)]
     idle: String,
@@ -103,11 +119,9 @@ pub(super) fn run(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
 
 async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
     let nodes = bounded("--nodes", args.nodes, MAX_NODES)?;
+    let extra = extra_phases(&args)?;
     let servers = servers(&args).await?;
     let connected = bounded("--connected", args.connected.unwrap_or(args.nodes), args.nodes)?;
-    let time = |flag: &str, text: &str| {
-        duration::prometheus(text).map_err(|error| Error::message(format!("invalid {flag}: {error}")))
-    };
     let prefix = match args.prefix.as_str() {
         "" => format!("swarm-{:04x}", rand::random::<u16>()),
         given => given.into(),
@@ -118,7 +132,7 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
         dialer: Dialer::start(connected, &["debug", "swarm-worker"])
             .map_err(|error| Error::message(error.to_string()))?,
         connected,
-        is_fleet: args.policy.is_some(),
+        is_fleet: args.policy.is_some() || args.assume_fleet,
         nodes,
         concurrency: bounded("--concurrency", args.concurrency, 10_000)?,
         rounds: bounded("--rounds", args.rounds, 10_000)?,
@@ -138,7 +152,7 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
         "" => {
             let client = context.client()?.with_min_timeout(Duration::from_secs(30));
             let created;
-            if plan.is_fleet {
+            if args.policy.is_some() {
                 (created, plan.keys) = fleet::prepare(&client, nodes).await?;
             } else {
                 created = create_keys(context, &client, &args, nodes + SPARES).await?;
@@ -155,10 +169,31 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
         let (client, _) = created.as_ref().ok_or("the policy cannot be changed with --auth-key")?;
         fleet::set_policy(client, text).await.map_err(|error| error.to_string())
     };
-    let report = quorumscale_swarm::run(plan, set_policy, &Progress::on_terminal()).await;
-    let is_clean = clean_up(context, created.as_ref(), &args, &report, &prefix).await;
+    let report = quorumscale_swarm::run_with(plan, extra, set_policy, &Progress::on_terminal()).await;
+    let is_clean = clean_up(context, created.as_ref(), &args, &report.base, &prefix).await;
     context.show(table(&report, context.terminal.style()).trim_end(), &report)?;
     is_clean
+}
+
+fn extra_phases(args: &Swarm) -> Result<ExtraPhases, Error> {
+    let reconnects = args.reconnects.map(|count| bounded("--reconnects", count, MAX_RECONNECTS)).transpose()?;
+    let workday = args.workday.as_deref().map(|text| time("--workday", text)).transpose()?;
+    if workday.is_some_and(|length| !(Duration::from_secs(1)..=MAX_WORKDAY).contains(&length)) {
+        let text = args.workday.as_deref().unwrap_or_default();
+        return Err(Error::message(format!("--workday {text}: must be between 1s and 7d")));
+    }
+    if (reconnects.is_some() || workday.is_some()) && until(&args.until)? == LastPhase::Join {
+        return Err(Error::message("--reconnects and --workday need connected nodes: use --until connect"));
+    }
+    Ok(ExtraPhases {
+        reconnects: reconnects.unwrap_or(0),
+        workday: workday.unwrap_or_default(),
+        workday_command: args.workday_command.clone(),
+    })
+}
+
+fn time(flag: &str, text: &str) -> Result<Duration, Error> {
+    duration::prometheus(text).map_err(|error| Error::message(format!("invalid {flag}: {error}")))
 }
 
 fn bounded(flag: &str, value: u64, max: u64) -> Result<usize, Error> {

@@ -1,16 +1,16 @@
 //! Formats the results of a swarm as tables.
 
 use crate::cli::table::{Table, TableStyle};
-use quorumscale_swarm::{Kind, Phase, Quantiles, Report};
+use quorumscale_swarm::{FullReport, Kind, Operations, Phase, Quantiles, Report, Traffic};
 
 /// Returns a line for each result, followed by the errors.
-pub(super) fn table(report: &Report, style: TableStyle) -> String {
+pub(super) fn table(report: &FullReport, style: TableStyle) -> String {
     let mut table = Table::new(&["Phase", "Measured", "Value"]);
-    for Row { phase, label, value } in rows(report) {
+    for Row { phase, label, value } in rows(&report.base).into_iter().chain(extra_rows(report)) {
         table.row(vec![phase.into(), label.into(), value.into()]);
     }
     let mut text = table.render(style);
-    for error in &report.complaints {
+    for error in &report.base.complaints {
         text += &format!("! {error}\n");
     }
     text
@@ -129,6 +129,30 @@ fn rows(report: &Report) -> Vec<Row> {
     rows.rows
 }
 
+fn extra_rows(report: &FullReport) -> Vec<Row> {
+    let mut rows = Rows { rows: Vec::new(), phase: "" };
+    if let Some(reconnect) = rows.enter("reconnect", &report.reconnect) {
+        rows.operations("reconnect", &reconnect.operations);
+        let cpu = reconnect.server_cpu_ms_each;
+        rows.row("CPU time per reconnect, all servers", cpu.map_or("-".into(), |ms| format!("{ms:.2} ms")));
+    }
+    if let Some(day) = rows.enter("workday", &report.workday) {
+        rows.operations("registration", &day.registration);
+        rows.operations("reconnect", &day.reconnect);
+        rows.operations("recovery of a broken stream", &day.recovery);
+        rows.operations("endpoint update", &day.update);
+        rows.operations("delivery of a change", &day.change);
+        rows.operations("logout", &day.logout);
+        rows.traffic("always-connected node", &day.always_connected);
+        rows.traffic("sleeping node", &day.sleeping);
+        if let Some(output) = day.command_output.as_ref().filter(|output| !output.is_empty()) {
+            rows.row("command output", output.clone());
+        }
+    }
+    rows.cost(&report.workday);
+    rows.rows
+}
+
 struct Rows {
     rows: Vec<Row>,
     phase: &'static str,
@@ -152,6 +176,17 @@ impl Rows {
         self.latency(label, &kind.latency);
         if kind.missing + kind.errors > 0 {
             self.row(&format!("{label}: missing / failed"), format!("{} / {}", kind.missing, kind.errors));
+        }
+    }
+
+    fn operations(&mut self, label: &str, operations: &Operations) {
+        self.latency(label, &operations.latency);
+        self.row(&format!("{label}: succeeded / failed"), format!("{} / {}", operations.count, operations.failed));
+    }
+
+    fn traffic(&mut self, label: &str, traffic: &Traffic) {
+        if let Some((p50, p99)) = traffic.p50_kib_per_hour.zip(traffic.p99_kib_per_hour) {
+            self.row(&format!("received per {label}, p50 / p99"), format!("{p50:.0} / {p99:.0} KiB per hour"));
         }
     }
 
@@ -195,10 +230,8 @@ mod tests {
         let join = Join { per_s: 1234.4, failed: 1, latency: Quantiles::default() };
         let join = Phase { wall_s: 1.0, server_cpu_s: Some(0.5), server_rss_mib: None, result: join };
         let complaints = vec!["a node could not register: no".into()];
-        let text = table(
-            &Report { nodes: 10, join: Some(join), complaints, ..Report::default() },
-            TableStyle { width: None, color: false },
-        );
+        let base = Report { nodes: 10, join: Some(join), complaints, ..Report::default() };
+        let text = table(&FullReport { base, ..FullReport::default() }, TableStyle { width: None, color: false });
         let line = |label: &str| text.lines().find(|line| line.contains(label)).map(|line| line.trim_end().to_owned());
         let second = line("registrations per second").unwrap();
         assert!(second.starts_with("join  | ") && second.ends_with("| 1234"), "{text}");

@@ -387,8 +387,11 @@ fn unimplemented_commands_are_reported() {
 fn swarm_validates_flags_and_remote_targets() {
     let cases = [
         ("--auth-key x --servers http://192.0.2.7:8080", "is not on this machine"),
-        ("--auth-key x --servers https://127.0.0.1", "must be an http:// URL"),
-        ("--auth-key x --servers http://127.0.0.1:1/path", "must be an http:// URL"),
+        ("--auth-key x --servers ftp://127.0.0.1", "must be an http:// or https:// URL"),
+        ("--auth-key x --servers http://127.0.0.1:1/path", "must be an http:// or https:// URL"),
+        ("--auth-key x --reconnects 0", "--reconnects 0: must be between 1 and"),
+        ("--auth-key x --workday 0s", "--workday 0s: must be between 1s and 7d"),
+        ("--auth-key x --workday 1m --until join", "need connected nodes"),
         ("--auth-key x --nodes 0", "--nodes 0: must be between 1 and"),
     ];
     for (flags, message) in cases {

@@ -1,8 +1,9 @@
-//! A client connection: the HTTP upgrade, the Noise handshake, and HTTP/2 over Noise (docs/contributing/protocol.md,
-//! "The Noise connection").
+//! A client connection: optional TLS, the HTTP upgrade, the Noise handshake, and HTTP/2 over Noise
+//! (docs/contributing/protocol.md, "The Noise connection").
 
-use super::VERSION;
 use super::dialer::{Dialer, Transport};
+use super::metered::Metered;
+use super::{VERSION, tls};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -12,8 +13,11 @@ use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorumscale_control::{InitiateError, Initiator};
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
+use rustls::pki_types::ServerName;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -31,16 +35,51 @@ const MAX_HEAD: usize = 16 << 10;
 /// A server's address and public key.
 #[derive(Clone, Debug)]
 pub struct Server {
+    origin: Origin,
+    key: MachineKey,
+}
+
+/// A resolved URL.
+#[derive(Clone, Debug)]
+struct Origin {
     address: SocketAddr,
     /// The value of the `Host` header.
     authority: String,
-    key: MachineKey,
+    /// The name that the server's certificate must have, or `None` for plain HTTP.
+    tls_name: Option<ServerName<'static>>,
+}
+
+impl Origin {
+    async fn resolve(url: &str) -> Result<Self, UnfitServer> {
+        let bad = || UnfitServer::Url(url.into());
+        let uri: http::Uri = url.trim_end_matches('/').parse().map_err(|_| bad())?;
+        let authority = uri.authority().filter(|_| uri.path() == "/").ok_or_else(bad)?;
+        let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
+        let (tls_name, default_port) = match uri.scheme_str() {
+            Some("http") => (None, 80),
+            Some("https") => (Some(ServerName::try_from(host.clone()).map_err(|_| bad())?), 443),
+            _ => return Err(bad()),
+        };
+        let found = tokio::net::lookup_host((host, authority.port_u16().unwrap_or(default_port))).await;
+        let unreachable = |why: String| UnfitServer::Unreachable { url: url.into(), why };
+        let address = found.map_err(|e| unreachable(e.to_string()))?.next();
+        let address = address.ok_or_else(|| unreachable("the hostname did not resolve to an address".into()))?;
+        Ok(Self { address, authority: authority.to_string(), tls_name })
+    }
+
+    /// Adds TLS to a new connection if the URL requires it.
+    async fn secure(&self, tcp: Box<dyn Transport>) -> io::Result<Box<dyn Transport>> {
+        match &self.tls_name {
+            Some(name) => tls::connect(name.clone(), tcp).await,
+            None => Ok(tcp),
+        }
+    }
 }
 
 /// An error resolving or reaching a server under test.
 #[derive(Debug, thiserror::Error)]
 pub enum UnfitServer {
-    #[error("server {0:?}: must be an http:// URL without a path, such as http://127.0.0.1:8080")]
+    #[error("server {0:?}: must be an http:// or https:// URL without a path, such as http://127.0.0.1:8080")]
     Url(String),
     #[error("cannot reach server {url:?}: {why}")]
     Unreachable { url: String, why: String },
@@ -50,32 +89,21 @@ impl Server {
     /// Resolves a URL to the value of the `Host` header and the address. Sends nothing to the
     /// server.
     pub async fn resolve(url: &str) -> Result<(String, SocketAddr), UnfitServer> {
-        let bad = || UnfitServer::Url(url.into());
-        let uri: http::Uri = url.trim_end_matches('/').parse().map_err(|_| bad())?;
-        let authority = uri.authority().filter(|_| uri.scheme_str() == Some("http") && uri.path() == "/");
-        let authority = authority.ok_or_else(bad)?;
-        let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
-        let found = tokio::net::lookup_host((host, authority.port_u16().unwrap_or(80))).await;
-        let unreachable = |why: String| UnfitServer::Unreachable { url: url.into(), why };
-        let address = found.map_err(|e| unreachable(e.to_string()))?.next();
-        Ok((
-            authority.to_string(),
-            address.ok_or_else(|| unreachable("the hostname did not resolve to an address".into()))?,
-        ))
+        Origin::resolve(url).await.map(|origin| (origin.authority, origin.address))
     }
 
     /// Resolves a URL and requests the server's key.
     pub async fn find(url: &str) -> Result<Self, UnfitServer> {
-        let (authority, address) = Self::resolve(url).await?;
-        let request = tokio::time::timeout(CONNECT_TIMEOUT, fetch_key(address, &authority));
+        let origin = Origin::resolve(url).await?;
+        let request = tokio::time::timeout(CONNECT_TIMEOUT, fetch_key(&origin));
         let key = request.await.unwrap_or(Err(ProbeError::Timeout));
         let key = key.map_err(|error| UnfitServer::Unreachable { url: url.into(), why: error.to_string() })?;
-        Ok(Self { address, authority, key })
+        Ok(Self { origin, key })
     }
 
     /// Returns true if the server's `/health` endpoint reports that it is healthy.
     pub(super) async fn is_healthy(&self) -> bool {
-        let request = tokio::time::timeout(Duration::from_secs(1), get(self.address, &self.authority, "/health"));
+        let request = tokio::time::timeout(Duration::from_secs(1), get(&self.origin, "/health"));
         matches!(request.await, Ok(Ok((status, _))) if status.is_success())
     }
 
@@ -91,11 +119,11 @@ impl Server {
 
     /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.origin.address
     }
 }
 
-/// An error from a plain HTTP request to a server.
+/// An error from a request outside of the Noise connection.
 #[derive(Debug, thiserror::Error)]
 enum ProbeError {
     #[error(transparent)]
@@ -115,13 +143,13 @@ enum ProbeError {
 }
 
 /// Requests the server's key with `GET /key`.
-async fn fetch_key(address: SocketAddr, authority: &str) -> Result<MachineKey, ProbeError> {
+async fn fetch_key(origin: &Origin) -> Result<MachineKey, ProbeError> {
     #[derive(serde::Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Keys {
         public_key: MachineKey,
     }
-    let (status, body) = get(address, authority, &format!("/key?v={VERSION}")).await?;
+    let (status, body) = get(origin, &format!("/key?v={VERSION}")).await?;
     if !status.is_success() {
         return Err(ProbeError::KeyStatus(status));
     }
@@ -129,12 +157,14 @@ async fn fetch_key(address: SocketAddr, authority: &str) -> Result<MachineKey, P
 }
 
 /// Sends a GET request on a new connection.
-async fn get(address: SocketAddr, authority: &str, path: &str) -> Result<(http::StatusCode, Bytes), ProbeError> {
-    let tcp = TcpStream::connect(address).await?;
+async fn get(origin: &Origin, path: &str) -> Result<(http::StatusCode, Bytes), ProbeError> {
+    let tcp = TcpStream::connect(origin.address).await?;
+    tcp.set_nodelay(true)?;
+    let tcp = origin.secure(Box::new(tcp)).await?;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(tcp)).await?;
     let mut connections = tokio::task::JoinSet::new();
     connections.spawn(connection);
-    let request = http::Request::get(path).header("Host", authority).body(Full::<Bytes>::default());
+    let request = http::Request::get(path).header("Host", &origin.authority).body(Full::<Bytes>::default());
     let response = sender.send_request(request?).await?;
     let status = response.status();
     let body = Limited::new(response.into_body(), MAX_HEAD).collect().await.map_err(ProbeError::Body)?;
@@ -176,14 +206,18 @@ impl Drop for Connection {
 }
 
 impl Connection {
-    /// Connects to a server as the node with this number.
+    /// Connects to a server as the node with this number. Adds all bytes that arrive to `received`.
     pub async fn open(
         dialer: &Dialer,
         node: usize,
         server: &Server,
         initiator: Box<Initiator>,
+        received: Arc<AtomicU64>,
     ) -> Result<Self, ConnectionError> {
-        let open = async { Self::upgrade(dialer.dial(node, server.address).await?, server, initiator).await };
+        let open = async {
+            let tcp = Metered { inner: dialer.dial(node, server.address()).await?, received };
+            Self::upgrade(server.origin.secure(Box::new(tcp)).await?, server, initiator).await
+        };
         // Box this large future so that it doesn't take up space in the node's long-lived task.
         Box::pin(tokio::time::timeout(CONNECT_TIMEOUT, open)).await.unwrap_or(Err(ConnectionError::Timeout))
     }
@@ -199,9 +233,10 @@ impl Connection {
         let request = format!(
             "POST /ts2021 HTTP/1.1\r\nHost: {}\r\nUpgrade: tailscale-control-protocol\r\nConnection: upgrade\r\n\
              X-Tailscale-Handshake: {handshake}\r\nContent-Length: 0\r\n\r\n",
-            server.authority
+            server.origin.authority
         );
         tcp.write_all(request.as_bytes()).await?;
+        tcp.flush().await?;
         expect_upgrade(&mut tcp).await?;
         let mut noise = initiator.connect(tcp).await?;
         noise.skip_early_payload().await?;

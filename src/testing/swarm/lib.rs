@@ -6,7 +6,8 @@
 //! [`run`] runs the phases in order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a
 //! `restart`. At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside, `dialer`
 //! opens its socket, `frames` and `decoder` read the messages of a map stream, `node` is a client that keeps a stream
-//! open and reconnects, and `token_watch` finds values in messages without decoding their JSON.
+//! open and reconnects, and `token_watch` finds values in messages without decoding their JSON. [`run_with`] adds
+//! the `reconnect` and `workday` phases.
 
 #![forbid(unsafe_code)]
 
@@ -17,6 +18,7 @@ mod dialer;
 mod fanout;
 pub mod fleet;
 mod frames;
+mod metered;
 mod multiplexer;
 mod node;
 mod phases;
@@ -27,7 +29,9 @@ mod read_ahead;
 mod report;
 mod signed_key;
 mod storm;
+mod tls;
 mod token_watch;
+mod workday;
 mod write_probe;
 
 pub use connection::{Server, UnfitServer};
@@ -36,7 +40,8 @@ use futures::future::LocalBoxFuture;
 pub use progress::Progress;
 pub use quantiles::Quantiles;
 pub use report::{
-    Bare, Connect, Fanout, Flap, Idle, Join, Kind, Leave, Phase, PolicyChange, Report, Restart, Storm, Usage,
+    Bare, Connect, Fanout, Flap, FullReport, Idle, Join, Kind, Leave, Operations, Phase, PolicyChange, Reconnect,
+    Report, Restart, Storm, Traffic, Usage, Workday,
 };
 
 use arc_swap::ArcSwapOption;
@@ -110,6 +115,17 @@ impl Plan {
     }
 }
 
+/// Optional phases, which need the `connect` phase. They are separate from [`Plan`] because that type is released.
+#[derive(Clone, Debug, Default)]
+pub struct ExtraPhases {
+    /// The number of connections to replace after the nodes have connected.
+    pub reconnects: usize,
+    /// The duration of the workday phase, or zero to skip it. Its CI nodes need reusable keys.
+    pub workday: Duration,
+    /// A shell command that starts together with the workday phase.
+    pub workday_command: Option<String>,
+}
+
 /// The phase after which a run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LastPhase {
@@ -152,39 +168,58 @@ impl std::fmt::Debug for AuthKeys {
 /// Runs all phases. A failure is recorded in the phase's results and the error messages, and later phases still run.
 /// `set_policy` is only used for a fleet.
 pub async fn run(plan: Plan, set_policy: impl AsyncFn(String) -> Result<(), String>, progress: &Progress) -> Report {
-    run_boxed(plan, &|text| Box::pin(set_policy(text)), progress).await
+    run_with(plan, ExtraPhases::default(), set_policy, progress).await.base
+}
+
+/// Like [`run`], but also runs the extra phases.
+pub async fn run_with(
+    plan: Plan,
+    extra: ExtraPhases,
+    set_policy: impl AsyncFn(String) -> Result<(), String>,
+    progress: &Progress,
+) -> FullReport {
+    run_boxed(plan, extra, &|text| Box::pin(set_policy(text)), progress).await
 }
 
 // Boxed, so that it is compiled here and not in the unoptimized CLI.
 fn run_boxed<'a, 'b>(
     plan: Plan,
+    extra: ExtraPhases,
     set_policy: &'a dyn Fn(String) -> LocalBoxFuture<'b, Result<(), String>>,
     progress: &'a Progress,
-) -> LocalBoxFuture<'a, Report> {
-    Box::pin(measure(plan, async |text| set_policy(text).await, progress))
+) -> LocalBoxFuture<'a, FullReport> {
+    Box::pin(measure(plan, extra, async |text| set_policy(text).await, progress))
 }
 
-async fn measure(plan: Plan, set_policy: impl AsyncFn(String) -> Result<(), String>, progress: &Progress) -> Report {
+async fn measure(
+    plan: Plan,
+    extra: ExtraPhases,
+    set_policy: impl AsyncFn(String) -> Result<(), String>,
+    progress: &Progress,
+) -> FullReport {
     let swarm = Arc::new(Swarm::new(plan));
-    let mut report = Report { nodes: swarm.plan.nodes, idle: swarm.used().usage(), ..Report::default() };
-    report.connected = Some(swarm.plan.connected).filter(|connected| *connected < report.nodes);
-    run_phases(&swarm, &mut report, set_policy, progress).await;
+    let connected = Some(swarm.plan.connected).filter(|connected| *connected < swarm.plan.nodes);
+    let base = Report { nodes: swarm.plan.nodes, connected, idle: swarm.used().usage(), ..Report::default() };
+    let mut full = FullReport { base, ..FullReport::default() };
+    run_phases(&swarm, &extra, &mut full, set_policy, progress).await;
+    let report = &mut full.base;
     if swarm.plan.leave {
         report.leave = Some(swarm.phase(phases::leave(&swarm, progress)).await);
     }
     progress.done();
     report.complaints = swarm.complaints.lock().unwrap_or_else(PoisonError::into_inner).clone();
     report.driver_cpu_s = ProcessUsage::by(&swarm.plan.dialer.pids()).usage().map(|usage| usage.cpu_s);
-    report
+    full
 }
 
 async fn run_phases(
     swarm: &Arc<Swarm>,
-    report: &mut Report,
+    extra: &ExtraPhases,
+    full: &mut FullReport,
     set_policy: impl AsyncFn(String) -> Result<(), String>,
     progress: &Progress,
 ) {
-    let until = swarm.plan.until;
+    let (until, report) = (swarm.plan.until, &mut full.base);
     report.join = Some(swarm.phase(phases::join(swarm, progress)).await);
     let (mut unconnected, mut connected) = (swarm.used().heap_mib(), None);
     if until >= LastPhase::Connect {
@@ -192,6 +227,9 @@ async fn run_phases(
         if !swarm.plan.idle.is_zero() {
             report.connected_idle = Some(swarm.phase(phases::idle(swarm, progress)).await);
             connected = swarm.used().heap_mib();
+        }
+        if extra.reconnects > 0 {
+            full.reconnect = Some(swarm.phase(phases::reconnect(swarm, extra.reconnects, progress)).await);
         }
     }
     if until >= LastPhase::Fanout {
@@ -205,6 +243,10 @@ async fn run_phases(
         if let Some(command) = &swarm.plan.storm {
             report.storm = Some(swarm.phase(storm::run(swarm, command, progress)).await);
         }
+    }
+    if until >= LastPhase::Connect && !extra.workday.is_zero() {
+        let day = workday::run(swarm, extra.workday, extra.workday_command.as_deref(), progress);
+        full.workday = Some(swarm.phase(day).await);
     }
     swarm.stop();
     if let Some(command) = &swarm.plan.restart {
@@ -230,6 +272,8 @@ struct Swarm {
     /// Whether offline peer reports are being counted, and the count so far.
     counting: AtomicBool,
     offline: AtomicU64,
+    /// The time that nodes took to replace broken streams. While this is set, a broken stream is not an error.
+    recoveries: ArcSwapOption<phases::Times>,
     stopped: AtomicBool,
     pids: Mutex<Vec<u32>>,
     complaints: Mutex<Vec<String>>,
@@ -249,6 +293,7 @@ impl Swarm {
             survivor_watch: ArcSwapOption::empty(),
             counting: AtomicBool::new(false),
             offline: AtomicU64::new(0),
+            recoveries: ArcSwapOption::empty(),
             stopped: AtomicBool::new(false),
             complaints: Mutex::default(),
         }

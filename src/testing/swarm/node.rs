@@ -15,7 +15,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
@@ -53,11 +53,18 @@ pub(super) struct Node {
     pub live: AtomicBool,
     /// The size of all received map messages on the wire.
     pub bytes: AtomicU64,
+    /// The TCP payload received on all of the node's connections.
+    pub received: Arc<AtomicU64>,
 }
 
 impl Node {
     /// Returns a node with new keys.
     pub fn new(number: usize, plan: &Plan) -> Arc<Self> {
+        Self::with_key(number, plan.keys.of(number), plan)
+    }
+
+    /// Like [`Self::new`], but uses the given auth key.
+    pub fn with_key(number: usize, auth_key: Option<&str>, plan: &Plan) -> Arc<Self> {
         // The driver never uses the private keys for these, so random bytes will do.
         let (node_key, disco_key, lock_key) = (NodeKey(rand::random()), DiscoKey(rand::random()), rand::random());
         Arc::new(Self {
@@ -67,7 +74,7 @@ impl Node {
             node_key,
             disco_key,
             lock_key,
-            credentials: plan.keys.of(number).map(|key| Credentials::new(key, &node_key)),
+            credentials: auth_key.map(|key| Credentials::new(key, &node_key)),
             server: AtomicUsize::new(number % plan.servers.len()),
             endpoint: Mutex::new(random_endpoint()),
             relay: AtomicU32::new(1),
@@ -79,6 +86,7 @@ impl Node {
             streams: AtomicU64::new(0),
             live: AtomicBool::new(false),
             bytes: AtomicU64::new(0),
+            received: Arc::default(),
         })
     }
 
@@ -131,6 +139,11 @@ impl Node {
         relay
     }
 
+    /// Picks a random server for the next connection.
+    pub fn choose_server(&self, plan: &Plan) {
+        self.server.store(rand::random_range(0..plan.servers.len()), Ordering::Relaxed);
+    }
+
     /// Reports the node's current endpoint and home relay to the server.
     pub async fn report(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
         self.report_on(self.sender(swarm).await?).await
@@ -146,7 +159,8 @@ impl Node {
 
     /// Opens a second connection for this node, always in this process rather than a worker.
     pub async fn open_another(&self, swarm: &Swarm, server: &Server) -> Result<Connection, ConnectionError> {
-        Connection::open(&swarm.plan.dialer, swarm.plan.connected, server, server.initiate(&self.machine)).await
+        let initiator = server.initiate(&self.machine);
+        Connection::open(&swarm.plan.dialer, swarm.plan.connected, server, initiator, Arc::default()).await
     }
 
     /// Like [`Self::report`], but uses the given connection.
@@ -176,12 +190,17 @@ impl Node {
         first_message
     }
 
-    /// Closes the node's stream and connection.
-    pub fn disconnect(&self) {
+    /// Closes the node's stream, but not its connection.
+    pub fn stop_stream(&self) {
         if let Some(task) = self.running().take() {
             task.abort();
         }
         self.live.store(false, Ordering::Relaxed);
+    }
+
+    /// Closes the node's stream and connection.
+    pub fn disconnect(&self) {
+        self.stop_stream();
         // If another task holds the lock, it is either about to drop the connection or opening a new one.
         if let Ok(mut connection) = self.connection.try_lock() {
             *connection = None;
@@ -194,10 +213,12 @@ impl Node {
 
     async fn run(self: Arc<Self>, swarm: Arc<Swarm>, first: oneshot::Sender<()>) {
         let mut first = Some(first);
-        let mut failures = 0;
+        let (mut failures, mut lost_at) = (0, None);
         while !swarm.stopped.load(Ordering::Relaxed) {
-            let ended = self.stream(&swarm, &mut first).await;
-            self.live.store(false, Ordering::Relaxed);
+            let ended = self.stream(&swarm, &mut first, lost_at).await;
+            if self.live.swap(false, Ordering::Relaxed) {
+                lost_at = Some(Instant::now());
+            }
             swarm.survivor_watch.load().iter().for_each(|watch| watch.exclude(self.number));
             *self.connection.lock().await = None;
             if swarm.stopped.load(Ordering::Relaxed) {
@@ -207,7 +228,7 @@ impl Node {
             let servers = swarm.plan.servers.len();
             let next = (self.server.load(Ordering::Relaxed) + rand::random_range(1..servers.max(2))) % servers;
             self.server.store(next, Ordering::Relaxed);
-            if let (Err(error), 0) = (ended, failures) {
+            if let (Err(error), 0, None) = (ended, failures, &*swarm.recoveries.load()) {
                 swarm.record_error(format!("{}: the map stream failed: {error}", self.name));
             }
             failures += 1;
@@ -215,7 +236,13 @@ impl Node {
         }
     }
 
-    async fn stream(&self, swarm: &Swarm, first: &mut Option<oneshot::Sender<()>>) -> Result<(), ConnectionError> {
+    /// Reads one map stream until it closes. `lost_at` is the time at which the previous stream broke.
+    async fn stream(
+        &self,
+        swarm: &Swarm,
+        first: &mut Option<oneshot::Sender<()>>,
+        lost_at: Option<Instant>,
+    ) -> Result<(), ConnectionError> {
         let body = post(self.sender(swarm).await?, "/machine/map", &self.map_request(true, false)).await?;
         let mut frames = Frames::new(body);
         let mut is_first = true;
@@ -227,6 +254,9 @@ impl Node {
             if std::mem::take(&mut is_first) {
                 self.live.store(true, Ordering::Relaxed);
                 self.streams.fetch_add(1, Ordering::Relaxed);
+                if let (Some(lost_at), Some(recoveries)) = (lost_at, &*swarm.recoveries.load()) {
+                    recoveries.record(lost_at.elapsed());
+                }
                 // An error means that the receiver was dropped.
                 first.take().map(|first| first.send(()));
             }
@@ -250,8 +280,9 @@ impl Node {
         let server = &swarm.plan.servers[self.server.load(Ordering::Relaxed)];
         let prepared = self.prepared.lock().unwrap_or_else(PoisonError::into_inner).take();
         let initiator = prepared.unwrap_or_else(|| server.initiate(&self.machine));
-        let opened = connection.insert(Connection::open(&swarm.plan.dialer, self.number, server, initiator).await?);
-        opened.sender().ok_or(ConnectionError::Timeout)
+        let opened =
+            Connection::open(&swarm.plan.dialer, self.number, server, initiator, self.received.clone()).await?;
+        connection.insert(opened).sender().ok_or(ConnectionError::Timeout)
     }
 
     fn hostinfo(&self) -> Value {

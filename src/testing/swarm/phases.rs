@@ -1,4 +1,4 @@
-//! The join, connect, idle, flap and leave phases.
+//! The join, connect, idle, reconnect, flap and leave phases.
 //!
 //! # Phases
 //!
@@ -7,15 +7,17 @@
 //! | join | All nodes register, `--concurrency` at a time. | Throughput and latency |
 //! | connect | All nodes open their map streams. | Time until a node receives its first map and all its peers, and the number of bytes received |
 //! | idle | With `--idle 60s`, the nodes stay connected. | CPU usage, and memory usage per node |
+//! | reconnect | With `--reconnects N`, nodes replace their connections, `--concurrency` at a time. | Server CPU time per reconnect, and time until the first map |
 //! | fanout | One node at a time changes its endpoint or relay, or comes online. | Time until the change reaches each peer, compared with sending the same data over plain TCP |
 //! | flap | One node at a time disconnects for 0.2 s. | Time until the node receives its next map |
 //! | policy | With `--policy fleet`, the tool changes the rules for one site, and then for all sites. | Time until the affected nodes have the new packet filter |
 //! | storm | `--storm CMD` runs a command while all nodes are connected. | Time until writes, streams and updates recover. With a reusable key, also the time to revoke an extra node. |
+//! | workday | With `--workday 1h`, laptops sleep and roam, and CI nodes come and go. | Latencies, and the bytes that each node receives |
 //! | restart | `--restart CMD` runs a command while no nodes are connected. | Time until all servers are healthy, and their memory usage |
 //! | leave | All nodes log out. | |
 
 use super::quantiles::Quantiles;
-use super::report::{Connect, Flap, Idle, Join, Leave};
+use super::report::{Connect, Flap, Idle, Join, Leave, Operations, Reconnect};
 use super::{Progress, Swarm, each};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -30,11 +32,17 @@ const MIB: f64 = 1024.0 * 1024.0;
 
 /// Durations collected from multiple tasks.
 #[derive(Clone, Default)]
-struct Times(Arc<Mutex<Vec<Duration>>>);
+pub(super) struct Times(Arc<Mutex<Vec<Duration>>>);
 
 impl Times {
-    fn record(&self, time: Duration) {
+    pub fn record(&self, time: Duration) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(time);
+    }
+
+    /// Summarizes the recorded durations as successful operations.
+    pub fn operations(&self, failed: usize) -> Operations {
+        let count = self.0.lock().unwrap_or_else(PoisonError::into_inner).len();
+        Operations { count, failed, latency: self.quantiles() }
     }
 
     fn quantiles(&self) -> Quantiles {
@@ -139,6 +147,31 @@ pub(super) async fn idle(swarm: &Arc<Swarm>, progress: &Progress) -> Idle {
 /// MiB with all nodes connected, and with all nodes registered but none connected.
 pub(super) fn kib_per_node(connected: Option<f64>, unconnected: Option<f64>, nodes: usize) -> Option<f64> {
     Some((connected? - unconnected?) * 1024.0 / nodes as f64)
+}
+
+/// Replaces `count` connections with new ones, cycling through the nodes.
+pub(super) async fn reconnect(swarm: &Arc<Swarm>, count: usize, progress: &Progress) -> Reconnect {
+    let (times, nodes, bar) = (Times::default(), swarm.nodes(), progress.start("reconnect", count));
+    let (before, deadline) = (swarm.used(), Instant::now() + swarm.plan.time_limit);
+    for done in (0..count).step_by(nodes.len()).take_while(|_| Instant::now() < deadline) {
+        each(nodes.iter().take(count - done).cloned().collect(), swarm.plan.concurrency, |node| {
+            let (swarm, times, bar) = (swarm.clone(), times.clone(), bar.clone());
+            async move {
+                node.disconnect();
+                let started = Instant::now();
+                if let Ok(Ok(())) = tokio::time::timeout_at(deadline.into(), node.start_stream(&swarm)).await {
+                    times.record(started.elapsed());
+                }
+                bar.advance();
+            }
+        })
+        .await;
+    }
+    let cpu_s = swarm.used().cpu_since(&before);
+    let mut operations = times.operations(0);
+    operations.failed = count - operations.count;
+    let server_cpu_ms_each = cpu_s.filter(|_| operations.failed == 0).map(|cpu_s| cpu_s * 1e3 / count as f64);
+    Reconnect { operations, server_cpu_ms_each }
 }
 
 /// Closes and reopens the nodes' streams, one node at a time.

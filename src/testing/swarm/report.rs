@@ -192,3 +192,63 @@ pub struct PolicyChange {
     pub one_site_s: Option<f64>,
     pub all_sites_s: Option<f64>,
 }
+
+/// A [`Report`] with the results of the [`ExtraPhases`](super::ExtraPhases).
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct FullReport {
+    #[serde(flatten)]
+    pub base: Report,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reconnect: Option<Phase<Reconnect>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub workday: Option<Phase<Workday>>,
+}
+
+/// Results for one kind of operation. The count and the latency exclude failed operations.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Operations {
+    pub count: usize,
+    pub failed: usize,
+    #[serde(flatten)]
+    pub latency: Quantiles,
+}
+
+/// Results of replacing the nodes' connections. Latency is the time to the first map.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Reconnect {
+    #[serde(flatten)]
+    pub operations: Operations,
+    /// The servers' CPU time per reconnect, which includes closing the old connection and sending a full map.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server_cpu_ms_each: Option<f64>,
+}
+
+/// Results of the workday phase.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Workday {
+    /// Registrations of CI nodes.
+    pub registration: Operations,
+    /// The time from waking up or changing networks until the first map.
+    pub reconnect: Operations,
+    /// The time from losing a stream until the next map. Failures are nodes that had no stream at the end.
+    pub recovery: Operations,
+    /// The time until a server accepts a new endpoint.
+    pub update: Operations,
+    /// The time until a new endpoint reaches a peer, with one sample per peer.
+    pub change: Operations,
+    pub logout: Operations,
+    pub always_connected: Traffic,
+    pub sleeping: Traffic,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub command_output: Option<String>,
+}
+
+/// The TCP payload that each node in a group received, including handshakes and keepalives.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Traffic {
+    pub nodes: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub p50_kib_per_hour: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub p99_kib_per_hour: Option<f64>,
+}

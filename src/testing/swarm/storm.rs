@@ -131,7 +131,7 @@ async fn change_reaches_all(swarm: &Arc<Swarm>, changed: &Node) {
 }
 
 /// Runs a shell command, and returns its output, with the exit status if it failed.
-async fn shell(command: &str) -> String {
+pub(super) async fn shell(command: &str) -> String {
     let command = command.to_owned();
     let run = move || std::process::Command::new("sh").arg("-c").arg(command).output();
     match tokio::task::spawn_blocking(run).await {
