@@ -1,5 +1,6 @@
 # Manages a fresh cluster of REPLICAS (default 3) replicas for benchmarks. It uses separate loopback addresses, so it
-# can run alongside `make up`. Each cluster is identified by its directory. Source this file; don't run it.
+# can run alongside `make up`. Each cluster is identified by its directory. HTTPS=1 serves clients with a generated
+# certificate. Source this file; don't run it.
 # shellcheck shell=bash disable=SC2034
 
 source "$(dirname "${BASH_SOURCE[0]}")/../../tools/lib.sh"
@@ -9,9 +10,18 @@ check_binaries "${BINARY:-}"
 binary=${BINARY:-$binary}
 healthy_within=60
 stopped_within=20
-replicas=${REPLICAS:-3}
-[[ $replicas =~ ^[3-9]$ ]] || die "REPLICAS=$replicas: must be a number from 3 to 9"
-bench_servers=$(seq -s , -f 'http://127.0.77.%g:8080' "$replicas")
+voters=${REPLICAS:-3}
+[[ $voters =~ ^[3-9]$ ]] || die "REPLICAS=$voters: must be a number from 3 to 9"
+check_variable HTTPS '[01]' '1 or 0'
+scheme=http
+[ "${HTTPS:-0}" = 0 ] || scheme=https
+
+# set_learners COUNT: sets the number of non-voting replicas in the next cluster.
+set_learners() {
+  replicas=$((voters + $1))
+  bench_servers=$(seq -s , -f "$scheme://127.0.77.%g:8080" "$replicas")
+}
+set_learners 0
 
 config() { printf '%s/node%s.yaml' "$1" "$2"; }
 server() { "$binary" -c "$(config "$1" "$2")" "${@:3}"; }
@@ -30,7 +40,9 @@ fresh_cluster() {
   check_ports_are_free
   rm -rf "$1"
   make_cluster "$1"
+  [ "$scheme" = http ] || enable_https "$1" "$1"/node*.yaml
   start "$1"
+  add_learners "$1"
   wait_until_healthy "$1"
   server "$1" 1 users create bench >/dev/null
 }
@@ -40,7 +52,7 @@ make_cluster() (
   local replica secret peers=
   umask 077
   secret=$("$binary" generate secret)
-  for replica in $(seq "$replicas"); do peers+="{ id: $replica, address: \"127.0.77.$replica:7946\" }, "; done
+  for replica in $(seq "$voters"); do peers+="{ id: $replica, address: \"127.0.77.$replica:7946\" }, "; done
   for replica in $(seq "$replicas"); do
     mkdir -p "$1/node$replica"
     sed -e '/^ *- { id:/d' -e "s/127\.0\.0\.1/127.0.77.$replica/g" -e "s|\.\./run/node1|$1/node$replica|" \
@@ -50,9 +62,29 @@ make_cluster() (
   done
 )
 
+# enable_https DIR CONFIG...: adds a certificate to the configurations, and makes child processes trust it. Like those
+# from Let's Encrypt, it has a P-256 key.
+enable_https() {
+  have openssl || apt_install openssl
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 30 -subj /CN=bench \
+    -addext basicConstraints=critical,CA:FALSE -addext "subjectAltName=$(seq -s , -f 'IP:127.0.77.%g' "$replicas")" \
+    -keyout "$1/key.pem" -out "$1/cert.pem" 2>"$1/openssl.log" || die "cannot create a certificate: $(cat "$1/openssl.log")"
+  sed -i "s|^server_url: http:|tls_cert_path: $1/cert.pem\ntls_key_path: $1/key.pem\nserver_url: https:|" "${@:2}"
+  export SSL_CERT_FILE=$1/cert.pem
+}
+
+add_learners() {
+  local replica
+  for replica in $(seq $((voters + 1)) "$replicas"); do
+    wait_until_healthy "$1" 1
+    wait_until "replica $replica to join" server "$1" 1 cluster add "$replica" "127.0.77.$replica:7946"
+  done
+}
+
+# start DIR [REPLICA]: starts one replica or all of them. The same goes for stop and wait_until_healthy.
 start() {
   local replica
-  for replica in $(seq "$replicas"); do
+  for replica in ${2:-$(seq "$replicas")}; do
     TOKIO_WORKER_THREADS=$threads_each setsid "$binary" serve -c "$(config "$1" "$replica")" >>"$1/node$replica/log" 2>&1 </dev/null &
     printf '%s\n' "$!" >"$1/node$replica/pid"
     # Otherwise, the shell reports a killed leader as if it were an error.
@@ -70,7 +102,7 @@ is_ours() {
 
 stop() {
   local file pid pids=() deadline=$((SECONDS + stopped_within))
-  for file in "$1"/node*/pid; do
+  for file in "$1"/node${2:-*}/pid; do
     pid=$(cat "$file" 2>/dev/null) || continue
     is_ours "$pid" "$1" || continue
     kill -TERM "$pid"
@@ -87,7 +119,7 @@ stop() {
 
 wait_until_healthy() {
   local replica deadline=$((SECONDS + healthy_within))
-  for replica in $(seq "$replicas"); do
+  for replica in ${2:-$(seq "$replicas")}; do
     until server "$1" "$replica" health >/dev/null 2>&1; do
       if [ "$SECONDS" -ge "$deadline" ]; then
         tail -n 15 "$1/node$replica/log" >&2

@@ -1,14 +1,30 @@
-# Turns on optional features in a benchmark cluster. Source this file after bench-cluster.sh; don't run it.
+# Turns on optional features in a benchmark cluster. Source this file after cluster.sh; don't run it.
 # shellcheck shell=bash disable=SC2154
 
-# enable_features DIR FEATURE...: also writes the auth key that nodes must use to DIR/auth-key.
+programs=${CLIENTS:-$target_dir/clients}
+# The helper processes exit after this many seconds, even if the benchmark is killed.
+helper_lifetime=3600
+
+# Builds the programs that enable_features needs, unless CLIENTS names a directory that has them.
+build_programs() {
+  [ -n "${CLIENTS:-}" ] ||
+    (cd "$root/tests/clients" && go build -trimpath -o "$programs/" ./webhooksink tailscale.com/cmd/{tailscale,tailscaled})
+  local name
+  for name in webhooksink tailscale tailscaled; do
+    [ -x "$programs/$name" ] || die "$programs/$name is missing. Unset CLIENTS to build it."
+  done
+}
+
+# enable_features DIR FEATURE...: also writes the auth key that nodes must use to DIR/auth-key. The policy is a full
+# mesh, unless DIR/policy.json exists.
 enable_features() {
   local cluster=$1 feature key
   server "$cluster" 1 preauthkeys create --user 1 --reusable --ephemeral >"$cluster/auth-key"
-  echo '{"tagOwners": {"tag:host": []}, "grants": [{"src": ["*"], "dst": ["*"], "ip": ["*"]}]}' >"$cluster/policy.json"
+  [ -e "$cluster/policy.json" ] ||
+    echo '{"tagOwners": {"tag:host": []}, "grants": [{"src": ["*"], "dst": ["*"], "ip": ["*"]}]}' >"$cluster/policy.json"
   server "$cluster" 1 policy set -f "$cluster/policy.json"
   key=$(server "$cluster" 1 preauthkeys create --tags tag:host)
-  timeout 1h "$programs/tailscaled" --tun userspace-networking --no-logs-no-support --statedir "$cluster/client" \
+  timeout "$helper_lifetime" "$programs/tailscaled" --tun userspace-networking --no-logs-no-support --statedir "$cluster/client" \
     --socket "$cluster/client.sock" >"$cluster/client.log" 2>&1 &
   client=$!
   disown
@@ -41,7 +57,7 @@ enable_services() {
 }
 
 enable_webhooks() {
-  timeout 1h "$programs/webhooksink" 127.0.77.1:8099 &
+  timeout "$helper_lifetime" "$programs/webhooksink" 127.0.77.1:8099 &
   receiver=$!
   server "$cluster" 1 settings set outbound.allowed_networks 127.0.77.1/32
   server "$cluster" 1 webhooks create --url http://127.0.77.1:8099/ --events categoryTailnetManagement
