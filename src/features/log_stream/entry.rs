@@ -2,12 +2,15 @@
 
 mod event_kind;
 mod from_text;
+mod principal;
 #[cfg(test)]
 mod tests;
 
 use crate::TAILNET_ID;
 use event_kind::EventKind;
-use quorumscale_state::{AuditChange, AuditCredential, AuditRecord, State, Time};
+use quorumscale_state::{
+    AuditChange, AuditCredential, AuditFacts, AuditRecord, AuditResource, AuditTarget, State, Time,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -133,8 +136,8 @@ impl LogEvent {
 
     fn within_size(view: &State, record: &AuditRecord) -> Self {
         const MAX_SIZE: usize = 256 << 10;
-        let credential = view.audit_credential(record.id);
-        let mut event = Self::of(&view.audit_entry(record), credential, &view.audit_changes(record.id));
+        let facts = view.audit_facts(record.id);
+        let mut event = Self::of(&view.audit_entry(record), facts.as_ref());
         event.quorumscale.changes = FieldChange::list(view, record.id);
         if serde_json::to_vec(&event).is_ok_and(|json| json.len() <= MAX_SIZE) {
             return event;
@@ -145,14 +148,22 @@ impl LogEvent {
                 text.replace_range(text.floor_char_boundary(stored.len()).., "…");
             }
         }
-        Self::of(&entry, credential, &[])
+        Self::of(&entry, facts.map(|facts| AuditFacts { changes: Vec::new(), unchanged: None, ..facts }).as_ref())
     }
 
-    fn of(record: &AuditRecord, credential: Option<&AuditCredential>, changes: &[AuditChange]) -> Self {
-        let kind = EventKind::of(record);
-        let target = from_text::target(record, kind);
-        let (old, new) = values(record, changes).unwrap_or_else(|| from_text::values(record, &target));
-        let (origin, actor_type, actor_id) = source(record, credential);
+    /// Converts an entry. Without `facts`, they are derived from its text.
+    fn of(record: &AuditRecord, facts: Option<&AuditFacts>) -> Self {
+        let resource = match facts {
+            Some(facts) => facts.resource.as_ref().and_then(|resource| id_and_name(resource, &record.subject)),
+            None => from_text::resource(&record.subject),
+        };
+        let kind = EventKind::of(record, resource.is_some());
+        let target = LogTarget::new(kind, resource, &record.subject);
+        let (old, new) = match facts {
+            Some(facts) => values(record, facts).unwrap_or_default(),
+            None => from_text::values(record, &target),
+        };
+        let (origin, actor_type, actor_id) = source(record, facts.and_then(|facts| facts.credential.as_ref()));
         Self {
             r#type: "CONFIG",
             event_group_id: record.id.to_string(),
@@ -193,6 +204,34 @@ impl LogEvent {
     }
 }
 
+impl LogTarget {
+    fn new(kind: EventKind, resource: Option<(String, &str)>, subject: &str) -> Self {
+        let (id, name) = match (kind.target, resource) {
+            ("TAILNET", _) => (TAILNET_ID.into(), subject),
+            (_, None) => (String::new(), subject),
+            // An API key, an auth key and an OAuth client have the same type, so their names must distinguish them.
+            ("API_KEY", Some((id, _))) => (id, subject),
+            (_, Some(resource)) => resource,
+        };
+        Self { id, name: name.into(), r#type: kind.target, property: kind.property }
+    }
+}
+
+/// Returns the ID and the name of a resource. The subject is the name of a resource that has none.
+fn id_and_name<'a>(resource: &'a AuditResource, subject: &'a str) -> Option<(String, &'a str)> {
+    let id = match &resource.target {
+        AuditTarget::Node(id) => id.to_string(),
+        AuditTarget::User(id) => id.to_string(),
+        AuditTarget::Client(id) | AuditTarget::Session(id) => id.clone(),
+        AuditTarget::AuthKey(id) => id.to_string(),
+        AuditTarget::ApiKey(id) => id.to_string(),
+        AuditTarget::Service(name) => name.to_string(),
+        AuditTarget::Webhook(id) => id.to_string(),
+        AuditTarget::Policy | AuditTarget::Dns | AuditTarget::Addresses | AuditTarget::Settings => return None,
+    };
+    Some((id, resource.name.as_deref().unwrap_or(subject)))
+}
+
 impl LogActor {
     fn new(id: String, r#type: &'static str, name: &str) -> Self {
         Self { id, r#type, login_name: name.into(), display_name: name.into() }
@@ -205,20 +244,23 @@ fn source(record: &AuditRecord, credential: Option<&AuditCredential>) -> (&'stat
         Some(AuditCredential::Token { client }) => return ("CONFIG_API", "OAUTH_CLIENT", client.clone()),
         Some(AuditCredential::ApiKey) => ("CONFIG_API", "USER"),
         Some(AuditCredential::Session) => ("ADMIN_CONSOLE", "USER"),
-        None => from_text::origin(record),
+        None => principal::origin(record),
     };
-    (origin, actor_type, from_text::actor_id(record, actor_type))
+    (origin, actor_type, principal::actor_id(record, actor_type))
 }
 
 /// Returns the old and the new value, for the actions that change one field.
-fn values(record: &AuditRecord, changes: &[AuditChange]) -> Option<(Option<LogValue>, Option<LogValue>)> {
+fn values(record: &AuditRecord, facts: &AuditFacts) -> Option<(Option<LogValue>, Option<LogValue>)> {
     let field = match record.action.as_str() {
         "node.rename" | "user.rename" => "name",
         "node.tags" => "tags",
         "node.routes" => "approvedRoutes",
         _ => return None,
     };
-    let change = changes.iter().find(|change| change.field == field)?;
-    let [old, new] = [&change.before, &change.after].map(|value| LogValue::deserialize(value).ok());
+    let values = match facts.changes.iter().find(|change| change.field == field) {
+        Some(change) => [&change.before, &change.after],
+        None => [facts.unchanged.as_ref()?; 2],
+    };
+    let [old, new] = values.map(|value| LogValue::deserialize(value).ok());
     Some((old, new))
 }

@@ -2,6 +2,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod audit;
 pub mod id_token;
 pub mod login;
 pub mod secret;

@@ -53,3 +53,8 @@ pub fn owner_of_login(policy: &PolicyView, view: &State, user: UserId, login: &P
     }
     if tags.is_empty() { Ok(Owner::User(user)) } else { Ok(Owner::Tags(tags)) }
 }
+
+/// Moves a pending login from the default tailnet to this one. Knowing the login's ID is the permission to do so.
+pub async fn adopt(cluster: &Cluster, id: &AuthId) -> Result<(), WriteError> {
+    cluster.adopt_login(id).await.map(drop)
+}

@@ -1,4 +1,5 @@
-//! The parts of an audit entry that don't fit its record: the fields that changed, and text that was truncated.
+//! The parts of an audit entry that don't fit its record: its resource, the fields that changed, and truncated text.
+//! Every entry of format 11 or later has them.
 
 use super::index::Indexes;
 use super::{Actor, ApiKeyId, AuditRecord, AuthKeyId, NodeId, ServiceName, State, UserId};
@@ -9,7 +10,7 @@ use serde_json::Value;
 use std::borrow::Cow;
 use std::fmt;
 
-/// The maximum size of all details. They are held in memory and in each snapshot.
+/// The maximum size of the details that have changes or text. They are held in memory and in each snapshot.
 const MAX_BYTES: usize = 16 << 20;
 
 /// The values of a field before and after a command. `null` means that the field was unset or its target didn't exist.
@@ -32,12 +33,35 @@ pub enum AuditTarget {
     ApiKey(ApiKeyId),
     Service(ServiceName),
     Webhook(u64),
+    /// A console session or sign-in link.
+    Session(String),
     Policy,
     /// The DNS records, whose names are the fields.
     Dns,
     /// The reserved addresses, whose prefixes are the fields.
     Addresses,
     Settings,
+}
+
+/// The resource that an entry is about.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AuditResource {
+    pub target: AuditTarget,
+    /// Its name when the entry was written. Keys have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+}
+
+/// The typed form of an entry, without secrets.
+#[derive(Clone, Debug, Default)]
+pub struct AuditFacts {
+    /// `None` unless the entry was written through the network API.
+    pub credential: Option<AuditCredential>,
+    /// `None` for an entry about the whole tailnet, or about several resources.
+    pub resource: Option<AuditResource>,
+    pub changes: Vec<AuditChange>,
+    /// The name, tags or routes that a command set, if the resource already had them.
+    pub unchanged: Option<Value>,
 }
 
 /// The kind of credential that authenticated a request on the network.
@@ -61,6 +85,7 @@ impl fmt::Display for AuditTarget {
             Self::ApiKey(id) => write!(f, "apikey:{id}"),
             Self::Service(name) => write!(f, "{name}"),
             Self::Webhook(id) => write!(f, "webhook:{id}"),
+            Self::Session(id) => write!(f, "session:{id}"),
             Self::Policy => f.write_str("policy"),
             Self::Dns => f.write_str("dns"),
             Self::Addresses => f.write_str("addresses"),
@@ -74,12 +99,27 @@ pub(crate) struct AuditDetail {
     pub actor: Actor,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credential: Option<AuditCredential>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resource: Option<AuditResource>,
     /// The whole subject and detail, if the record has only their beginnings.
     pub text: Option<(String, String)>,
     pub changes: Vec<AuditChange>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unchanged: Option<Value>,
 }
 
-/// Each actor's entries with details, and their size.
+impl AuditDetail {
+    /// Returns the parts that have a bounded size, which are kept for as long as the entry is.
+    pub fn shortened(&self) -> Self {
+        Self { text: None, changes: Vec::new(), unchanged: None, ..self.clone() }
+    }
+
+    fn can_be_shortened(&self) -> bool {
+        self.text.is_some() || !self.changes.is_empty() || self.unchanged.is_some()
+    }
+}
+
+/// Each actor's entries with details that can be shortened, and their size.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DetailIndex {
     by_actor: OrdMap<Actor, (usize, OrdSet<u64>)>,
@@ -96,6 +136,7 @@ impl DetailIndex {
 
 pub(crate) fn reindex(ix: &mut Indexes, id: &u64, old: Option<&AuditDetail>, new: Option<&AuditDetail>) {
     let index = &mut ix.audit_details;
+    let [old, new] = [old, new].map(|detail| detail.filter(|detail| detail.can_be_shortened()));
     let size = |detail| super::table::stored_value::<AuditDetail>(detail).len();
     if let Some(old) = old
         && let Some((bytes, ids)) = index.by_actor.remove(&old.actor)
@@ -128,9 +169,20 @@ impl State {
         }
     }
 
-    /// Returns the kind of credential behind an entry, if it was written through the network API.
-    pub fn audit_credential(&self, id: u64) -> Option<&AuditCredential> {
-        self.tables.audit_details.get(&id)?.credential.as_ref()
+    /// Returns the typed form of an entry, or `None` if it was written before all replicas supported format 11.
+    pub fn audit_facts(&self, id: u64) -> Option<AuditFacts> {
+        let detail = self.tables.audit_details.get(&id)?;
+        let mut facts = AuditFacts {
+            credential: detail.credential.clone(),
+            resource: detail.resource.clone(),
+            changes: self.audit_changes(id),
+            unchanged: detail.unchanged.clone(),
+        };
+        facts.unchanged.iter_mut().for_each(redact::json);
+        if let Some(name) = facts.resource.as_mut().and_then(|resource| resource.name.as_mut()) {
+            *name = redact::text(name).into_owned();
+        }
+        Some(facts)
     }
 
     /// Returns the changes of an entry, without secrets.

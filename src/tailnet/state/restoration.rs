@@ -104,7 +104,7 @@ impl RestorationEdit {
         match self {
             Self::Begin { replica, source } => {
                 tailnets::apply::for_each(txn, &mut |txn| {
-                    let Edited { done, audit: note } = begin(txn, *replica, "a backup")?;
+                    let Edited { done, audit: note, .. } = begin(txn, *replica, "a backup")?;
                     let origin = Origin::new("a cluster operator", "the cluster");
                     note.into_iter().for_each(|note| audit::record_note(txn, origin.clone(), note));
                     Ok(done)

@@ -12,12 +12,10 @@ pub(super) struct EventKind {
 
 impl EventKind {
     /// Returns Tailscale's event for an entry. An action without an equivalent is an update of the closest resource.
-    pub fn of(record: &AuditRecord) -> Self {
+    pub fn of(record: &AuditRecord, has_resource: bool) -> Self {
         let (resource, operation) = record.action.split_once('.').unwrap_or((&record.action, ""));
         let (target, action, property) = match (resource, operation) {
-            ("node", "register") | ("login", "approve") if record.subject.starts_with("node ") => {
-                ("NODE", "CREATE", "")
-            }
+            ("node", "register") | ("login", "approve") if has_resource => ("NODE", "CREATE", ""),
             ("node", "login") => ("NODE", "LOGIN", ""),
             ("node", "logout") => ("NODE", "LOGOUT", ""),
             ("node" | "login", "approve") => ("NODE", "APPROVE", ""),

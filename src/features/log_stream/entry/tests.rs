@@ -1,5 +1,5 @@
 use super::*;
-use quorumscale_state::{Actor, AuditTarget, NodeId, UserId};
+use quorumscale_state::{Actor, NodeId, UserId};
 use serde_json::json;
 
 fn record(action: &str, subject: &str, detail: &str) -> AuditRecord {
@@ -31,7 +31,7 @@ fn entry_has_tailscales_fields() {
         "actionDetails": "now web-2",
         "quorumscale": {"action": "node.rename", "from": "192.0.2.1"},
     });
-    assert_eq!(json!(LogEntry::new(record.time, LogEvent::of(&record, None, &[]))), expected);
+    assert_eq!(json!(LogEntry::new(record.time, LogEvent::of(&record, None))), expected);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn actions_map_to_events() {
         ("logstream.create", "s3://audit/", "", "TAILNET.CREATE.LOGSTREAM_ENDPOINT", "1"),
         ("replica.remove", "replica 3", "", "TAILNET.UPDATE", "1"),
     ] {
-        let event = LogEvent::of(&record(action, subject, detail), None, &[]);
+        let event = LogEvent::of(&record(action, subject, detail), None);
         assert_eq!((event.name().as_str(), event.target.id.as_str()), (name, id), "{action}");
     }
 }
@@ -73,14 +73,14 @@ fn origin_follows_the_credential() {
         ("autopilot", "replica 1", None, "CONTROL AUTOMATED_WORKER autopilot"),
     ] {
         let record = AuditRecord { by: by.into(), from: from.into(), actor, ..record("user.create", "user 1", "") };
-        let LogEvent { origin, actor, .. } = LogEvent::of(&record, None, &[]);
+        let LogEvent { origin, actor, .. } = LogEvent::of(&record, None);
         assert_eq!(format!("{origin} {} {}", actor.r#type, actor.id), expected);
     }
 }
 
 #[test]
 fn truncated_lists_have_no_new_value() {
-    let new = |action, detail| json!(LogEvent::of(&record(action, "node 7 (web-1)", detail), None, &[]).new);
+    let new = |action, detail| json!(LogEvent::of(&record(action, "node 7 (web-1)", detail), None).new);
     assert_eq!(new("node.tags", "tag:a, tag:b"), json!(["tag:a", "tag:b"]));
     assert_eq!(new("node.routes", "none"), json!([]));
     assert_eq!(new("node.routes", "10.0.0.0/8, 10.1…"), json!(null));
@@ -93,6 +93,20 @@ fn typed_details_take_precedence_over_the_text() {
     let record = AuditRecord { by, actor, ..record("node.tags", "node 7 (web-1)", "tag:b, tag…") };
     let (before, after) = (json!(["tag:a"]), json!(["tag:b", "tag:c"]));
     let change = AuditChange { target: AuditTarget::Node(NodeId(7)), field: "tags".into(), before, after };
-    let event = LogEvent::of(&record, Some(&AuditCredential::ApiKey), &[change]);
+    let facts = AuditFacts { credential: Some(AuditCredential::ApiKey), changes: vec![change], ..Default::default() };
+    let event = LogEvent::of(&record, Some(&facts));
     assert_eq!(json!([event.origin, event.old, event.new]), json!(["CONFIG_API", ["tag:a"], ["tag:b", "tag:c"]]));
+}
+
+#[test]
+fn text_of_a_typed_entry_is_not_parsed() {
+    let record = record("node.rename", "node 7 (web-1)", "now web-2");
+    let resource = Some(AuditResource { target: AuditTarget::Node(NodeId(8)), name: Some("db".into()) });
+    for (facts, expected) in [
+        (AuditFacts { resource, unchanged: Some("db".into()), ..Default::default() }, json!(["8", "db", "db", "db"])),
+        (AuditFacts::default(), json!(["", "node 7 (web-1)", null, null])),
+    ] {
+        let LogEvent { target, old, new, .. } = LogEvent::of(&record, Some(&facts));
+        assert_eq!(json!([target.id, target.name, old, new]), expected);
+    }
 }

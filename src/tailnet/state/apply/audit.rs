@@ -10,10 +10,13 @@ use std::collections::BTreeSet;
 /// The maximum length of each field of an entry, in characters.
 const MAX_TEXT: usize = 200;
 
-/// Records an applied command, if it has an origin and changed something.
-pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done) {
+/// Records an applied command, if it has an origin and changed something. `noted` is the resource of a
+/// [`Command::Note`], which has no field for one.
+pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done, noted: Option<AuditResource>) {
     let Some(origin) = &proposal.origin else { return };
     let Some(AuditEvent { action, subject, detail }) = describe(txn, &proposal.command, done) else { return };
+    let Subject { text: subject, resource } = subject;
+    let resource = resource.or(noted).map(|it| AuditResource { name: it.name.as_deref().map(sanitize), ..it });
     let record = AuditRecord {
         id: txn.index(),
         time: txn.now(),
@@ -26,7 +29,7 @@ pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done) {
     };
     let is_truncated = [&subject, &detail].iter().any(|text| text.chars().nth(MAX_TEXT).is_some());
     let text = is_truncated.then(|| (printable(&subject).collect(), printable(&detail).collect()));
-    super::audit_quota::append(txn, proposal, done, record, text);
+    super::audit_quota::append(txn, proposal, done, record, resource, text);
 }
 
 /// Records a change that a tick made. Ticks have no origin of their own.
@@ -46,17 +49,52 @@ pub(crate) fn record_note(txn: &mut Transaction, origin: Origin, note: AdminActi
         origin: Some(origin),
         command: Command::Note(note),
     };
-    record(txn, &proposal, &Done::Nothing);
+    record(txn, &proposal, &Done::Nothing, None);
 }
 
 /// The command-specific fields of an entry.
 pub(super) struct AuditEvent {
     action: String,
-    subject: String,
+    subject: Subject,
     detail: String,
 }
 
-pub(super) fn event(action: &str, subject: impl Into<String>, detail: impl Into<String>) -> Option<AuditEvent> {
+/// The subject of an entry, as text and as a resource.
+pub(crate) struct Subject {
+    pub text: String,
+    pub resource: Option<AuditResource>,
+}
+
+impl Subject {
+    pub fn new(text: impl Into<String>, target: AuditTarget, name: Option<&str>) -> Self {
+        Self { text: text.into(), resource: Some(AuditResource { target, name: name.map(Into::into) }) }
+    }
+
+    pub fn node(state: &State, id: NodeId) -> Self {
+        Self::new(node_name(state, id), AuditTarget::Node(id), state.node(id).map(|node| node.given_name.as_str()))
+    }
+
+    fn user(state: &State, id: UserId) -> Self {
+        Self::new(user_name(state, id), AuditTarget::User(id), state.user(id).map(|user| user.name.as_str()))
+    }
+
+    /// Returns the subject for an OAuth client or a federated identity.
+    pub fn client(id: &str, label: &impl ToString) -> Self {
+        Self::new(label.to_string(), AuditTarget::Client(id.into()), None)
+    }
+
+    fn session(id: &str, holder: &str) -> Self {
+        Self::new(format!("session {id} ({holder})"), AuditTarget::Session(id.into()), Some(holder))
+    }
+}
+
+impl<T: Into<String>> From<T> for Subject {
+    fn from(text: T) -> Self {
+        Self { text: text.into(), resource: None }
+    }
+}
+
+pub(super) fn event(action: &str, subject: impl Into<Subject>, detail: impl Into<String>) -> Option<AuditEvent> {
     Some(AuditEvent { action: action.into(), subject: subject.into(), detail: detail.into() })
 }
 
@@ -66,31 +104,35 @@ pub(super) fn event(action: &str, subject: impl Into<String>, detail: impl Into<
 fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
     match command {
         Command::CreateUser { .. } => match done {
-            Done::User(user) => event("user.create", user_name(txn, user.id), ""),
+            Done::User(user) => event("user.create", Subject::user(txn, user.id), ""),
             _ => None,
         },
-        Command::RenameUser { id, name } => event("user.rename", user_name(txn.before(), *id), format!("now {name}")),
-        Command::DeleteUser { id } => event("user.delete", user_name(txn.before(), *id), ""),
+        Command::RenameUser { id, name } => {
+            event("user.rename", Subject::user(txn.before(), *id), format!("now {name}"))
+        }
+        Command::DeleteUser { id } => event("user.delete", Subject::user(txn.before(), *id), ""),
         Command::DeleteUserWithNodes { id } => {
             let nodes = joined(&txn.before().nodes_of_user(*id).map(|node| &node.given_name).collect());
             let detail = if nodes.is_empty() { nodes } else { format!("with the nodes {nodes}") };
-            event("user.delete", user_name(txn.before(), *id), detail)
+            event("user.delete", Subject::user(txn.before(), *id), detail)
         }
         Command::SetUserAccess { user, .. } => {
             let access = &txn.user(*user)?.access;
             txn.before().user(*user).filter(|existing| existing.access != *access)?;
             match access.disabled {
-                true => event("user.disable", user_name(txn, *user), "the identity provider no longer confirms them"),
+                true => {
+                    event("user.disable", Subject::user(txn, *user), "the identity provider no longer confirms them")
+                }
                 false => event(
                     "user.access",
-                    user_name(txn, *user),
+                    Subject::user(txn, *user),
                     format!("role {} {}", access.role.name(), joined(&access.groups)).trim_end(),
                 ),
             }
         }
         Command::SetUserDisabled { user, disabled } => {
             txn.before().user(*user).filter(|before| txn.user(*user) != Some(before))?;
-            event(if *disabled { "user.disable" } else { "user.enable" }, user_name(txn, *user), "")
+            event(if *disabled { "user.disable" } else { "user.enable" }, Subject::user(txn, *user), "")
         }
 
         Command::EditFunnel { edit } => super::funnel::describe(txn, edit),
@@ -118,7 +160,7 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         Command::CreateOauthClient { .. } => match done {
             Done::OauthClient(client) => {
                 let detail = super::oauth::describe_access(&client.scopes, &client.tags);
-                event("oauthclient.create", client.to_string(), detail)
+                event("oauthclient.create", Subject::client(&client.id, client), detail)
             }
             _ => None,
         },
@@ -127,23 +169,25 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         Command::AssignReplicaId(replica) => super::stateful_set::describe(txn, *replica),
         Command::PutIdTokenKey { .. } => super::id_token::describe(txn),
         Command::DeleteOauthClient { id } => {
-            event("oauthclient.delete", txn.before().oauth_client(id)?.to_string(), "")
+            event("oauthclient.delete", Subject::client(id, txn.before().oauth_client(id)?), "")
         }
 
         Command::StartConsoleSession { session, .. } => {
             let session = txn.console_session(&session.id)?;
             let holder = if session.owner.is_empty() { "somebody" } else { &session.owner };
             let action = if session.is_link() { "console.link" } else { "console.signin" };
-            event(action, format!("session {} ({holder})", session.id), describe_role(txn, session.nominal_role(txn)))
+            event(action, Subject::session(&session.id, holder), describe_role(txn, session.nominal_role(txn)))
         }
         Command::EndConsoleSession { id } => {
             let session = txn.before().console_session(id)?;
-            event("console.signout", format!("session {id} ({})", session.owner), "")
+            event("console.signout", Subject::session(id, &session.owner), "")
         }
 
         Command::RegisterWithKey { .. } => registration(txn, done),
         Command::ApproveLogin { .. } => match done {
-            Done::Node(id) => event("login.approve", node_name(txn, *id), describe_owner(txn, &txn.node(*id)?.owner)),
+            Done::Node(id) => {
+                event("login.approve", Subject::node(txn, *id), describe_owner(txn, &txn.node(*id)?.owner))
+            }
             _ => None,
         },
         Command::DecideLogin { auth_id, approve } => {
@@ -152,7 +196,7 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
             event(action, format!("machine {:?}", login.hostinfo.hostname), format!("asked from {}", login.source))
         }
         Command::Logout { node_key, .. } => {
-            event("node.logout", node_name(txn.before(), txn.before().node_by_key(node_key)?.id), "")
+            event("node.logout", Subject::node(txn.before(), txn.before().node_by_key(node_key)?.id), "")
         }
 
         Command::SetNodeExpiry { id, expiry } => {
@@ -161,54 +205,54 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
                 Expiry::Now => "now".into(),
                 Expiry::At(time) => format!("at {time}"),
             };
-            event("node.expire", node_name(txn.before(), *id), detail)
+            event("node.expire", Subject::node(txn.before(), *id), detail)
         }
         Command::EnableNodeExpiry { id } => {
             let node = txn.node(*id).filter(|node| txn.before().node(*id) != Some(node))?;
             let detail = node.expiry.map_or("enabled, but node.expiry is 0".into(), |time| format!("at {time}"));
-            event("node.expire", node_name(txn, *id), detail)
+            event("node.expire", Subject::node(txn, *id), detail)
         }
         Command::ResetNodeName { id } => {
             txn.before().node(*id).filter(|node| node.renamed)?;
-            event("node.rename", node_name(txn.before(), *id), format!("now {}", txn.node(*id)?.given_name))
+            event("node.rename", Subject::node(txn.before(), *id), format!("now {}", txn.node(*id)?.given_name))
         }
         Command::ShortenExpiry { node_key, expiry, .. } => {
             let node = txn.node_by_key(node_key).filter(|_| txn.has_strict_access())?;
             let detail = if node.expired { "now".into() } else { format!("at {expiry}") };
-            event("node.expire", node_name(txn, node.id), detail)
+            event("node.expire", Subject::node(txn, node.id), detail)
         }
         Command::SetNodeApproval { id, approved } => {
-            event(if *approved { "node.approve" } else { "node.unapprove" }, node_name(txn.before(), *id), "")
+            event(if *approved { "node.approve" } else { "node.unapprove" }, Subject::node(txn.before(), *id), "")
         }
         Command::RejectNode { id } => {
             txn.before().node(*id).filter(|node| !node.rejected)?;
-            event("node.reject", node_name(txn, *id), "")
+            event("node.reject", Subject::node(txn, *id), "")
         }
         Command::SetNodeOwner { id, user } => {
             let old = txn.before().node(*id).filter(|node| node.owner != Owner::User(*user))?;
             let detail = format!("now of {}; before {}", user_name(txn, *user), describe_owner(txn, &old.owner));
-            event("node.owner", node_name(txn, *id), detail)
+            event("node.owner", Subject::node(txn, *id), detail)
         }
         Command::DecideRoutes { id, routes, approve } => {
             txn.node(*id).filter(|node| txn.before().node(*id) != Some(node))?;
             let action = if *approve { "node.routes.approve" } else { "node.routes.reject" };
-            event(action, node_name(txn, *id), joined(routes))
+            event(action, Subject::node(txn, *id), joined(routes))
         }
         Command::RenameNode { id, given_name } => {
-            event("node.rename", node_name(txn.before(), *id), format!("now {given_name}"))
+            event("node.rename", Subject::node(txn.before(), *id), format!("now {given_name}"))
         }
-        Command::SetTags { id, tags, .. } => event("node.tags", node_name(txn.before(), *id), joined(tags)),
+        Command::SetTags { id, tags, .. } => event("node.tags", Subject::node(txn.before(), *id), joined(tags)),
         Command::EditPostureAttributes { edit } => super::posture::describe(txn, edit),
         // The request is audited before it is sent to the node.
         Command::RecordClientUpdate { .. } => None,
         Command::SetApprovedRoutes { id, routes } => {
             let detail = if routes.is_empty() { "none".into() } else { joined(routes) };
-            event("node.routes", node_name(txn.before(), *id), detail)
+            event("node.routes", Subject::node(txn.before(), *id), detail)
         }
         Command::PutWireguardPeers { peers, .. } => match &peers[..] {
             [peer] => event(
                 "node.wireguard",
-                node_name(txn, txn.node_by_name(&peer.name)?.id),
+                Subject::node(txn, txn.node_by_name(&peer.name)?.id),
                 describe_owner(txn, &peer.owner),
             ),
             _ => event(
@@ -217,11 +261,11 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
                 joined(&peers.iter().map(|peer| &peer.name).collect()),
             ),
         },
-        Command::DeleteNode { id } => event("node.delete", node_name(txn.before(), *id), ""),
+        Command::DeleteNode { id } => event("node.delete", Subject::node(txn.before(), *id), ""),
         Command::SetNodeAddresses { id, .. } => {
             let (old, new) =
                 (joined(&txn.before().node(*id)?.addresses().collect()), joined(&txn.node(*id)?.addresses().collect()));
-            event("node.addresses", node_name(txn.before(), *id), format!("now {new}; before {old}"))
+            event("node.addresses", Subject::node(txn.before(), *id), format!("now {new}; before {old}"))
         }
         Command::ReserveAddresses { prefix, comment } => event("addresses.reserve", prefix.to_string(), comment),
         Command::ReleaseAddresses { prefix } => event("addresses.release", prefix.to_string(), ""),
@@ -308,7 +352,7 @@ fn registration(txn: &Transaction, done: &Done) -> Option<AuditEvent> {
         Some(old) if old.node_key != node.node_key || old.owner != node.owner || old.expired => "node.login",
         Some(_) => return None,
     };
-    event(action, node_name(txn, *id), describe_owner(txn, &node.owner))
+    event(action, Subject::node(txn, *id), describe_owner(txn, &node.owner))
 }
 
 /// Describes a login through the identity provider, unless the user is unchanged.
@@ -318,7 +362,7 @@ fn provider_user(txn: &Transaction, user: &User) -> Option<AuditEvent> {
         Some(before) if **before != *user => "user.update",
         Some(_) => return None,
     };
-    event(action, user_name(txn, user.id), format!("as {} says", user.provider_id))
+    event(action, Subject::user(txn, user.id), format!("as {} says", user.provider_id))
 }
 
 /// Describes a policy update, unless the text is unchanged.
@@ -349,8 +393,8 @@ fn describe_owner(state: &State, owner: &Owner) -> String {
     }
 }
 
-fn auth_key(key: &PreAuthKey) -> String {
-    format!("pre-auth key {} ({})", key.id, key.prefix)
+fn auth_key(key: &PreAuthKey) -> Subject {
+    Subject::new(format!("pre-auth key {} ({})", key.id, key.prefix), AuditTarget::AuthKey(key.id), None)
 }
 
 fn auth_key_details(state: &State, key: &PreAuthKey) -> String {
@@ -362,8 +406,8 @@ fn auth_key_details(state: &State, key: &PreAuthKey) -> String {
     parts.join(", ")
 }
 
-fn api_key(key: &ApiKey) -> String {
-    format!("API key {} ({})", key.id, key.prefix)
+fn api_key(key: &ApiKey) -> Subject {
+    Subject::new(format!("API key {} ({})", key.id, key.prefix), AuditTarget::ApiKey(key.id), None)
 }
 
 fn describe_role(state: &State, role: Role) -> String {

@@ -16,15 +16,33 @@ use super::transaction::Transaction;
 use serde_json::{Value, json};
 
 /// Stores the details of this command's entry.
-pub(super) fn store(txn: &mut Transaction, command: &Command, actor: Actor, text: Option<(String, String)>) {
+pub(super) fn store(
+    txn: &mut Transaction,
+    command: &Command,
+    actor: Actor,
+    resource: Option<AuditResource>,
+    text: Option<(String, String)>,
+) {
     let credential = txn.credential.as_ref().map(Credential::audited);
-    let detail = AuditDetail { actor, credential, text, changes: changes(txn, command) };
-    if detail.credential.is_some() || detail.text.is_some() || !detail.changes.is_empty() {
-        txn.put::<AuditDetails>(txn.index(), detail);
+    let (changes, unchanged) = (changes(txn, command), unchanged(txn, command));
+    txn.put::<AuditDetails>(txn.index(), AuditDetail { actor, credential, resource, text, changes, unchanged });
+    while let Some(oldest) = txn.indexes.audit_details.excess()
+        && let Some(shortened) = txn.tables.audit_details.get(&oldest).map(|detail| detail.shortened())
+    {
+        txn.put::<AuditDetails>(oldest, shortened);
     }
-    while let Some(oldest) = txn.indexes.audit_details.excess() {
-        txn.delete::<AuditDetails>(&oldest);
-    }
+}
+
+/// Returns the value that a command set, if it is the same as before. Log streams report that value too.
+fn unchanged(txn: &Transaction, command: &Command) -> Option<Value> {
+    let value = |state: &State| match command {
+        Command::RenameUser { id, .. } => Some(json!(state.user(*id)?.name)),
+        Command::RenameNode { id, .. } | Command::ResetNodeName { id } => Some(json!(state.node(*id)?.given_name)),
+        Command::SetTags { id, .. } => Some(json!(user_and_tags(&state.node(*id)?.owner).1)),
+        Command::SetApprovedRoutes { id, .. } => Some(json!(state.node(*id)?.approved_routes)),
+        _ => None,
+    };
+    value(txn).filter(|after| value(txn.before()).as_ref() == Some(after))
 }
 
 /// Returns the changes to all audited records, whichever command wrote them.

@@ -2,7 +2,7 @@
 
 use super::super::table::FederatedIdentities;
 use super::super::*;
-use super::audit::{AuditEvent, event};
+use super::audit::{AuditEvent, Subject, event};
 use super::oauth::describe_access;
 use super::transaction::Transaction;
 
@@ -43,12 +43,14 @@ fn check_room(txn: &Transaction) -> Result<(), Refused> {
 /// Describes a change for the audit log, unless it changed nothing.
 pub(super) fn describe(txn: &Transaction, id: &str) -> Option<AuditEvent> {
     let (old, new) = (txn.before().federated_identity(id), txn.federated_identity(id));
-    let Some(new) = new else { return event("federatedidentity.delete", old?.to_string(), "") };
-    let Some(old) = old else { return event("federatedidentity.create", new.to_string(), fields(new).join("; ")) };
+    let Some(new) = new else { return event("federatedidentity.delete", Subject::client(id, old?), "") };
+    let Some(old) = old else {
+        return event("federatedidentity.create", Subject::client(id, new), fields(new).join("; "));
+    };
     // Entries are short, so list only the changed fields.
     let changed = fields(new).into_iter().zip(fields(old)).filter(|(new, old)| new != old);
     let detail = changed.map(|(new, _)| new).collect::<Vec<_>>().join("; ");
-    event("federatedidentity.update", new.to_string(), detail).filter(|_| old != new)
+    event("federatedidentity.update", Subject::client(id, new), detail).filter(|_| old != new)
 }
 
 /// Formats the fields that affect access, starting with the most important ones because entries are truncated.

@@ -1,7 +1,7 @@
 //! Describes changes to tailnet lock for the audit log.
 
 use super::super::*;
-use super::audit::{AuditEvent, event, node_name};
+use super::audit::{AuditEvent, Subject, event, node_name};
 use super::lock_nodes::has_new_signature;
 use super::transaction::Transaction;
 use quorumscale_tka::Log;
@@ -29,7 +29,7 @@ pub(super) fn describe(txn: &Transaction, edit: &LockEdit) -> Option<AuditEvent>
         }
         LockEdit::Sign { signature, .. } => {
             let node = txn.node_by_key(&signature.node_key()).filter(|node| has_new_signature(txn, node.id))?;
-            event("node.sign", node_name(txn, node.id), format!("with {}", signature.signer()))
+            event("node.sign", Subject::node(txn, node.id), format!("with {}", signature.signer()))
         }
         LockEdit::Disable { .. } => event("lock.disable", SUBJECT, ""),
         LockEdit::Append { .. }

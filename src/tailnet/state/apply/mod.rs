@@ -80,16 +80,15 @@ pub(crate) struct Edited {
     pub done: Done,
     /// `None` for internal commands.
     pub audit: Option<AdminAction>,
+    pub resource: Option<AuditResource>,
 }
 
 impl Edited {
-    pub const UNAUDITED: Self = Self { done: Done::Nothing, audit: None };
+    pub const UNAUDITED: Self = Self { done: Done::Nothing, audit: None, resource: None };
 
-    pub fn audited(done: Done, action: &str, subject: impl Into<String>, detail: impl Into<String>) -> Self {
-        Self {
-            done,
-            audit: Some(AdminAction { action: action.into(), subject: subject.into(), detail: detail.into() }),
-        }
+    pub fn audited(done: Done, action: &str, subject: impl Into<audit::Subject>, detail: impl Into<String>) -> Self {
+        let audit::Subject { text: subject, resource } = subject.into();
+        Self { done, audit: Some(AdminAction { action: action.into(), subject, detail: detail.into() }), resource }
     }
 }
 
@@ -123,10 +122,10 @@ fn run_request<C>(
 }
 
 fn run_edit(txn: &mut Transaction, header: &Proposal<()>, edit: &FeatureEdit) -> Outcome {
-    let Edited { done, audit } = edit.apply(txn)?;
+    let Edited { done, audit, resource } = edit.apply(txn)?;
     let origin = header.origin.clone().filter(|_| audit.is_some());
     let note = audit.unwrap_or(AdminAction { action: String::new(), subject: String::new(), detail: String::new() });
-    add_effects(txn, &Proposal { origin, ..header.clone().with_command(Command::Note(note)).0 }, done)
+    add_effects(txn, &Proposal { origin, ..header.clone().with_command(Command::Note(note)).0 }, done, resource)
 }
 
 /// See [`State::apply_any`].
@@ -198,10 +197,10 @@ pub(crate) fn run_with_effects(txn: &mut Transaction, proposal: &Proposal) -> Ou
     if txn.has_hosted() {
         tailnets::apply::follow(txn, proposal);
     }
-    add_effects(txn, proposal, done)
+    add_effects(txn, proposal, done, None)
 }
 
-fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done) -> Outcome {
+fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done, noted: Option<AuditResource>) -> Outcome {
     funnel::protect_ingresses(txn)?;
     // These rules follow the records that were written, so they cover every command.
     if txn.has_feature_format() {
@@ -228,7 +227,7 @@ fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done) -> Outcom
         console::end_revoked(txn, &proposal.command);
     }
     lock_nodes::reconcile(txn, &proposal.command, &done);
-    audit::record(txn, proposal, &done);
+    audit::record(txn, proposal, &done, noted);
     webhook_events::capture(txn, proposal);
     disposable_keys::delete_released(txn);
     Ok(done)

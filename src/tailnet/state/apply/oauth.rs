@@ -2,7 +2,7 @@
 
 use super::super::table::{OauthClientUpdates, OauthClients};
 use super::super::*;
-use super::audit::{AuditEvent, event};
+use super::audit::{AuditEvent, Subject, event};
 use super::transaction::Transaction;
 use std::collections::BTreeSet;
 
@@ -38,7 +38,7 @@ pub(super) fn describe_update(txn: &Transaction, id: &str) -> Option<AuditEvent>
     let (old, new) = (txn.before().oauth_client(id)?, txn.oauth_client(id)?);
     let (before, now) = (describe_access(&old.scopes, &old.tags), describe_access(&new.scopes, &new.tags));
     let detail = if before == now { now } else { format!("now {now}; before {before}") };
-    event("oauthclient.update", new.to_string(), detail).filter(|_| old != new)
+    event("oauthclient.update", Subject::client(id, new), detail).filter(|_| old != new)
 }
 
 /// Formats scopes and tags for the audit log.

@@ -3,7 +3,7 @@
 use super::super::posture::PostureAttributes;
 use super::super::table::PostureAttributeTable;
 use super::super::*;
-use super::audit::{AuditEvent, event};
+use super::audit::{AuditEvent, Subject, event};
 use super::transaction::Transaction;
 use std::collections::BTreeSet;
 
@@ -116,8 +116,10 @@ pub(super) fn describe(txn: &Transaction, edit: &PostureEdit) -> Option<AuditEve
     }
     let subject = match Vec::from_iter(nodes).as_slice() {
         [] => return None,
-        [node] => format!("node {node} ({})", txn.node(*node)?.given_name),
-        all => format!("{} nodes: {}", all.len(), all.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")),
+        [node] => Subject::node(txn, txn.node(*node)?.id),
+        all => {
+            format!("{} nodes: {}", all.len(), all.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")).into()
+        }
     };
     let comment = if edit.comment.is_empty() { String::new() } else { format!("; comment: {}", edit.comment) };
     event("node.attributes", subject, Vec::from_iter(changes).join(", ") + &comment)

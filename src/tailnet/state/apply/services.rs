@@ -2,7 +2,7 @@
 
 use super::super::table::{ServiceApprovals, ServiceRoutings, Services};
 use super::super::*;
-use super::audit::{AuditEvent, event};
+use super::audit::{AuditEvent, Subject, event};
 use super::transaction::Transaction;
 use super::{acme_challenge, dns, fixed_addresses, nodes, service_hosts};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -173,7 +173,8 @@ pub(super) fn describe(txn: &Transaction, edit: &ServiceEdit) -> Option<AuditEve
             return None;
         }
     };
-    event(action, format!("service {name}"), detail)
+    let label = name.to_string();
+    event(action, Subject::new(format!("service {name}"), AuditTarget::Service(name.clone()), Some(&label)), detail)
 }
 
 /// Lists the fields that differ from `old`, with the new values of those that affect access.

@@ -5,7 +5,7 @@ use super::super::table::{
     Webhooks,
 };
 use super::super::*;
-use super::audit::{AuditEvent, event};
+use super::audit::{AuditEvent, Subject, event};
 use super::transaction::{Caller, Transaction};
 use super::webhook_events;
 use std::time::Duration;
@@ -246,5 +246,10 @@ pub(super) fn describe(txn: &Transaction, edit: &WebhookEdit, done: &Done) -> Op
         }
         _ => Vec::new(),
     };
-    event(action, format!("webhook {id} ({})", txn.tables.webhooks.get(&id)?.url.origin), subscriptions.join(", "))
+    let origin = &txn.tables.webhooks.get(&id)?.url.origin;
+    event(
+        action,
+        Subject::new(format!("webhook {id} ({origin})"), AuditTarget::Webhook(id), Some(origin)),
+        subscriptions.join(", "),
+    )
 }

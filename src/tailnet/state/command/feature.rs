@@ -52,6 +52,11 @@ pub enum FeatureEdit {
         id: u64,
         seconds: u32,
     },
+    /// Adds an audit entry like [`Command::Note`], with a node as its resource.
+    NodeNote {
+        node: NodeId,
+        note: AdminAction,
+    },
     /// An edit that contains secrets, which differ each time it is built. A retry is recognized by `request`, and
     /// returns the first `salt`, from which the caller derives the same secrets.
     Salted {
@@ -70,6 +75,10 @@ impl FeatureEdit {
             Self::Tailnet(edit) => edit.apply(txn),
             Self::Share(edit) => edit.apply(txn),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
+            Self::NodeNote { node, note } => {
+                let resource = apply::audit::Subject::node(txn, *node).resource;
+                Ok(apply::Edited { done: Done::Nothing, audit: Some(note.clone()), resource })
+            }
             Self::Salted { salt, edit, .. } => {
                 Ok(apply::Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? })
             }

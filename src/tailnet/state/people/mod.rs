@@ -91,7 +91,11 @@ fn find(state: &State, user: UserId) -> Result<User, Refused> {
 }
 
 fn audited(action: &str, user: &User, detail: impl Into<String>) -> Result<Edited, Refused> {
-    Ok(Edited::audited(Done::Nothing, action, &user.name, detail))
+    Ok(Edited::audited(Done::Nothing, action, subject(user), detail))
+}
+
+fn subject(user: &User) -> audit::Subject {
+    audit::Subject::new(&user.name, AuditTarget::User(user.id), Some(&user.name))
 }
 
 fn conflict<T>(text: impl Into<String>) -> Result<T, Refused> {

@@ -207,7 +207,7 @@ impl Offboarding {
         accounts::delete(txn, user.id);
         directory::keep_disabled(txn, user.id);
         edit_person(txn, user.id, |person| *person = Person { keeps_name: person.keeps_name, ..Person::default() });
-        Ok(Edited::audited(Done::Changes(results.clone()), "user.offboard", user.name, results.join("; ")))
+        Ok(Edited::audited(Done::Changes(results.clone()), "user.offboard", super::subject(&user), results.join("; ")))
     }
 
     /// Transfers the selected assets, removes them from the list, and describes the results.

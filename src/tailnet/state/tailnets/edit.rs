@@ -62,7 +62,7 @@ impl TailnetEdit {
                     ..before.clone()
                 };
                 let Some((action, detail)) = describe(&before, &after) else {
-                    return Ok(Edited { done: Done::Changes(vec![id.to_string()]), audit: None });
+                    return Ok(Edited { done: Done::Changes(vec![id.to_string()]), ..Edited::UNAUDITED });
                 };
                 store(root, &after, action, &detail)?;
                 (*id, action, detail)

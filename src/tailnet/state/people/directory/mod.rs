@@ -220,6 +220,6 @@ fn stored(id: u64, subject: &str, change: Option<String>) -> Result<Edited, Refu
     let done = Done::Changes(vec![id.to_string()]);
     Ok(match change {
         Some(change) => Edited::audited(done, "scim.update", subject, change),
-        None => Edited { done, audit: None },
+        None => Edited { done, ..Edited::UNAUDITED },
     })
 }

@@ -1,0 +1,42 @@
+//! Declares the audit entries of a route, and writes the entries that have no command of their own.
+
+use quorumscale_cluster::{Cluster, RequestContext, WriteError};
+use quorumscale_state::{AdminAction, Command, FEATURE_FORMAT, FeatureCommand, FeatureEdit, NodeId};
+
+/// What a route adds to the audit log. Every edge declares this for each of its routes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audit {
+    /// The route's entries have these actions. A request that changes nothing may have no entry.
+    Records(&'static [&'static str]),
+    ChangesNothing,
+    /// The route's changes are not audited, for this reason.
+    Exempt(&'static str),
+}
+
+impl Audit {
+    /// Returns the actions that the route may record.
+    pub fn actions(self) -> &'static [&'static str] {
+        match self {
+            Self::Records(actions) => actions,
+            Self::ChangesNothing | Self::Exempt(_) => &[],
+        }
+    }
+}
+
+/// Writes an entry, with `node` as its resource. The caller's credential is not checked again, because an entry can
+/// record something that has already happened.
+pub async fn note(
+    cluster: &Cluster,
+    ctx: RequestContext,
+    node: Option<NodeId>,
+    note: AdminAction,
+) -> Result<(), WriteError> {
+    let written = match node.filter(|_| cluster.supports(FEATURE_FORMAT)) {
+        Some(node) => {
+            let edit = FeatureEdit::NodeNote { node, note };
+            cluster.write_audited(ctx, FeatureCommand::Edit { credential: None, edit })
+        }
+        None => cluster.write_once(ctx, Command::Note(note)),
+    };
+    written.await.map(drop)
+}
