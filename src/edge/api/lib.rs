@@ -8,8 +8,9 @@
 //! |---|---|
 //! | `auth` | authentication, the permission table, and rate limits for invalid credentials |
 //! | [`gateway`] | the choice of a request's tailnet |
+//! | `operations` | every change: its rules and its write, for both API versions |
 //! | `routing` | the routers, which serve only declared routes |
-//! | `rest` | operation declarations, request extractors and validation, and error responses |
+//! | `rest` | route declarations, request extractors and validation, and error responses |
 //! | `openapi` | the OpenAPI document, generated from the operations |
 //! | [`types`] | the JSON objects that the server and the CLI share |
 //! | `users` | users and their roles |
@@ -61,6 +62,7 @@ mod keys;
 mod lock;
 mod nodes;
 mod openapi;
+mod operations;
 pub mod people;
 mod policy;
 mod relays;

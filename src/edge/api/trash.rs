@@ -2,14 +2,14 @@
 
 use crate::Options;
 use crate::nodes::listing::scan;
+use crate::operations::trash::edit;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use axum::Json;
 use axum::extract::State;
 use quorumscale_state::trash::{self, TrashEdit, TrashItem};
-use quorumscale_state::{Done, FeatureEdit};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -123,7 +123,7 @@ async fn restore(
     ctx: WriteContext,
     Body(body): Body<TrashTargets>,
 ) -> Result<Json<TrashResult>, ApiError> {
-    write(&options, ctx, "restoring", TrashEdit::Restore(body.checked()?)).await
+    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Restore(body.checked()?)).await? }))
 }
 
 async fn purge(
@@ -131,21 +131,9 @@ async fn purge(
     ctx: WriteContext,
     Body(body): Body<TrashTargets>,
 ) -> Result<Json<TrashResult>, ApiError> {
-    write(&options, ctx, "purging", TrashEdit::Purge(body.checked()?)).await
+    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Purge(body.checked()?)).await? }))
 }
 
 async fn empty(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<TrashResult>, ApiError> {
-    write(&options, ctx, "purging", TrashEdit::Empty).await
-}
-
-async fn write(
-    options: &Options,
-    ctx: WriteContext,
-    action: &str,
-    edit: TrashEdit,
-) -> Result<Json<TrashResult>, ApiError> {
-    match options.cluster.edit(ctx.0, FeatureEdit::Trash(edit)).await.map_err(|error| ApiError::write(action, error))? {
-        Done::Changes(items) => Ok(Json(TrashResult { items })),
-        other => Err(unexpected(action, &other)),
-    }
+    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Empty).await? }))
 }

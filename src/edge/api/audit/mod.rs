@@ -1,6 +1,5 @@
 //! The audit log.
 
-pub mod admin_actions;
 mod resource;
 
 use crate::rest::formats;
@@ -11,7 +10,8 @@ use crate::rest::request::{RFC_3339, ReadState, id, invalid_param, parse_timesta
 use crate::types;
 use axum::Json;
 use quorumscale_log_stream::entry::FieldChange;
-use quorumscale_state::{AdminAction, AuditRecord, State, Time, shown_part};
+use quorumscale_state::shown_part;
+use quorumscale_state::{AuditRecord, State, Time};
 use resource::Resource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -166,9 +166,4 @@ pub fn render_record(record: &AuditRecord) -> types::AuditRecord {
         subject: subject.clone(),
         time: time.to_string(),
     }
-}
-
-/// Builds the audit entry for an operation on the cluster itself.
-pub fn admin_action(action: &str, subject: impl Into<String>, detail: impl Into<String>) -> AdminAction {
-    AdminAction { action: action.into(), subject: subject.into(), detail: detail.into() }
 }

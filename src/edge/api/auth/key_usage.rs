@@ -1,8 +1,9 @@
 //! Tracks when each API key was last used, with one-minute precision to avoid a write per request.
 
+use crate::operations::api_keys;
 use crate::rest::task;
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{ApiKey, ApiKeyId, Command, Time};
+use quorumscale_state::{ApiKey, ApiKeyId, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -57,7 +58,7 @@ impl KeyUsage {
             record.last_minute.retain(|id, _| view.api_key(*id).is_some());
             std::mem::take(&mut record.pending)
         };
-        if let Err(error) = self.cluster.write(Command::UseApiKeys(used)).await {
+        if let Err(error) = api_keys::record_use(&self.cluster, used).await {
             tracing::debug!(%error, "could not record the last use of API keys");
         }
     }

@@ -10,18 +10,11 @@ use axum::extract::{FromRequestParts, RawPathParams};
 use axum::http::request::Parts;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::FailureLimiter;
-use quorumscale_state::{Command, Expiry, Node, NodeId, Owner, State, Time, User, UserId};
+use quorumscale_state::{NodeId, Owner, State, User, UserId};
 use std::sync::Arc;
-use std::time::Duration;
 
 /// The write rate limit for each member on one replica. This is also the burst size.
 const WRITES_PER_MINUTE: u32 = 60;
-
-/// The maximum lifetime of a member's auth key, which matches Tailscale's limit.
-const MAX_KEY_DAYS: u64 = 90;
-
-/// The tolerance for a browser whose clock is ahead of the server's.
-const CLOCK_MARGIN: Duration = Duration::from_secs(15 * 60);
 
 /// Applies the checks that every request from a member must pass.
 pub(super) struct MemberGuard {
@@ -74,38 +67,6 @@ pub fn require_self(view: &State, member: UserId, named: &str) -> Result<UserId,
         return Ok(member);
     }
     Err(ApiError::forbidden("members cannot act for another user: omit the user, or ask an admin"))
-}
-
-/// Returns the command that makes a member's node expire earlier, or `None` if the node has already expired.
-pub fn shorten_expiry(node: &Node, expiry: Expiry, now: Time) -> Result<Option<Command>, ApiError> {
-    let expiry = match expiry {
-        Expiry::Now if node.is_expired(now) => return Ok(None),
-        // Any time in the past is stored as the leader's current time.
-        Expiry::Now => Time::default(),
-        Expiry::At(time) if node.expiry.is_none_or(|end| time <= end) => time,
-        Expiry::At(_) | Expiry::Never => {
-            return Err(ApiError::forbidden(format!(
-                "members cannot extend the key expiry of {}: run \"tailscale up --force-reauth\" on it, or ask an \
-                 admin",
-                node.given_name
-            )));
-        }
-    };
-    let (node_key, machine_key) = (node.node_key, node.machine_key);
-    Ok((!node.expired).then_some(Command::ShortenExpiry { node_key, machine_key, expiry }))
-}
-
-/// Rejects a member's auth key if its lifetime exceeds the limit.
-pub fn check_key_lifetime(expiration: Option<Time>, now: Time) -> Result<(), ApiError> {
-    match expiration {
-        Some(end) if end > now + Duration::from_secs(MAX_KEY_DAYS * 24 * 60 * 60) + CLOCK_MARGIN => {
-            Err(ApiError::forbidden(format!(
-                "a member's auth key can be valid for at most {MAX_KEY_DAYS} days, not until {end}: choose an \
-                 earlier expiration, or ask an admin"
-            )))
-        }
-        _ => Ok(()),
-    }
 }
 
 /// Returns the error for a member's attempt to create a tagged node. The member would not own such a node.

@@ -2,18 +2,15 @@
 //! themselves.
 
 use crate::Options;
-use crate::audit::admin_action;
-use crate::audit::admin_actions::AdminActions;
+use crate::operations::cluster;
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::task;
+use crate::rest::{formats, task};
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use quorumscale_cluster::Unavailable;
 use quorumscale_cluster::backup::{BackupError, BackupWriter, EncryptionKey};
 use quorumscale_util::sensitive::Sensitive;
 use schemars::JsonSchema;
@@ -52,13 +49,7 @@ pub(super) async fn take(
         let reason = format!("the passphrase must be at least {MIN_PASSPHRASE_LEN} characters long, got {length}");
         return Err(ApiError::bad_request(ACTION).because(reason));
     }
-    let parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
-    AdminActions::record_or_fail(
-        &options,
-        &ctx,
-        admin_action("backup.take", "the whole state and the server's keys", ""),
-    )
-    .await?;
+    let parts = cluster::take_backup(&options, ctx, view, false).await?;
     let written = task::spawn_blocking(move || write(parts, EncryptionKey::Passphrase(passphrase))).await;
     let file = written.map_err(FileError::from).flatten();
     let file = file.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ACTION).because(error))?;

@@ -1,5 +1,6 @@
 //! Invitations that let new replicas join the cluster.
 
+use crate::operations::cluster;
 use crate::rest::body::OptionalBody;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -9,7 +10,7 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_cluster::invite::InvitationRequest;
-use quorumscale_state::{Command, Invitation, InvitationStep};
+use quorumscale_state::Invitation;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -50,7 +51,7 @@ async fn create(
         (None, true) => InvitationRequest::OneMore,
         (None, false) => InvitationRequest::InsteadOfTheDead,
     };
-    let issued = options.cluster.invite(ctx.0, request).await?;
+    let issued = cluster::invite(&options, ctx, request).await?;
     Ok(Json(types::NewInvitation {
         id: issued.token.invitation(),
         token: issued.token.to_string(),
@@ -68,10 +69,7 @@ async fn revoke(
     ctx: WriteContext,
     Path(invitation): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let number: u64 = id("invalid invitation id", &invitation)?;
-    let revoke = Command::AdvanceInvitation { id: number.to_string(), step: InvitationStep::Revoke };
-    let revoked = options.cluster.write_once(ctx.0, revoke).await;
-    revoked.map_err(|error| ApiError::write("revoking invitation", error))?;
+    cluster::revoke_invitation(&options, ctx, id("invalid invitation id", &invitation)?).await?;
     Ok(Json(types::Empty {}))
 }
 

@@ -8,9 +8,8 @@ mod history;
 pub mod invitations;
 mod network;
 
-use crate::audit::admin_action;
-use crate::audit::admin_actions::AdminActions;
 use crate::auth::{Permission, Principal};
+use crate::operations::cluster;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
 use crate::rest::operation::{Operation, Reach, within};
@@ -23,8 +22,7 @@ use axum::extract::{Path, State};
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use quorumscale_cluster::archive;
-use quorumscale_cluster::{ClusterStatus, Rotation, Unavailable, Verification};
+use quorumscale_cluster::{ClusterStatus, Rotation, Verification, archive};
 use quorumscale_state::{Replica, ReplicaId, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -211,9 +209,7 @@ async fn add(
     ctx: WriteContext,
     Body(body): Body<AddMember>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let id = replica(&body.id)?;
-    let recorder = AdminActions::begin(&options, ctx, "replica.add", format!("replica {id}"), &body.address).await?;
-    recorder.end(options.cluster.add(id, body.address).await).await?;
+    cluster::add_member(&options, ctx, replica(&body.id)?, body.address).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -222,9 +218,7 @@ async fn promote(
     ctx: WriteContext,
     Path(member): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let id = replica(&member)?;
-    let recorder = AdminActions::begin(&options, ctx, "replica.promote", format!("replica {id}"), "").await?;
-    recorder.end(options.cluster.promote(id).await).await?;
+    cluster::promote_member(&options, ctx, replica(&member)?).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -233,51 +227,30 @@ async fn remove(
     ctx: WriteContext,
     Path(member): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let id = replica(&member)?;
-    let recorder = AdminActions::begin(&options, ctx, "replica.remove", format!("replica {id}"), "").await?;
-    let removed = options.cluster.remove(id).await;
-    match removed {
-        // A replica that has removed itself can no longer write to the audit log.
-        Ok(_) if id == options.cluster.id() => {}
-        other => drop(recorder.end(other).await?),
-    }
+    cluster::remove_member(&options, ctx, replica(&member)?).await?;
     Ok(Json(types::Empty {}))
 }
 
-/// Transfers leadership. The transfer is audited afterward, under the new leader, because a leader that cannot write to
-/// its disk must still be able to step down.
 async fn transfer_leadership(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     OptionalBody(body): OptionalBody<TransferLeader>,
 ) -> Result<Json<LeaderAnswer>, ApiError> {
     let to = body.id.as_deref().filter(|id| !id.is_empty()).map(replica).transpose()?;
-    let leader = options.cluster.transfer_leader(to).await?;
-    AdminActions::record(&options, &ctx, admin_action("leader.transfer", format!("replica {leader}"), "")).await;
-    Ok(Json(LeaderAnswer { leader: leader.0 }))
+    Ok(Json(LeaderAnswer { leader: cluster::transfer_leadership(&options, ctx, to).await?.0 }))
 }
 
 async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Rotation>, ApiError> {
-    let recorder = AdminActions::begin(&options, ctx, "secret.rotate", "cluster secret".into(), "").await?;
-    let rotated = options.cluster.rotate_secret().await;
-    let secret = rotated.as_ref().map(|rotation| rotation.secret.to_string()).unwrap_or_default();
-    Ok(Json(recorder.details(format!("to {secret}")).end(rotated).await?))
+    cluster::rotate_secret(&options, ctx).await.map(Json)
 }
 
-/// Streams a backup. It contains the server's keys, so the download is audited first. If that fails (no quorum, or a
-/// full disk), the request needs `?stale=true` and is recorded in the server log instead.
 async fn backup(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     AllowStale(stale): AllowStale,
     ReadState(view): ReadState,
 ) -> Result<Response, ApiError> {
-    let parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
-    let admin_action = admin_action("backup.take", "the whole state and the server's keys", "");
-    match stale {
-        true => AdminActions::record(&options, &ctx, admin_action).await,
-        false => AdminActions::record_or_fail(&options, &ctx, admin_action).await?,
-    }
+    let parts = cluster::take_backup(&options, ctx, view, stale).await?;
     let body = Bytes::from_stream(tokio_stream::wrappers::ReceiverStream::new(parts));
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())
 }

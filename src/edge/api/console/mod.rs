@@ -7,30 +7,25 @@
 
 mod outage;
 
-use crate::auth::{
-    AuthAttempts, Authenticator, Caller, CurrentSession, Permission, PresentedKey, Principal, key_in_cookie, now,
-};
+use crate::auth::{AuthAttempts, CurrentSession, Permission, Principal, key_in_cookie, now};
 use crate::gateway::TailnetApi;
-use crate::keys::apikeys::{checked_owner, checked_role, revoked_everywhere};
+use crate::keys::apikeys::{checked_owner, checked_role};
 use crate::openapi::{Describe, Draft};
+use crate::operations::sessions::{self, Link, SignedIn, no_session};
 use crate::people::sign_in::AccountRules;
 use crate::rest::body::{OptionalBody, read_up_to};
 use crate::rest::formats;
 use crate::rest::operation::{Operation, Reach};
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext, peer_address};
 use crate::{Options, types};
 use axum::extract::{Extension, Path, Request, State};
-use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
-use quorumscale_cluster::{Unavailable, WriteError};
 pub use quorumscale_operations::session::{COOKIE, SESSION_LIFETIME, SESSION_PREFIX};
-use quorumscale_operations::session::{LINK_LIFETIME, NewSession};
-use quorumscale_state::{
-    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, State as View, Time, key_parts,
-};
+use quorumscale_state::{ConsoleSession, State as View, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -115,20 +110,9 @@ async fn sign_out(
     headers: HeaderMap,
 ) -> Result<Json<types::Empty>, ApiError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
-    // Also revoke the outage session, or the browser would fall back to it.
     let fallback = options.outage_sessions.of_request(&headers, Time::cluster_now());
-    if let Some(fallback) = fallback.filter(|fallback| fallback.id != session.id) {
-        outage::end(&options, origin_of(&ctx), &fallback.id).await;
-    }
-    end_session(&options, ctx, session.id.clone()).await
-}
-
-fn origin_of(ctx: &WriteContext) -> Origin {
-    ctx.0.origin.clone().unwrap_or_else(|| Origin::new("unknown", "unknown"))
-}
-
-fn no_session() -> ApiError {
-    ApiError::not_found("no console session: this request used an API key or the Unix socket")
+    sessions::sign_out(&options, ctx, &session, fallback.as_deref()).await?;
+    Ok(Json(types::Empty {}))
 }
 
 async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<types::ConsoleSessions> {
@@ -145,16 +129,7 @@ async fn end(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    end_session(&options, ctx, id).await
-}
-
-pub async fn end_session(options: &Options, ctx: WriteContext, id: String) -> Result<Json<types::Empty>, ApiError> {
-    if outage::end(options, origin_of(&ctx), &id).await {
-        return Ok(Json(types::Empty {}));
-    }
-    let written = options.cluster.write_once(ctx.0, Command::EndConsoleSession { id }).await;
-    written.map_err(|error| ApiError::write("revoking the session", error))?;
-    revoked_everywhere(options).await;
+    sessions::end(&options, ctx, id).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -176,29 +151,17 @@ async fn link(
     ctx: WriteContext,
     OptionalBody(body): OptionalBody<NewLink>,
 ) -> Result<Json<types::ConsoleLink>, ApiError> {
-    const ACTION: &str = "creating a sign-in link";
-    let (creator, role) = (principal.operator()?, checked_role(&body.role)?);
-    let owners = [checked_owner(&body.owner)?, creator.owner.clone(), author.0];
-    let owner = owners.into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
-    let (origin, issuer) = (origin_of(&ctx), Some(creator.credential.clone()));
-    let link = NewSession { kind: ConsoleSessionKind::Link, role, owner: owner.clone(), issuer };
-    let started = async {
-        // A read detects a lost quorum sooner than a write, and does not append to the log.
-        options.cluster.linearizable().await?;
-        link.start(&options.cluster, ctx.0, None).await
+    let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
+    let Link { key, expires, read_only_reason } =
+        sessions::create_link(&options, &principal, author, ctx, role, owner).await?;
+    let servers = match read_only_reason {
+        Some(_) => outage::server_urls(&options),
+        None => [options.server_url.get()].into_iter().chain(fallback_url(&options)).collect(),
     };
-    let (key, link) = match started.await {
-        Err(WriteError::Unavailable(
-            reason @ (Unavailable::NoQuorum | Unavailable::Timeout(_) | Unavailable::Refused(_)),
-        )) if creator.credential == Issuer::Socket && options.cluster.tailnet().is_default() => {
-            return outage::create_link(&options, origin, owner, reason.to_string()).await.map(Json);
-        }
-        started => started.map_err(|error| ApiError::write(ACTION, error))?,
-    };
-    let expiration = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?.expires.to_string();
-    let url = link_url(&options, &options.server_url.get(), &key.text());
-    let other_urls = fallback_url(&options).iter().map(|server| link_url(&options, server, &key.text())).collect();
-    Ok(Json(types::ConsoleLink { url, other_urls, key: key.text(), expiration, read_only_reason: None }))
+    let mut urls = servers.iter().map(|server| link_url(&options, server, &key));
+    let url = urls.next().unwrap_or_else(|| link_url(&options, &options.server_url.get(), &key));
+    let other_urls = urls.collect();
+    Ok(Json(types::ConsoleLink { url, other_urls, key, expiration: expires.to_string(), read_only_reason }))
 }
 
 /// Returns this replica's own URL if `server_url` is the address of another replica, which may be down.
@@ -256,28 +219,15 @@ async fn sign_in(
         let body = read_up_to(MAX_SIGN_IN, request).await?;
         let body: SignIn =
             serde_json::from_slice(&body).map_err(|error| ApiError::bad_request("signing in").because(error))?;
-        start(&api.options, &api.authorizer.authenticator, body.key.trim(), &from).await
+        let SignedIn { cookie, text, lifetime, session } =
+            sessions::sign_in(&api.options, &api.authorizer.authenticator, body.key.trim(), &from).await?;
+        let session = Json(render_session(&api.options, &session));
+        Ok::<_, ApiError>(with_cookie(session, (cookie, &text), lifetime, api.options.has_tls, &headers))
     };
-    let response =
-        async { response.await.map_or_else(IntoResponse::into_response, |cookie| cookie.response(&headers)) };
+    let response = async { response.await.into_response() };
     match attempts {
         Some(Extension(attempts)) => attempts.count(false, response).await,
         None => response.await,
-    }
-}
-
-/// A session that has started, with its secret.
-struct SignedIn {
-    cookie: &'static str,
-    text: String,
-    lifetime: Duration,
-    session: types::ConsoleSession,
-    has_tls: bool,
-}
-
-impl SignedIn {
-    fn response(self, headers: &HeaderMap) -> Response {
-        with_cookie(Json(self.session), (self.cookie, &self.text), self.lifetime, self.has_tls, headers)
     }
 }
 
@@ -294,46 +244,6 @@ pub fn with_cookie(
     let secure = if has_tls { "; Secure" } else { "" };
     let cookie = format!("{name}={value}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict{secure}", lifetime.as_secs());
     ([(header::CACHE_CONTROL, "no-store")], [(header::SET_COOKIE, cookie)], body).into_response()
-}
-
-async fn start(options: &Options, authenticator: &Authenticator, text: &str, from: &str) -> Result<SignedIn, ApiError> {
-    const ACTION: &str = "signing in";
-    if text.starts_with(crate::auth::outage::KEY_START) {
-        return outage::sign_in(options, text, from).await;
-    }
-    let kind = ConsoleSessionKind::Browser;
-    let (caller, session, link) = if text.starts_with(SESSION_PREFIX) {
-        let (link, authority) = authenticator.console_link(text).await?;
-        let session = NewSession { kind, role: link.role, owner: link.owner.clone(), issuer: link.issuer.clone() };
-        (Caller::with_session(&options.cluster.view(), &link, &authority), session, Some(link.id.clone()))
-    } else {
-        let key = PresentedKey::parse(text).ok_or_else(invalid_key)?;
-        let (key, authority) = authenticator.api_key(&key).await.map_err(|error| match error.status() {
-            StatusCode::UNAUTHORIZED => invalid_key(),
-            _ => error,
-        })?;
-        let owner = if key.owner.is_empty() { format!("API key {}", key.prefix) } else { key.owner.clone() };
-        let session = NewSession { kind, role: authority.role, owner, issuer: Some(Issuer::ApiKey(key.id)) };
-        (Caller::with_key(&key, &authority), session, None)
-    };
-    let origin = Origin { by: caller.name, from: from.into(), actor: Some(caller.actor) };
-    let started = session.start(&options.cluster, origin.into(), link).await;
-    let (key, session) = started.map_err(|error| match error {
-        WriteError::Refused(refused @ Refused::SignInLinkInvalid) => {
-            ApiError::new(StatusCode::UNAUTHORIZED, refused.to_string())
-        }
-        other => ApiError::write(ACTION, other),
-    })?;
-    let session = render_session(options, &session.ok_or_else(no_session)?);
-    Ok(SignedIn { cookie: COOKIE, text: key.text(), lifetime: SESSION_LIFETIME, session, has_tls: options.has_tls })
-}
-
-fn invalid_key() -> ApiError {
-    ApiError::new(
-        StatusCode::UNAUTHORIZED,
-        "this API key is invalid, expired or revoked: run \"quorumscale console\" on a replica for a sign-in link, \
-         or \"quorumscale apikeys create\" for a new key",
-    )
 }
 
 /// Returns whether this replica has the session in the request's cookie, or `None` if there is no cookie.

@@ -5,18 +5,15 @@
 //! | `checks` | the tailnet-wide requirements, and the fix for each |
 //! | `ingress` | the state of each replica's ingress |
 //! | `nodes` | the list of public nodes |
-//! | `setup`, `attribute` | the settings and the policy entry that enabling Funnel can add |
 //! | `types` | the JSON objects |
 
-mod attribute;
-mod checks;
+pub mod checks;
 mod ingress;
 mod nodes;
-mod setup;
 pub mod types;
 
 use crate::Options;
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::funnel::{self, Setup};
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -25,10 +22,9 @@ use crate::types::{Empty, LocalSettings};
 use axum::extract::State;
 use axum::{Extension, Json};
 use checks::LocalDns;
-use quorumscale_state::{Command, FunnelEdit, State as View};
+use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::Serialize;
-use setup::Setup;
 use std::sync::Arc;
 use types::FunnelStatus;
 
@@ -77,10 +73,7 @@ async fn enable(
     ctx: WriteContext,
     OptionalBody(setup): OptionalBody<Setup>,
 ) -> Result<Json<EnabledFunnel>, ApiError> {
-    let notes = setup.apply(&options, &ctx, author).await?;
-    let by = ctx.0.origin.as_ref().map(|origin| origin.by.clone()).unwrap_or_default();
-    let written = options.cluster.write_once(ctx.0, Command::EditFunnel { edit: FunnelEdit::Enable { by } }).await;
-    written.map_err(|error| ApiError::write("enabling Funnel", error))?;
+    let notes = funnel::enable(&options, author, ctx, &setup).await?;
     Ok(Json(EnabledFunnel { status: status(&options, local.as_deref(), &options.cluster.view()), notes }))
 }
 
@@ -90,9 +83,7 @@ async fn disable(
     ctx: WriteContext,
     _: OptionalBody<Empty>,
 ) -> Result<Json<FunnelStatus>, ApiError> {
-    let written = options.cluster.write_once(ctx.0, Command::EditFunnel { edit: FunnelEdit::Disable }).await;
-    written.map_err(|error| ApiError::write("disabling Funnel", error))?;
-    revoked_everywhere(&options).await;
+    funnel::disable(&options, ctx).await?;
     Ok(Json(status(&options, local.as_deref(), &options.cluster.view())))
 }
 

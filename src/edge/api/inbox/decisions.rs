@@ -10,7 +10,8 @@
 //! If a node has more than 1,000 rejected routes, the cluster forgets those that it no longer advertises.
 
 use crate::auth::Permission;
-use crate::nodes::{NodeAnswer, node_id, routes, write};
+use crate::nodes::{NodeAnswer, node_id, routes};
+use crate::operations::nodes;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -20,8 +21,6 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use ipnet::IpNet;
-use quorumscale_cluster::{Unavailable, WriteError};
-use quorumscale_state::{Command, Refused};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -69,7 +68,8 @@ async fn reject_node(
     _: OptionalBody<types::Empty>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    write(&options, ctx, "rejecting node", id, Command::RejectNode { id }).await
+    nodes::reject(&options, ctx, id).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }
 
 async fn reject_routes(
@@ -79,7 +79,8 @@ async fn reject_routes(
     Body(body): Body<DecidedRoutes>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let (id, routes) = (node_id(&node)?, body.parse()?);
-    write(&options, ctx, "rejecting routes", id, Command::DecideRoutes { id, routes, approve: false }).await
+    nodes::reject_routes(&options, ctx, id, routes).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }
 
 async fn approve_routes(
@@ -88,19 +89,7 @@ async fn approve_routes(
     Path(node): Path<String>,
     Body(body): Body<DecidedRoutes>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    const ACTION: &str = "approving routes";
     let (id, routes) = (node_id(&node)?, body.parse()?);
-    let command = Command::DecideRoutes { id, routes: routes.clone(), approve: true };
-    match options.cluster.write_once(ctx.0.clone(), command).await {
-        Ok(_) => NodeAnswer::of(&options.cluster.view(), id),
-        // Approvals must keep working during a rolling upgrade, when only the whole set can be replaced.
-        Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {
-            let view = options.cluster.linearizable().await?;
-            let node = view.node(id).ok_or_else(|| ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()))?;
-            node.check_advertised(&routes).map_err(|refused| ApiError::refused(ACTION, &refused))?;
-            let routes = &node.approved_routes | &routes;
-            write(&options, ctx, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
-        }
-        Err(error) => Err(ApiError::write_node(ACTION, id, error)),
-    }
+    nodes::approve_routes(&options, ctx, id, routes).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }

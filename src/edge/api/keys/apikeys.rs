@@ -1,29 +1,22 @@
 //! API keys, which authenticate administrators over the network.
 
-use crate::auth::{Principal, REVOKED_EVERYWHERE};
+use crate::auth::Principal;
+use crate::operations::api_keys;
+pub use crate::operations::api_keys::{DEFAULT_LIFETIME, KEY_START};
+pub use crate::operations::revoked_everywhere;
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::{formats, render};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_operations::secret::NewKey;
-use quorumscale_state::{ApiKeyId, Command, Done, Refused, Role, STRICT_ACCESS_FORMAT, Time, shown_part};
+use quorumscale_state::{ApiKeyId, Refused, Role, Time, shown_part};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// The prefix of an API key.
-pub const KEY_START: &str = "hskey-api-";
-
-/// The lifetime of a key that is created without an `expiration`, matching the CLI's default. Headscale's API creates
-/// such keys already expired.
-pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
 /// Returns the operations on API keys.
 pub fn operations() -> Vec<Operation> {
@@ -135,31 +128,9 @@ async fn create(
     ctx: WriteContext,
     Body(body): Body<CreateKey>,
 ) -> Result<Json<ApiKeyAnswer>, ApiError> {
-    const ACTION: &str = "creating api key";
     let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
-    // A user must not be able to outlast their offboarding with a key that has no owner.
-    let creator = &principal.operator()?.owner;
-    let inherits = owner.is_empty()
-        && principal.operator()?.user.is_none()
-        && options.cluster.view().user_by_name(creator).is_some();
-    let owner = if inherits { creator.clone() } else { owner };
-    let user = principal.operator()?.user.filter(|_| options.cluster.supports(STRICT_ACCESS_FORMAT));
-    let command = |key: &NewKey| {
-        let expiration = Some(key.expiration(body.expiration, DEFAULT_LIFETIME));
-        Command::CreateApiKey {
-            prefix: key.prefix.clone(),
-            hash: key.hash(),
-            expiration,
-            role,
-            owner: owner.clone(),
-            user,
-        }
-    };
-    match NewKey::create(&options.cluster, KEY_START, ctx.0, command).await {
-        Ok((key, Done::ApiKey(_))) => Ok(Json(ApiKeyAnswer { api_key: key.text() })),
-        Ok((_, other)) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(ApiError::write(ACTION, error)),
-    }
+    let key = api_keys::create(&options, &principal, ctx, role, owner, body.expiration).await?;
+    Ok(Json(ApiKeyAnswer { api_key: key.text() }))
 }
 
 async fn list(ReadState(view): ReadState) -> Json<ApiKeysAnswer> {
@@ -177,15 +148,8 @@ async fn expire(
     Body(body): Body<KeySelector>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = find(&options, &body.id, &body.prefix).await?;
-    let written = options.cluster.write_once(ctx.0, Command::ExpireApiKey { id }).await;
-    written.map_err(|error| ApiError::write("getting api key", error))?;
-    revoked_everywhere(&options).await;
+    api_keys::expire(&options, ctx, "getting api key", id).await?;
     Ok(Json(types::Empty {}))
-}
-
-/// Waits until a revocation made on this replica has taken effect on all replicas.
-pub async fn revoked_everywhere(options: &Options) {
-    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
 }
 
 async fn destroy(
@@ -194,7 +158,8 @@ async fn destroy(
     Path(prefix): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = find(&options, "", &prefix).await?;
-    delete_key(&options, ctx, id).await
+    api_keys::delete(&options, ctx, id).await?;
+    Ok(Json(types::Empty {}))
 }
 
 async fn destroy_by_id(
@@ -202,13 +167,7 @@ async fn destroy_by_id(
     ctx: WriteContext,
     Query(query): Query<KeyId>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    delete_key(&options, ctx, id("invalid api key id", &query.id)?).await
-}
-
-async fn delete_key(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<Json<types::Empty>, ApiError> {
-    let written = options.cluster.write_once(ctx.0, Command::DeleteApiKey { id }).await;
-    written.map_err(|error| ApiError::write("getting api key", error))?;
-    revoked_everywhere(options).await;
+    api_keys::delete(&options, ctx, id("invalid api key id", &query.id)?).await?;
     Ok(Json(types::Empty {}))
 }
 

@@ -1,14 +1,13 @@
 //! The issuer and signing key of nodes' ID tokens.
 
 use crate::Options;
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::id_tokens;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
-use quorumscale_state::{Command, State as View};
+use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::sync::Arc;
@@ -46,12 +45,7 @@ async fn show(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
 }
 
 async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<IdTokenIssuer>, ApiError> {
-    const ACTION: &str = "rotating the signing key";
-    let key = quorumscale_operations::id_token::generate_key(&options.cluster, options.server_url.get()).await;
-    let key = key.map_err(|error| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, ACTION).because(error))?;
-    let written = options.cluster.write_once(ctx.0, Command::PutIdTokenKey { key, replace: true }).await;
-    written.map_err(|error| ApiError::write(ACTION, error))?;
-    revoked_everywhere(&options).await;
+    id_tokens::rotate_key(&options, ctx).await?;
     Ok(Json(describe(&options, &options.cluster.view())))
 }
 

@@ -1,33 +1,21 @@
 //! Auth keys, which register nodes without an interactive login.
 
-use crate::auth::{self, Permission, Principal, members};
+use crate::auth::{Permission, Principal, members};
+use crate::operations::auth_keys::{self, KeyExpiry, KeyUser, NewAuthKey};
+pub use crate::operations::auth_keys::{DEFAULT_LIFETIME, KEY_START};
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::query::{Query, UserParam};
-use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::{formats, render};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
-use quorumscale_cluster::{Unavailable, WriteError};
-use quorumscale_operations::secret::NewKey;
-use quorumscale_state::{
-    AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId, shown_part,
-};
+use quorumscale_state::{AuthKeyId, KeyNote, Owner, PreAuthKey, State as View, Tag, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// The prefix of an auth key.
-pub const KEY_START: &str = "hskey-auth-";
-
-/// The lifetime of a key that is created without an `expiration`, matching the CLI's default. Headscale's API creates
-/// such keys already expired.
-pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(60 * 60);
 
 /// Returns the operations on auth keys.
 pub fn operations() -> Vec<Operation> {
@@ -113,79 +101,19 @@ async fn create(
     ctx: WriteContext,
     Body(body): Body<CreateKey>,
 ) -> Result<Json<PreAuthKeyAnswer>, ApiError> {
-    const ACTION: &str = "creating pre-auth key";
-    check_description(&body.description)?;
-    let is_valid = |view: &View| principal.member().is_none() && owner(view, ACTION, &body).is_ok();
-    let view = options.cluster.view_for_write(is_valid).await?;
-    let (owner, mut creator) = match principal.member() {
-        None => owner(&view, ACTION, &body)?,
-        Some(_) if !body.acl_tags.is_empty() => return Err(members::tags_refused()),
-        Some(_) if body.preapproved => {
-            return Err(ApiError::forbidden("members cannot create pre-approved keys: ask an admin"));
-        }
-        Some(member) => {
-            members::require_self(&view, member, &body.user)?;
-            members::check_key_lifetime(body.expiration.map(Time::from_jiff), auth::now(&options.cluster, &view))?;
-            (Owner::User(member), Some(member))
-        }
+    let CreateKey { user, reusable, ephemeral, preapproved, expiration, acl_tags, description } = body;
+    let user = match principal.member() {
+        Some(member) => Some(members::require_self(&options.cluster.view(), member, &user)?),
+        None if user.is_empty() => None,
+        None => Some(id::<UserId>("invalid user id", &user)?).filter(|user| user.0 != 0),
     };
-    let created = loop {
-        let command = |key: &NewKey| Command::CreatePreAuthKey {
-            prefix: key.prefix.clone(),
-            hash: key.hash(),
-            owner: owner.clone(),
-            reusable: body.reusable,
-            ephemeral: body.ephemeral,
-            expiration: Some(key.expiration(body.expiration, DEFAULT_LIFETIME)),
-            note: KeyNote { creator, description: body.description.clone(), ..KeyNote::default() },
-            preapproved: body.preapproved,
-        };
-        match NewKey::create(&options.cluster, KEY_START, ctx.0.clone(), command).await {
-            // During a rolling upgrade, omit the creator rather than fail the request.
-            Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if creator.is_some() => creator = None,
-            created => break created,
-        }
-    };
-    match created {
-        Ok((key, Done::PreAuthKey(created))) => {
-            let rendered = render::pre_auth_key(&options.cluster.view(), &created);
-            Ok(Json(PreAuthKeyAnswer { pre_auth_key: types::PreAuthKey { key: key.text(), ..rendered } }))
-        }
-        Ok((_, other)) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(ApiError::write(ACTION, error)),
-    }
-}
-
-/// Validates the description of an auth key, an OAuth client or a federated identity.
-pub(crate) fn check_description(text: &str) -> Result<(), ApiError> {
-    const MAX: usize = KeyNote::MAX_DESCRIPTION;
-    if text.chars().count() <= MAX && !text.contains(char::is_control) {
-        return Ok(());
-    }
-    Err(ApiError::bad_request(format!("the description must be a single line of at most {MAX} characters")))
-}
-
-/// Returns the owner of the key's nodes (its tags, or else its user) and the key's creator. A user given along with
-/// tags is the creator, and must exist.
-fn owner(view: &View, action: &str, body: &CreateKey) -> Result<(Owner, Option<UserId>), ApiError> {
-    let user = match body.user.as_str() {
-        "" => UserId(0),
-        text => id("invalid user id", text)?,
-    };
-    let mut tags = BTreeSet::new();
-    for text in &body.acl_tags {
-        let tag: Tag = text.parse().map_err(|error| ApiError::bad_request("invalid tag").because(error))?;
-        tags.insert(tag);
-    }
-    if user.0 != 0 && !tags.is_empty() && view.user(user).is_none() {
-        return Err(ApiError::refused(action, &Refused::UserNotFound));
-    }
-    match (user.0, tags.is_empty()) {
-        (0, false) => Ok((Owner::Tags(tags), None)),
-        (_, false) => Ok((Owner::Tags(tags), Some(user))),
-        (0, true) => Err(ApiError::bad_request(action).because("auth-key must be either tagged or owned by user")),
-        (_, true) => Ok((Owner::User(user), None)),
-    }
+    let tags = acl_tags.iter().map(|text| text.parse::<Tag>()).collect::<Result<_, _>>();
+    let tags = tags.map_err(|error| ApiError::bad_request("invalid tag").because(error))?;
+    let (user, expiry) = (KeyUser::Named(user), KeyExpiry::At(expiration));
+    let new = NewAuthKey { user, tags, reusable, ephemeral, preapproved, description, expiry };
+    let (key, created) = auth_keys::create(&options, &principal, ctx, "creating pre-auth key", new).await?;
+    let rendered = render::pre_auth_key(&options.cluster.view(), &created);
+    Ok(Json(PreAuthKeyAnswer { pre_auth_key: types::PreAuthKey { key: key.text(), ..rendered } }))
 }
 
 /// Lists auth keys. Headscale has ignored the user filter since 0.28, but clients written for earlier versions
@@ -216,19 +144,11 @@ async fn expire(
     ctx: WriteContext,
     Body(body): Body<KeySelector>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let view = options.cluster.linearizable().await?;
     let id = match body.id.as_str() {
-        "" => id_of(&view, &body.key),
+        "" => id_of(&*options.cluster.linearizable().await?, &body.key),
         id => key_id(id)?,
     };
-    if let Some(member) = principal.member()
-        && view.pre_auth_key(id).is_none_or(|key| key.owner != Owner::User(member))
-    {
-        return Err(ApiError::refused("expiring pre-auth key", &Refused::AuthKeyNotFound));
-    }
-    let command = Command::ExpirePreAuthKey { id };
-    let written = options.cluster.write_once(ctx.0, command).await;
-    written.map_err(|error| ApiError::write("expiring pre-auth key", error))?;
+    auth_keys::expire(&options, &principal, ctx, id).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -237,9 +157,7 @@ async fn destroy(
     ctx: WriteContext,
     Query(query): Query<KeyId>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let command = Command::DeletePreAuthKey { id: key_id(&query.id)? };
-    let written = options.cluster.write_once(ctx.0, command).await;
-    written.map_err(|error| ApiError::write("deleting pre-auth key", error))?;
+    auth_keys::delete(&options, ctx, key_id(&query.id)?).await?;
     Ok(Json(types::Empty {}))
 }
 

@@ -1,6 +1,7 @@
 //! Fixed and reserved addresses.
 
 use crate::nodes::{self, NodeAnswer};
+use crate::operations::addresses;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -10,14 +11,10 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use ipnet::IpNet;
-use quorumscale_state::Command;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::net::IpAddr;
 use std::sync::Arc;
-
-/// The maximum length of a reservation's comment, in characters.
-const MAX_COMMENT: usize = 200;
 
 /// Returns the operations on addresses.
 pub fn operations() -> Vec<Operation> {
@@ -79,7 +76,7 @@ async fn assign(
             |_| ApiError::conflict(format!("{:?} is not an IPv6 address, such as fd7a:115c:a1e0::7", body.ipv6));
         addresses.push(IpAddr::V6(body.ipv6.parse().map_err(invalid)?));
     }
-    nodes::edit::set_addresses(&options, &principal, ctx, id, addresses).await?;
+    addresses::assign(&options, &principal, ctx, id, addresses).await?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
 
@@ -97,13 +94,7 @@ async fn reserve(
     ctx: WriteContext,
     Body(NewReservation { prefix, comment }): Body<NewReservation>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    if comment.chars().count() > MAX_COMMENT || comment.contains(char::is_control) {
-        return Err(ApiError::conflict(format!(
-            "the comment must be a single line of at most {MAX_COMMENT} characters"
-        )));
-    }
-    let command = Command::ReserveAddresses { prefix: parse(&prefix)?, comment };
-    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write("reserving addresses", error))?;
+    addresses::reserve(&options, ctx, parse(&prefix)?, comment).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -112,8 +103,7 @@ async fn release(
     ctx: WriteContext,
     Query(query): Query<ReservationQuery>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let command = Command::ReleaseAddresses { prefix: parse(&query.prefix)? };
-    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write("releasing addresses", error))?;
+    addresses::release(&options, ctx, parse(&query.prefix)?).await?;
     Ok(Json(types::Empty {}))
 }
 

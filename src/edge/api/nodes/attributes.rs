@@ -1,6 +1,7 @@
 //! Posture attributes of nodes.
 
 use crate::nodes::node_id;
+use crate::operations::attributes::{self, ACTION};
 use crate::rest::body::Body;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -10,19 +11,11 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_policy::{PUBLIC_ADDRESS, reported_attributes};
-use quorumscale_state::{
-    Command, NodeId, PostureEdit, PostureName, PostureSetting, PostureUpdate, PostureValue, State as View, Time,
-};
+use quorumscale_state::{NodeId, PostureName, PostureSetting, PostureValue, State as View, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::sync::Arc;
-
-const ACTION: &str = "changing posture attributes";
-
-/// The maximum length of a comment in characters, which matches Tailscale's limit.
-const MAX_COMMENT: usize = 200;
 
 /// Returns the operations on posture attributes.
 pub fn operations() -> Vec<Operation> {
@@ -64,15 +57,15 @@ pub struct NodeAttribute {
 pub struct SetAttribute {
     /// A string, an integer or a Boolean.
     #[schemars(with = "formats::AttributeValue")]
-    value: PostureValue,
+    pub value: PostureValue,
     /// When the attribute is deleted. Without an expiry, it is kept indefinitely.
     #[serde(default)]
     #[schemars(with = "formats::Time")]
-    expiry: Option<jiff::Timestamp>,
+    pub expiry: Option<jiff::Timestamp>,
     /// The reason for the change, which is also added to the audit log.
     #[serde(default)]
     #[schemars(with = "formats::AttributeComment")]
-    comment: String,
+    pub comment: String,
 }
 
 impl NodeAttributes {
@@ -112,7 +105,7 @@ async fn list(
     NodeAttributes::of(&options, &view, node_id(&node)?).map(Json)
 }
 
-pub async fn set(
+async fn set(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path((node, key)): Path<(String, String)>,
@@ -120,24 +113,16 @@ pub async fn set(
 ) -> Result<Json<NodeAttributes>, ApiError> {
     let id = node_id(&node)?;
     let update = [(name(&key)?, Some(setting(value, expiry)))].into();
-    write(&options, ctx, [(id, update)].into(), comment).await?;
+    attributes::change(&options, ctx, [(id, update)].into(), comment).await?;
     NodeAttributes::of(&options, &options.cluster.view(), id).map(Json)
 }
 
-/// Deletes an attribute. A missing one is an error, so that a misspelled name does not look like a revocation.
 async fn delete(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path((node, key)): Path<(String, String)>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let (id, name) = (node_id(&node)?, name(&key)?);
-    let view = options.cluster.linearizable().await?;
-    let is_retry = ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some());
-    if view.node(id).is_some() && view.posture_attribute(id, &key).is_none() && !is_retry {
-        let reason = format!("node {id} has no attribute {name}: see \"quorumscale nodes attributes list -i {id}\"");
-        return Err(ApiError::not_found(ACTION).because(reason));
-    }
-    write(&options, ctx, [(id, [(name, None)].into())].into(), String::new()).await?;
+    attributes::delete_existing(&options, ctx, node_id(&node)?, name(&key)?).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -150,30 +135,4 @@ pub fn name(text: &str) -> Result<PostureName, ApiError> {
 pub fn setting(value: PostureValue, expiry: Option<jiff::Timestamp>) -> PostureSetting {
     let expiry = expiry.filter(|time| types::ZERO_TIME.parse::<jiff::Timestamp>().ok() != Some(*time));
     PostureSetting { value, expiry: expiry.map(Time::from_jiff) }
-}
-
-/// Checks changes against the policy, and applies all of them or none.
-pub async fn write(
-    options: &Options,
-    ctx: WriteContext,
-    nodes: BTreeMap<NodeId, PostureUpdate>,
-    comment: String,
-) -> Result<(), ApiError> {
-    if comment.chars().count() > MAX_COMMENT || comment.contains(char::is_control) {
-        let reason = format!("the comment must be a single line of at most {MAX_COMMENT} characters");
-        return Err(ApiError::bad_request(ACTION).because(reason));
-    }
-    let decide = |view: &Arc<View>| -> Result<Command, ApiError> {
-        let policy = options.policies.in_force(view);
-        for (id, update) in &nodes {
-            if view.node(*id).is_none() {
-                return Err(ApiError::not_found(ACTION).because(format!("node not found: no node has ID {id}")));
-            }
-            policy.check_attribute_update(update).map_err(|error| ApiError::conflict(ACTION).because(error))?;
-        }
-        let (nodes, comment, policy_version) = (nodes.clone(), comment.clone(), view.policy_version());
-        Ok(Command::EditPostureAttributes { edit: PostureEdit { nodes, comment, by_node: None, policy_version } })
-    };
-    options.cluster.write_optimistic(&ctx.0, decide).await?.map_err(|error| ApiError::write(ACTION, error))?;
-    Ok(())
 }

@@ -1,7 +1,8 @@
 //! Undoes an admin's choice of a node's key expiry or name.
 
-use super::{NodeAnswer, node_id, write};
+use super::{NodeAnswer, node_id};
 use crate::auth::Permission;
+use crate::operations::nodes;
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -9,7 +10,6 @@ use crate::rest::request::WriteContext;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::Command;
 use std::sync::Arc;
 
 /// Returns the operations that restore a node's defaults.
@@ -42,7 +42,8 @@ async fn enable_expiry(
     _: OptionalBody<types::Empty>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    write(&options, ctx, "enabling key expiry", id, Command::EnableNodeExpiry { id }).await
+    nodes::enable_expiry(&options, ctx, "enabling key expiry", id).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }
 
 async fn reset_name(
@@ -52,5 +53,6 @@ async fn reset_name(
     _: OptionalBody<types::Empty>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    write(&options, ctx, "resetting the name", id, Command::ResetNodeName { id }).await
+    nodes::reset_name(&options, ctx, id).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }

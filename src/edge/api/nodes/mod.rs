@@ -5,7 +5,6 @@ pub mod attributes;
 pub mod client_update;
 mod connection;
 pub mod defaults;
-pub mod edit;
 pub mod health;
 pub mod listing;
 pub mod logins;
@@ -16,19 +15,18 @@ pub mod pending;
 pub mod routes;
 pub mod wireguard;
 
-use crate::auth::{self, Permission, Principal, members};
+use crate::auth::{Permission, Principal, members};
+use crate::operations::nodes;
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::query::{LegacyParams, Query, UserParam};
-use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::{formats, render};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_cluster::WriteError;
-use quorumscale_state::{Command, Done, Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
+use quorumscale_state::{Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -230,7 +228,7 @@ async fn destroy(
     ctx: WriteContext,
     Path(node): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    edit::delete(&options, ctx, node_id(&node)?).await.map(|()| Json(types::Empty {}))
+    nodes::delete(&options, ctx, node_id(&node)?).await.map(|()| Json(types::Empty {}))
 }
 
 /// Sets a node's key expiry, which defaults to now. Also accepts the fields as query parameters, as Headscale 0.29
@@ -244,23 +242,14 @@ async fn expire(
     OptionalBody(body): OptionalBody<ExpireNode>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    // Members need an up-to-date view, because their request is checked against the node's current expiry.
-    let view = options.cluster.view_for_write(|view| principal.member().is_none() && view.node(id).is_some()).await?;
-    let node = view.node(id).ok_or_else(|| ApiError::write_node("expiring node", id, Refused::NodeNotFound.into()))?;
     let expiry = match (body.disable_expiry || query.disable_expiry, body.expiry.or(query.expiry)) {
         (true, Some(_)) => return Err(ApiError::bad_request("cannot set both disable_expiry and expiry")),
         (true, None) => Expiry::Never,
         (false, Some(time)) => Expiry::At(Time::from_jiff(time)),
         (false, None) => Expiry::Now,
     };
-    let command = match principal.member() {
-        Some(_) => members::shorten_expiry(node, expiry, auth::now(&options.cluster, &view))?,
-        None => Some(Command::SetNodeExpiry { id, expiry }),
-    };
-    match command {
-        Some(command) => write(&options, ctx, "expiring node", id, command).await,
-        None => NodeAnswer::of(&view, id),
-    }
+    nodes::set_expiry(&options, &principal, ctx, "expiring node", id, expiry).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -277,8 +266,8 @@ async fn approve(
     OptionalBody(body): OptionalBody<Approval>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    let _ = NodeAnswer::of(&*options.cluster.view_for_write(|view| view.node(id).is_some()).await?, id)?;
-    write(&options, ctx, "approving node", id, Command::SetNodeApproval { id, approved: !body.revoke }).await
+    nodes::set_approval(&options, ctx, "approving node", id, !body.revoke).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }
 
 async fn rename(
@@ -287,7 +276,7 @@ async fn rename(
     Path((node, given_name)): Path<(String, String)>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    edit::rename(&options, ctx, id, given_name).await?;
+    nodes::rename(&options, ctx, id, given_name).await?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
 
@@ -301,7 +290,7 @@ async fn set_tags(
     let id = node_id(&node)?;
     let tags = body.tags.iter().map(|text| text.parse::<Tag>()).collect::<Result<_, _>>();
     let tags = tags.map_err(|error| ApiError::bad_request("setting tags").because(error))?;
-    edit::set_tags(&options, &principal, ctx, id, tags).await?;
+    nodes::set_tags(&options, &principal, ctx, id, tags).await?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
 
@@ -316,7 +305,7 @@ async fn approve_routes(
         body.routes.extend(["0.0.0.0/0".into(), "::/0".into()]);
     }
     let id = node_id(&node)?;
-    edit::set_routes(&options, ctx, id, &body.routes).await?;
+    nodes::set_routes(&options, ctx, id, &body.routes).await?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
 
@@ -325,36 +314,10 @@ async fn backfill(
     ctx: WriteContext,
     Query(Confirmation { confirmed }): Query<Confirmation>,
 ) -> Result<Json<BackfillAnswer>, ApiError> {
-    const ACTION: &str = "backfilling node IPs";
     if !confirmed {
-        return Err(ApiError::bad_request(ACTION).because("not confirmed, aborting"));
+        return Err(ApiError::bad_request("backfilling node IPs").because("not confirmed, aborting"));
     }
-    let seed = quorumscale_operations::secret::seed(&options.cluster, "backfillips", &ctx.0);
-    match options.cluster.write_once(ctx.0, Command::BackfillIps { seed }).await {
-        Ok(Done::Changes(changes)) => Ok(Json(BackfillAnswer { changes })),
-        Ok(Done::Nothing) => Ok(Json(BackfillAnswer { changes: Vec::new() })),
-        Ok(other) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(ApiError::write(ACTION, error)),
-    }
-}
-
-pub async fn write(
-    options: &Options,
-    ctx: WriteContext,
-    action: &str,
-    id: NodeId,
-    command: Command,
-) -> Result<Json<NodeAnswer>, ApiError> {
-    edit::apply(options, ctx, action, id, command).await?;
-    NodeAnswer::of(&options.cluster.view(), id)
-}
-
-/// Converts a write error for the operations that report a bare `node not found`.
-fn without_action(action: &str, error: WriteError) -> ApiError {
-    match error {
-        WriteError::Refused(Refused::NodeNotFound) => ApiError::not_found("node not found"),
-        other => ApiError::write(action, other),
-    }
+    Ok(Json(BackfillAnswer { changes: crate::operations::addresses::backfill(&options, ctx).await? }))
 }
 
 /// Parses a node ID from a path.

@@ -1,14 +1,15 @@
 //! Assigns a node to a user.
 
-use super::{NodeAnswer, node_id, write};
+use super::{NodeAnswer, node_id};
 use crate::Options;
+use crate::operations::nodes;
 use crate::rest::body::Body;
 use crate::rest::formats;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{self, WriteContext};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::{Command, UserId};
+use quorumscale_state::UserId;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -28,5 +29,6 @@ pub async fn set(
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
     let user: UserId = request::id("invalid user id", &body.user)?;
-    write(&options, ctx, &format!("assigning the node to user {user}"), id, Command::SetNodeOwner { id, user }).await
+    nodes::set_owner(&options, ctx, id, user).await?;
+    NodeAnswer::of(&options.cluster.view(), id)
 }

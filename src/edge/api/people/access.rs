@@ -1,9 +1,9 @@
 //! Requests for temporary membership in a group.
 
 use super::session::Myself;
-use super::{console_url, mail, setting, write};
 use crate::Options;
 use crate::auth::{Permission, Principal};
+use crate::operations::access::{self as requests, MAX_REASON, rules};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -12,17 +12,12 @@ use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_config::duration;
-use quorumscale_state::people::access::{self, AccessEdit, RequestStatus};
-use quorumscale_state::people::{self, PeopleEdit};
-use quorumscale_state::{Role, State as View, User};
+use quorumscale_state::people;
+use quorumscale_state::people::access::{self, RequestStatus};
+use quorumscale_state::{State as View, User};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-use std::time::Duration;
-
-const MAX_REASON: usize = 200;
-/// A user's requests cause at most one email to the admins in this time.
-const EMAIL_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
@@ -107,30 +102,6 @@ fn unapproved(view: &View) -> impl Iterator<Item = &User> {
     people::all(view).filter(|(_, person)| person.needs_approval).map(|(user, _)| user)
 }
 
-fn rules(options: &Options) -> (Vec<String>, Duration) {
-    let longest =
-        setting(options, "access_requests.max_duration").as_str().and_then(|text| duration::prometheus(text).ok());
-    (
-        serde_json::from_value(setting(options, "access_requests.groups")).unwrap_or_default(),
-        longest.unwrap_or_default(),
-    )
-}
-
-fn check(options: &Options, view: &Arc<View>, group: &str, length: Duration) -> Result<(), ApiError> {
-    let (groups, longest) = rules(options);
-    let problem = if !groups.iter().any(|other| other == group) {
-        format!("{group:?} cannot be requested: an admin must add it to access_requests.groups")
-    } else if !options.policies.in_force(view).defines_group(group) {
-        format!("{group} grants nothing: an admin must define it in the policy")
-    } else if length < Duration::from_secs(1) || length > longest {
-        let [length, longest] = [length, longest].map(duration::display_prometheus);
-        format!("access cannot last {length}: request between 1s and {longest}")
-    } else {
-        return Ok(());
-    };
-    Err(ApiError::conflict(problem))
-}
-
 fn render(options: &Options, mut requests: Vec<(&User, &access::AccessRequest)>) -> AccessRequests {
     requests.sort_by_key(|(_, request)| std::cmp::Reverse(request.id));
     let requests = requests.into_iter().map(|(user, request)| AccessRequest {
@@ -186,51 +157,17 @@ async fn create(
     ctx: WriteContext,
     Body(NewRequest { group, reason, duration: text }): Body<NewRequest>,
 ) -> Result<Json<Empty>, ApiError> {
-    let duration = duration::prometheus(&text)
-        .map_err(|_| ApiError::bad_request(format!("{text:?} is not a duration such as 4h")))?;
-    if reason.trim().is_empty() || reason.chars().count() > MAX_REASON {
-        return Err(ApiError::bad_request(format!("give a reason of 1 to {MAX_REASON} characters")));
-    }
-    let view = options.cluster.linearizable().await?;
-    check(&options, &view, &group, duration)?;
-    let subject = format!("{} requests {group} for {text}", me.user.name);
-    let message = format!("Reason: {reason:?}\n\n{}\n", console_url(&options, "/approve"));
-    submit(&options, ctx, "requesting access", AccessEdit::Request { user: me.user.id, group, reason, duration })
-        .await?;
-    let is_recent = |earlier: &access::AccessRequest| options.cluster.now() <= earlier.created + EMAIL_INTERVAL;
-    if !people::person(&view, me.user.id).requests.iter().any(is_recent) {
-        let is_approver = |user: &User| user.access.role == Role::Admin && !user.is_disabled() && user.id != me.user.id;
-        for admin in view.users().filter(|user| is_approver(user)) {
-            mail::notify(&options, admin, &subject, &message);
-        }
-    }
+    requests::request(&options, &me, ctx, group, reason, &text).await?;
     Ok(Json(Empty {}))
-}
-
-async fn submit(options: &Options, ctx: WriteContext, action: &str, edit: AccessEdit) -> Result<(), ApiError> {
-    write(options, ctx.0, action, PeopleEdit::Access(edit)).await.map(drop)
-}
-
-fn find(view: &View, text: &str) -> Result<(User, access::AccessRequest), ApiError> {
-    access::request(view, id("invalid request id", text)?).map_err(|missing| ApiError::not_found(missing.to_string()))
-}
-
-fn announce(options: &Options, user: &User, subject: &str) {
-    mail::notify(options, user, subject, &console_url(options, "/account"));
 }
 
 async fn approve(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ctx: WriteContext,
-    Path(id): Path<String>,
+    Path(text): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    let view = options.cluster.linearizable().await?;
-    let (user, request) = find(&view, &id)?;
-    check(&options, &view, &request.group, request.duration)?;
-    submit(&options, ctx, "approving access", AccessEdit::Approve { id: request.id, by: principal.user(&view) })
-        .await?;
-    announce(&options, &user, &format!("Your request for {} was approved", request.group));
+    requests::approve(&options, &principal, ctx, id("invalid request id", &text)?).await?;
     Ok(Json(Empty {}))
 }
 
@@ -238,14 +175,9 @@ async fn close(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ctx: WriteContext,
-    Path(id): Path<String>,
+    Path(text): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    let view = options.cluster.linearizable().await?;
-    let (user, request) = find(&view, &id)?;
-    submit(&options, ctx, "closing the request", AccessEdit::Close { id: request.id, by: principal.user(&view) })
-        .await?;
-    let verb = if request.status == RequestStatus::Pending { "rejected" } else { "revoked" };
-    announce(&options, &user, &format!("Your access to {} was {verb}", request.group));
+    requests::close(&options, &principal, ctx, id("invalid request id", &text)?).await?;
     Ok(Json(Empty {}))
 }
 
@@ -255,10 +187,6 @@ async fn withdraw(
     ctx: WriteContext,
     Path(text): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    let (id, view): (u64, _) = (id("invalid request id", &text)?, options.cluster.linearizable().await?);
-    if people::person(&view, me.user.id).requests.iter().all(|request| request.id != id) {
-        return Err(ApiError::not_found(format!("you have no access request with the ID {id}")));
-    }
-    submit(&options, ctx, "withdrawing the request", AccessEdit::Close { id, by: Some(me.user.id) }).await?;
+    requests::withdraw(&options, &me, ctx, id("invalid request id", &text)?).await?;
     Ok(Json(Empty {}))
 }

@@ -1,27 +1,21 @@
 //! The signed-in user's own sign-in methods and sessions.
 
-use super::attempts::browser_token;
-use super::methods::{self, MAX_BODY, NewMethods};
-use super::proof::{Credentials, Verdict};
 use super::session::Myself;
-use super::{SecretWrite, console_url, mail, write};
-use crate::Options;
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::accounts::methods::{MAX_BODY, NewMethods};
+use crate::operations::accounts::proof::Credentials;
+use crate::operations::accounts::{Secrets, add_methods, remove_method};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use crate::types::Empty;
-use crate::{console, types};
+use crate::{Options, console, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::people::accounts::{self, Account, AccountEdit, MethodChange, Proof, SecondFactor};
+use quorumscale_state::people::accounts;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-
-const ACTION: &str = "changing your account";
 
 pub fn operations() -> Vec<Operation> {
     vec![
@@ -102,38 +96,14 @@ struct AddedMethods {
     browser: Option<String>,
 }
 
-async fn editable(options: &Options, me: &Myself) -> Result<Account, ApiError> {
-    me.require_recent_sign_in(options)?;
-    let account = accounts::get(&*options.cluster.linearizable().await?, me.user.id).cloned();
-    account.ok_or_else(|| ApiError::conflict("you have no built-in account: ask an admin for an invitation"))
-}
-
 async fn add(
     State(options): State<Arc<Options>>,
     me: Myself,
     ctx: WriteContext,
     Body(AddMethods { new, current_password }): Body<AddMethods, MAX_BODY>,
 ) -> Result<Json<AddedMethods>, ApiError> {
-    let (account, sets_password) = (editable(&options, &me).await?, !new.password.is_empty());
-    if sets_password && account.password.is_some() {
-        let current = Credentials {
-            name: me.user.name.clone(),
-            password: current_password,
-            browser: browser_token(&options, &account),
-            ..Credentials::default()
-        };
-        if let Verdict::Wrong(_) = current.verify_password(&options, Some((&me.user, &account)), me.ip).await? {
-            return Err(ApiError::bad_request("the current password is wrong"));
-        }
-    } else if sets_password && new.totp_secret.is_empty() && methods::requires_second_factor(&options) {
-        return Err(methods::second_factor_required());
-    }
-    let mut write = SecretWrite::new(&options, ctx.0);
-    let changes = new.check(&options, &me.user, &write.secret("recovery")).await?;
-    write.commit(ACTION, &format!("{} {}", new.totp_secret, new.client_data), edit(&me, changes)).await?;
-    announce(&options, &me).await;
-    let browser = accounts::get(&options.cluster.view(), me.user.id).map(|account| browser_token(&options, account));
-    Ok(Json(AddedMethods { recovery_codes: new.recovery_codes(&write.secret("recovery")), browser }))
+    let Secrets { recovery_codes, browser } = add_methods(&options, &me, ctx, new, current_password).await?;
+    Ok(Json(AddedMethods { recovery_codes, browser }))
 }
 
 async fn remove(
@@ -142,31 +112,8 @@ async fn remove(
     ctx: WriteContext,
     Path(method): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    let account = editable(&options, &me).await?;
-    let change = match method.as_str() {
-        "password" => MethodChange::RemovePassword,
-        "totp" if methods::requires_second_factor(&options) => return Err(methods::second_factor_required()),
-        "totp" => MethodChange::RemoveTotp,
-        _ if account.passkeys.iter().any(|key| key.id == method) => MethodChange::RemovePasskey(method),
-        _ => return Err(ApiError::not_found(format!("you have no passkey with the ID {method:?}"))),
-    };
-    write(&options, ctx.0, ACTION, edit(&me, vec![change])).await?;
-    announce(&options, &me).await;
+    remove_method(&options, &me, ctx, method).await?;
     Ok(Json(Empty {}))
-}
-
-fn edit(me: &Myself, changes: Vec<MethodChange>) -> PeopleEdit {
-    PeopleEdit::Account(AccountEdit::Change { user: me.user.id, changes, session: me.session.id.clone() }.into())
-}
-
-async fn announce(options: &Options, me: &Myself) {
-    let text = format!(
-        "The change came from {}. If it wasn't you, ask an admin to reset your account.\n\n{}\n",
-        me.ip,
-        console_url(options, "/account")
-    );
-    mail::notify(options, &me.user, "Your sign-in methods were changed", &text);
-    revoked_everywhere(options).await;
 }
 
 async fn end_session(
@@ -175,11 +122,8 @@ async fn end_session(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    me.require_recent_sign_in(&options)?;
-    if options.cluster.linearizable().await?.console_session(&id).is_none_or(|other| other.kind != me.session.kind) {
-        return Err(ApiError::not_found(format!("you have no session with the ID {id:?}")));
-    }
-    console::end_session(&options, ctx, id).await
+    crate::operations::accounts::end_session(&options, &me, ctx, id).await?;
+    Ok(Json(Empty {}))
 }
 
 async fn link(
@@ -188,17 +132,6 @@ async fn link(
     ctx: WriteContext,
     Body(credentials): Body<Credentials, MAX_BODY>,
 ) -> Result<Json<Empty>, ApiError> {
-    me.require_recent_sign_in(&options)?;
-    let edit = match credentials.verify(&options, me.ip).await? {
-        Verdict::Proven(_, Proof::Password { factor: SecondFactor::None, .. })
-            if methods::requires_second_factor(&options) =>
-        {
-            return Err(methods::second_factor_required());
-        }
-        Verdict::Proven(user, proof) => AccountEdit::Link { from: me.user.id, into: user.id, proof },
-        Verdict::NeedsCode => return Err(ApiError::bad_request("also enter the code from your authenticator app")),
-        Verdict::Wrong(reason) => return Err(ApiError::bad_request(reason)),
-    };
-    write(&options, ctx.0, "linking the accounts", PeopleEdit::Account(edit.into())).await?;
+    crate::operations::accounts::link(&options, &me, ctx, credentials).await?;
     Ok(Json(Empty {}))
 }

@@ -1,22 +1,18 @@
 //! Merges and offboards users, and sets their end dates.
 
-use super::write;
 use crate::Options;
 use crate::auth::Principal;
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::users;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext, id};
 use crate::types::Empty;
-use crate::users::refuse_self;
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::people::access::AccessEdit;
 use quorumscale_state::people::offboarding::{self, Asset, Offboarding};
-use quorumscale_state::{Done, Time, UserId};
+use quorumscale_state::{Time, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -105,19 +101,14 @@ async fn offboard(
     Path(user): Path<String>,
     OptionalBody(body): OptionalBody<Choices>,
 ) -> Result<Json<Offboarded>, ApiError> {
-    const ACTION: &str = "offboarding user";
     let user = user_id(&user)?;
-    refuse_self(&principal, user, "offboard")?;
     let transfer = match (body.to.is_empty(), body.transfer.is_empty()) {
         (true, true) => None,
         (false, false) => Some((user_id(&body.to)?, body.transfer.into_iter().collect())),
         _ => return Err(ApiError::conflict("specify both what to transfer and to whom, or neither")),
     };
     let offboarding = Offboarding { user, transfer, revoke: body.revoke.into_iter().collect() };
-    let done = write(&options, ctx.0, ACTION, PeopleEdit::Offboard(offboarding)).await?;
-    revoked_everywhere(&options).await;
-    let Done::Changes(results) = done else { return Err(unexpected(ACTION, &done)) };
-    Ok(Json(Offboarded { results }))
+    Ok(Json(Offboarded { results: users::offboard(&options, &principal, ctx, offboarding).await? }))
 }
 
 async fn merge(
@@ -126,8 +117,7 @@ async fn merge(
     Path(user): Path<String>,
     Body(body): Body<MergeTarget>,
 ) -> Result<Json<Empty>, ApiError> {
-    write(&options, ctx.0, "merging users", PeopleEdit::Merge { from: user_id(&user)?, into: user_id(&body.into)? })
-        .await?;
+    users::merge(&options, ctx, user_id(&user)?, user_id(&body.into)?).await?;
     Ok(Json(Empty {}))
 }
 
@@ -139,10 +129,9 @@ async fn set_end_date(
     Body(EndDate { end }): Body<EndDate>,
 ) -> Result<Json<Empty>, ApiError> {
     let user = user_id(&user)?;
-    refuse_self(&principal, user, "change the end date for")?;
     let time = (end != "never").then(|| end.parse().map(Time::from_jiff)).transpose();
     let end =
         time.map_err(|_| ApiError::conflict(format!("{end:?} is not a time such as 2030-01-31T17:00:00Z, or never")))?;
-    write(&options, ctx.0, "setting the end date", PeopleEdit::Access(AccessEdit::SetEndDate { user, end })).await?;
+    users::set_end_date(&options, &principal, ctx, user, end).await?;
     Ok(Json(Empty {}))
 }

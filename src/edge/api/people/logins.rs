@@ -2,16 +2,14 @@
 
 use super::session::Myself;
 use crate::Options;
-use crate::auth::Principal;
-use crate::nodes::{logins, pending};
+use crate::nodes::pending;
+use crate::operations::logins;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::people::accounts;
-use quorumscale_state::{AuthId, Owner, SshCheck, State as View};
 use std::sync::Arc;
 
 pub fn operations() -> Vec<Operation> {
@@ -28,25 +26,13 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// Parses an ID, and returns its SSH check if that comes from one of the user's nodes.
-fn find<'v>(view: &'v View, me: &Myself, id: &str) -> Result<(AuthId, Option<&'v Arc<SshCheck>>), ApiError> {
-    if accounts::get(view, me.user.id).is_none() {
-        return Err(ApiError::not_found("you have no built-in account: open the link that the client printed"));
-    }
-    let id: AuthId = id.parse().map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
-    let is_own =
-        |check: &&Arc<SshCheck>| view.node(check.source).is_some_and(|node| node.owner == Owner::User(me.user.id));
-    let check = view.ssh_check(&id).filter(is_own);
-    Ok((id, check))
-}
-
 async fn show(
     State(options): State<Arc<Options>>,
     me: Myself,
     Path(id): Path<String>,
     ReadState(view): ReadState,
 ) -> Result<Json<pending::AuthStatus>, ApiError> {
-    let (id, check) = find(&view, &me, &id)?;
+    let (id, check) = logins::find_own(&view, &me, &id)?;
     pending::status_of(&options, &view, &id, check.is_none().then_some(me.user.id))
 }
 
@@ -57,14 +43,6 @@ async fn approve(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    let view = options.cluster.linearizable().await?;
-    match find(&view, &me, &id)?.1 {
-        Some(check) if me.session.created < check.created => {
-            Err(ApiError::conflict("sign in again to approve this SSH session"))
-        }
-        Some(_) => logins::decide(&options, author, ctx, &id, true).await,
-        None => {
-            logins::register(&options, &Principal::Member(me.user.id), ctx, "", None, &id).await.map(|_| Json(Empty {}))
-        }
-    }
+    logins::approve_own(&options, &me, author, ctx, &id).await?;
+    Ok(Json(Empty {}))
 }

@@ -23,7 +23,7 @@ pub(crate) fn mailer(options: &Options) -> Option<Mailer> {
 }
 
 /// Sends a notification in the background. The console has the same information, so a failure is only logged.
-pub(super) fn notify(options: &Options, user: &User, subject: &str, text: &str) {
+pub(crate) fn notify(options: &Options, user: &User, subject: &str, text: &str) {
     let Some(mailer) = mailer(options).filter(|_| !user.email.is_empty()) else { return };
     let (to, subject, text) = (user.email.clone(), subject.to_owned(), text.to_owned());
     tokio::spawn(async move {

@@ -2,89 +2,27 @@
 
 pub mod access;
 pub(crate) mod account;
-mod attempts;
 pub mod invites;
 pub mod lifecycle;
 pub(crate) mod logins;
 pub(crate) mod mail;
-mod methods;
-mod proof;
 pub(crate) mod reachable;
-mod session;
+pub(crate) mod session;
 pub(crate) mod sign_in;
 
 use crate::Options;
-use crate::rest::problem::{ApiError, unexpected};
-use axum::http::StatusCode;
-use quorumscale_cluster::RequestContext;
-use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::{Done, FeatureEdit, SecretHash, State as View, User, UserId};
+use crate::rest::problem::ApiError;
+use quorumscale_state::{State as View, User, UserId};
 use std::sync::Arc;
-
-pub(crate) async fn write(
-    options: &Options,
-    ctx: RequestContext,
-    action: &str,
-    edit: PeopleEdit,
-) -> Result<Done, ApiError> {
-    options.cluster.edit(ctx, FeatureEdit::People(edit)).await.map_err(|error| ApiError::write(action, error))
-}
-
-/// A write that creates secrets. With an `Idempotency-Key`, a retry yields the secrets of the first attempt.
-pub(crate) struct SecretWrite<'a> {
-    options: &'a Options,
-    ctx: RequestContext,
-    salt: String,
-    key: String,
-}
-
-impl<'a> SecretWrite<'a> {
-    pub fn new(options: &'a Options, ctx: RequestContext) -> Self {
-        Self {
-            options,
-            salt: random_hex::<16>(),
-            key: ctx.idempotency_key.clone().unwrap_or_else(random_hex::<32>),
-            ctx,
-        }
-    }
-
-    /// Returns 64 hex digits. Call this again after [`Self::commit`] for the value to respond with.
-    pub fn secret(&self, label: &str) -> String {
-        hex::encode(self.options.cluster.derive("new secret", format!("{label} {} {}", self.salt, self.key).as_bytes()))
-    }
-
-    /// `request` distinguishes this request from others, and must not contain a password.
-    pub async fn commit(&mut self, action: &str, request: &str, edit: PeopleEdit) -> Result<(), ApiError> {
-        let edit = FeatureEdit::Salted {
-            request: SecretHash::of(&format!("{action} {request}")),
-            salt: self.salt.clone(),
-            edit,
-        };
-        match self.options.cluster.edit(self.ctx.clone(), edit).await.map_err(|error| ApiError::write(action, error))? {
-            Done::Changes(salt) => self.salt = salt.concat(),
-            other => return Err(unexpected(action, &other)),
-        }
-        Ok(())
-    }
-}
-
-fn random_hex<const BYTES: usize>() -> String {
-    hex::encode(rand::random::<[u8; BYTES]>())
-}
-
-fn seal(options: &Options, purpose: &str, plain: &[u8]) -> Result<String, ApiError> {
-    let starting = || ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "this replica is still starting: try again");
-    options.cluster.seal(purpose, plain).ok_or_else(starting)
-}
 
 pub(crate) fn setting(options: &Options, key: &str) -> serde_json::Value {
     options.settings.value(&options.cluster.view(), key).unwrap_or_default()
 }
 
-fn console_url(options: &Options, fragment: &str) -> String {
+pub(crate) fn console_url(options: &Options, fragment: &str) -> String {
     format!("{}{}#{fragment}", options.server_url.get().trim_end_matches('/'), options.cluster.view().console_path())
 }
 
-fn user(view: &View, id: UserId) -> Result<Arc<User>, ApiError> {
+pub(crate) fn user(view: &View, id: UserId) -> Result<Arc<User>, ApiError> {
     view.user(id).cloned().ok_or_else(|| ApiError::not_found(format!("no user has the ID {id}")))
 }

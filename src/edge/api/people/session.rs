@@ -16,7 +16,7 @@ use std::time::Duration;
 const RECENT: Duration = Duration::from_secs(10 * 60);
 
 /// A user who signed in as themselves. API keys and sign-in links only name their owner.
-pub(super) struct Myself {
+pub(crate) struct Myself {
     pub user: Arc<User>,
     pub session: Arc<ConsoleSession>,
     pub ip: IpAddr,
@@ -33,7 +33,7 @@ impl Myself {
     }
 }
 
-pub(super) fn client_ip(parts: &Parts) -> IpAddr {
+pub(crate) fn client_ip(parts: &Parts) -> IpAddr {
     parts.extensions.get::<ClientIp>().map_or(Ipv4Addr::UNSPECIFIED.into(), |client| client.0)
 }
 

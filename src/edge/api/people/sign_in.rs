@@ -1,18 +1,17 @@
 //! The endpoints that need no credential: accepting an invitation, and signing in to a built-in account.
 
-use super::attempts::browser_token;
-use super::methods::{self, MAX_BODY, NewMethods};
-use super::proof::{Credentials, Verdict};
 use super::session::client_ip;
-use super::{invites, random_hex, write};
 use crate::Options;
-use crate::auth::{key_in_cookie, now};
-use crate::console::{COOKIE, SESSION_LIFETIME, SESSION_PREFIX, with_cookie};
+use crate::auth::key_in_cookie;
+use crate::console::{COOKIE, SESSION_LIFETIME, with_cookie};
+use crate::operations::accounts::methods::{self, MAX_BODY, NewMethods};
+use crate::operations::accounts::proof::Credentials;
+use crate::operations::accounts::{Browser, Session, SignInOutcome, accept_invitation};
+use crate::operations::invites;
 use crate::rest::body::Body;
 use crate::rest::problem::ApiError;
 use crate::rest::request::peer_address;
 use axum::extract::{Extension, Request, State};
-use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -20,14 +19,11 @@ use axum::routing::post;
 use axum::{Json, Router};
 use quorumscale_accounts::totp;
 use quorumscale_limits::{FailureLimiter, SourceNetwork};
-use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::people::accounts::{self, AccountEdit, Proof, SecondFactor};
-use quorumscale_state::{
-    Actor, Command, ConsoleSession, ConsoleSessionKind, Origin, Role, SecretHash, User, key_parts,
-};
+use quorumscale_state::people::accounts;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
+use serde_json::json;
 use std::sync::Arc;
 
 pub const ROOT: &str = "/api/v1/console/account/";
@@ -113,17 +109,8 @@ async fn accept(
     parts: Parts,
     Body(Acceptance { key, methods: new }): Body<Acceptance, MAX_BODY>,
 ) -> Result<Response, ApiError> {
-    let ((invite, user), seed) = (invites::open(&options, &key).await?, random_hex::<32>());
-    if !new.password.is_empty() && new.totp_secret.is_empty() && methods::requires_second_factor(&options) {
-        return Err(methods::second_factor_required());
-    }
-    let methods = new.check(&options, &user, &seed).await?;
-    start_session(&options, &parts, &user, new.recovery_codes(&seed), |session| AccountEdit::Create {
-        invite,
-        methods,
-        session,
-    })
-    .await
+    let session = accept_invitation(&options, &browser(&parts), &key, new).await?;
+    Ok(signed_in(&options, &parts, session))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -140,66 +127,23 @@ async fn sign_in(
     parts: Parts,
     Body(SignIn { credentials, totp_secret }): Body<SignIn, MAX_BODY>,
 ) -> Result<Response, ApiError> {
-    let next = |step| Ok(Json(json!({"next": step})).into_response());
-    let (user, mut proof) = match credentials.verify(&options, client_ip(&parts)).await? {
-        Verdict::Proven(user, proof) => (user, proof),
-        Verdict::NeedsCode => return next("code"),
-        Verdict::Wrong(reason) => return Err(ApiError::new(StatusCode::UNAUTHORIZED, reason)),
-    };
-    let mut recovery_codes = Vec::new();
-    if let Proof::Password { factor: factor @ SecondFactor::None, .. } = &mut proof {
-        if let Some(secret) = totp_secret {
-            let seed = random_hex::<32>();
-            *factor = SecondFactor::Enroll(methods::new_totp(&options, &secret, &credentials.code, &seed)?);
-            recovery_codes = totp::recovery_codes(&seed);
-        } else if methods::requires_second_factor(&options) {
-            return next("enroll");
-        }
-    }
-    start_session(&options, &parts, &user, recovery_codes, |session| AccountEdit::SignIn {
-        user: user.id,
-        proof,
-        session,
+    let next = |step| Json(json!({"next": step})).into_response();
+    Ok(match crate::operations::accounts::sign_in(&options, &browser(&parts), credentials, totp_secret).await? {
+        SignInOutcome::Started(session) => signed_in(&options, &parts, session),
+        SignInOutcome::NeedsCode => next("code"),
+        SignInOutcome::NeedsEnrollment => next("enroll"),
     })
-    .await
 }
 
-async fn start_session(
-    options: &Options,
-    request: &Parts,
-    user: &User,
-    recovery_codes: Vec<String>,
-    edit: impl FnOnce(ConsoleSession) -> AccountEdit,
-) -> Result<Response, ApiError> {
-    let (id, secret, created) = (random_hex::<6>(), random_hex::<32>(), now(&options.cluster, &options.cluster.view()));
-    let key = format!("{SESSION_PREFIX}{id}-{secret}");
-    let session = ConsoleSession {
-        id,
-        hash: SecretHash::of(&secret),
-        kind: ConsoleSessionKind::Member(user.id),
-        // The user's current role applies instead.
-        role: Role::Auditor,
-        owner: user.name.clone(),
-        created,
-        expires: created + SESSION_LIFETIME,
-        issuer: None,
-    };
-    let origin =
-        Origin { by: user.name.clone(), from: peer_address(&request.extensions), actor: Some(Actor::Member(user.id)) };
-    write(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into())).await?;
-    if let Some(id) = presented_session(options, request) {
-        // The new session works regardless, and the browser has lost the old one's secret.
-        let ended = options.cluster.write_once(origin.into(), Command::EndConsoleSession { id }).await;
-        _ = ended.inspect_err(|error| tracing::warn!(%error, "failed to close the session that a sign-in replaced"));
+fn browser(request: &Parts) -> Browser {
+    Browser {
+        ip: client_ip(request),
+        address: peer_address(&request.extensions),
+        cookie: key_in_cookie(&request.headers),
     }
-    let browser = accounts::get(&options.cluster.view(), user.id).map(|account| browser_token(options, account));
-    let body = Json(json!({"browser": browser, "recoveryCodes": recovery_codes}));
-    Ok(with_cookie(body, (COOKIE, &key), SESSION_LIFETIME, options.has_tls, &request.headers))
 }
 
-/// Returns the ID of the session in the request's cookie, which a sign-in replaces.
-fn presented_session(options: &Options, request: &Parts) -> Option<String> {
-    let text = key_in_cookie(&request.headers)?;
-    let (id, secret) = text.strip_prefix(SESSION_PREFIX).and_then(key_parts)?;
-    (options.cluster.view().console_session(id)?.hash == SecretHash::of(secret)).then(|| id.into())
+fn signed_in(options: &Options, request: &Parts, Session { key, secrets }: Session) -> Response {
+    let body = Json(json!({"browser": secrets.browser, "recoveryCodes": secrets.recovery_codes}));
+    with_cookie(body, (COOKIE, &key), SESSION_LIFETIME, options.has_tls, &request.headers)
 }

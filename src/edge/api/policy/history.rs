@@ -1,17 +1,17 @@
 //! Lists, compares and restores policy versions.
 
 use super::workers::READS;
-use super::{refuse_in_file_mode, refused, validate_for_write};
+use crate::operations::policy;
 use crate::rest::body::Body;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext, id};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::{Command, Done, PolicyText, State as View};
+use quorumscale_state::{PolicyText, State as View};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::HashMap;
@@ -95,36 +95,15 @@ async fn rollback(
     ctx: WriteContext,
     Body(body): Body<Rollback>,
 ) -> Result<Json<types::PolicyOfVersion>, ApiError> {
-    refuse_in_file_mode(&options)?;
-    let version = number(&body.version)?;
-    let action = format!("rolling back to policy version {version}");
-    let view = options.cluster.linearizable().await?;
-    let validated = validate_for_write(view.clone(), find(&view, version)?.text.clone()).await?;
-    let decide = |view: &Arc<View>| {
-        let old = find(view, version)?;
-        if view.policy().is_some_and(|current| current.text == old.text && current.restores != Some(version)) {
-            return Err(ApiError::conflict(format!("policy version {version} is already active")));
-        }
-        validated.as_ref().map_err(|error| refused(&action, error))?;
-        Ok(Command::PutPolicy {
-            text: old.text.clone(),
-            author: author.0.clone(),
-            expected_version: Some(view.policy_version()),
-            restores: Some(version),
-        })
-    };
-    match options.cluster.write_optimistic(&ctx.0, decide).await? {
-        Ok(Done::PolicyVersion(new)) => Ok(Json(with_text(find(&options.cluster.view(), new)?))),
-        Ok(other) => Err(unexpected(&action, &other)),
-        Err(error) => Err(ApiError::write(&action, error)),
-    }
+    let new = policy::roll_back(&options, author, ctx, number(&body.version)?).await?;
+    Ok(Json(with_text(find(&options.cluster.view(), new)?)))
 }
 
 fn number(text: &str) -> Result<u64, ApiError> {
     id("invalid policy version", text)
 }
 
-fn find(view: &View, version: u64) -> Result<&Arc<PolicyText>, ApiError> {
+pub fn find(view: &View, version: u64) -> Result<&Arc<PolicyText>, ApiError> {
     view.policy_of_version(version).ok_or_else(|| {
         let available = match (view.policy_versions().last(), view.policy()) {
             (Some(oldest), Some(newest)) if oldest.version < newest.version => {

@@ -5,18 +5,18 @@ pub mod history;
 pub mod recording;
 mod workers;
 
+use crate::Options;
 use crate::auth::Permission;
+use crate::operations::policy;
 use crate::rest::body::Body;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
-use crate::{Options, PolicyMode};
 use axum::Json;
 use axum::extract::State;
 use quorumscale_policy::{Budget, Diagnosis, Diagnostic, Policy, PolicyError};
-use quorumscale_state::{Command, State as View};
-use quorumscale_util::text_file;
+use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -79,15 +79,8 @@ async fn set(
     ctx: WriteContext,
     Body(body): Body<PolicyBody>,
 ) -> Result<Json<PolicyAnswer>, ApiError> {
-    const ACTION: &str = "setting policy";
-    refuse_in_file_mode(&options)?;
-    let view = options.cluster.linearizable().await?;
-    let text = text_file::without_mark(&body.policy).to_owned();
-    let validated = validate_for_write(view, body.policy).await?;
-    let warnings = validated.map_err(|error| refused(ACTION, &parse_error_text(error)))?;
-    let command = Command::PutPolicy { text, author: author.0, expected_version: None, restores: None };
-    let written = options.cluster.write_once(ctx.0, command).await;
-    written.map_err(|error| ApiError::write(ACTION, error))?;
+    let validated = policy::set(&options, author, ctx, body.policy, None).await?;
+    let warnings = validated.map_err(|error| refused("setting policy", &parse_error_text(error)))?;
     PolicyAnswer::of(&options.cluster.view(), warnings)
 }
 
@@ -98,17 +91,6 @@ async fn check(ReadState(view): ReadState, Body(body): Body<PolicyBody>) -> Resu
         Ok(_) => Ok(Json(PolicyCheck { warnings })),
         // Headscale repeats the error in both the detail and the cause.
         Err(error) => Err(refused(error.to_string(), &error)),
-    }
-}
-
-/// Refuses a policy change in file mode, with Headscale's message and a hint.
-pub fn refuse_in_file_mode(options: &Options) -> Result<(), ApiError> {
-    const DISABLED: &str = "update is disabled for modes other than 'database'";
-    match options.policy_mode {
-        PolicyMode::Database => Ok(()),
-        PolicyMode::File => Err(ApiError::bad_request(DISABLED).because(
-            "policy.mode is \"file\" on this replica: edit the file at policy.path, which is reloaded automatically",
-        )),
     }
 }
 

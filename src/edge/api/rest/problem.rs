@@ -7,7 +7,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::{MembershipError, Unavailable, WriteError};
-use quorumscale_state::{NodeId, Refused, tagged_devices};
+use quorumscale_state::{NodeId, Refused, ServiceConflict, tagged_devices};
 use quorumscale_util::request_id::TraceId;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -279,7 +279,7 @@ fn status_of(refused: &Refused) -> StatusCode {
         | Refused::InvitationExpired(_)
         | Refused::InvitationSpent { .. }
         | Refused::TooManyInvitations(_) => StatusCode::CONFLICT,
-        Refused::Service(conflict) => crate::services::edit::status_of(conflict),
+        Refused::Service(conflict) => service_status(conflict),
         Refused::TooManyLogins(_) | Refused::TooManySshChecks(_) => StatusCode::TOO_MANY_REQUESTS,
         refused if refused.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::INTERNAL_SERVER_ERROR,
@@ -305,4 +305,13 @@ fn grpc_code(status: StatusCode) -> u16 {
 pub fn unexpected(action: &str, done: &quorumscale_state::Done) -> ApiError {
     tracing::error!(action, ?done, "command returned an unexpected result");
     ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, action).because("internal error; see the server log for details")
+}
+
+/// Returns the status for a rejected change of a service.
+fn service_status(conflict: &ServiceConflict) -> StatusCode {
+    match conflict {
+        ServiceConflict::NotFound(_) => StatusCode::NOT_FOUND,
+        ServiceConflict::Invalid(_) | ServiceConflict::SameFamily(..) => StatusCode::BAD_REQUEST,
+        _ => StatusCode::CONFLICT,
+    }
 }

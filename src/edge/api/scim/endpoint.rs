@@ -5,6 +5,7 @@ use crate::Options;
 use crate::auth::presented;
 use crate::gateway::TailnetApi;
 use crate::nodes::listing::scan;
+use crate::operations::scim;
 use crate::rest::body::read_up_to;
 use crate::rest::problem::ApiError;
 use crate::rest::request::peer_address;
@@ -12,12 +13,10 @@ use axum::Router;
 use axum::extract::{Extension, Path, Request};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use quorumscale_cluster::WriteError;
 use quorumscale_scim::schema::{self, Kind};
 use quorumscale_scim::{Error, patch};
-use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::people::directory::{self, DirectoryEdit, Provision};
-use quorumscale_state::{Done, FeatureEdit, Origin, Refused, SecretHash};
+use quorumscale_state::people::directory::{self, Provision};
+use quorumscale_state::{Origin, SecretHash};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -137,13 +136,9 @@ impl Call {
         for _ in 0..ATTEMPTS {
             let (resources, decide) = (self.resources().await?, decide.clone());
             let origin = Origin::new(format!("SCIM client {}", resources.domain), self.from.clone());
-            let change = scan(move || Ok(decide(&resources))).await??.into();
-            let edit = PeopleEdit::Directory(DirectoryEdit::Provision { token: self.token, change });
-            match self.endpoint.options.cluster.edit(origin.into(), FeatureEdit::People(edit)).await {
-                Ok(Done::Changes(id)) => return Ok(id.concat()),
-                Ok(_) => return Ok(String::new()),
-                Err(WriteError::Refused(Refused::Stale)) => {}
-                Err(error) => return Err(ApiError::write("provisioning", error).into()),
+            let change = scan(move || Ok(decide(&resources))).await??;
+            if let Some(id) = scim::provision(&self.endpoint.options, origin, self.token, change).await? {
+                return Ok(id);
             }
         }
         Err(Error::new(503, "this resource is being changed by other requests: try again"))

@@ -15,7 +15,8 @@ mod resources;
 
 use crate::Options;
 use crate::auth::Principal;
-use crate::people::{SecretWrite, setting, write};
+use crate::operations::scim::{self, NewConnection};
+use crate::people::setting;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -23,9 +24,7 @@ use crate::rest::request::{ReadState, WriteContext};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::SecretHash;
-use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::people::directory::{self, Directory, DirectoryEdit, LinkBy};
+use quorumscale_state::people::directory;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -59,17 +58,6 @@ pub struct ScimConnection {
     pub groups: usize,
 }
 
-#[derive(Debug, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct NewConnection {
-    /// The suffix of the groups in policies, as in `group:ops@example.com`.
-    domain: String,
-    /// The OpenID provider that these users log in with. The default is the current value, or else `oidc.issuer`.
-    issuer: Option<String>,
-    /// How logins are matched with provisioned users: `email` (the default) or `external-id`.
-    link_by: Option<String>,
-}
-
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub struct ScimToken {
     pub url: String,
@@ -92,57 +80,14 @@ async fn list(ReadState(view): ReadState) -> Json<ScimConnections> {
     Json(ScimConnections { connections: connections.collect() })
 }
 
-impl NewConnection {
-    fn domain(&self) -> Result<String, ApiError> {
-        let is_label = |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
-        let is_valid = self.domain.len() <= 253 && self.domain.contains('.') && self.domain.split('.').all(is_label);
-        let invalid =
-            || ApiError::conflict(format!("{:?} is not a domain: use a name such as example.com", self.domain));
-        is_valid.then(|| self.domain.to_ascii_lowercase()).ok_or_else(invalid)
-    }
-
-    fn issuer(&self, options: &Options, current: Option<&Directory>) -> Result<String, ApiError> {
-        match self.issuer.as_ref().or(current.map(|it| &it.issuer).filter(|issuer| !issuer.is_empty())) {
-            None => Ok(setting(options, "oidc.issuer").as_str().unwrap_or_default().into()),
-            Some(issuer) if issuer.parse::<http::Uri>().is_ok_and(|url| url.scheme().is_some()) => Ok(issuer.clone()),
-            Some(issuer) => {
-                Err(ApiError::conflict(format!("{issuer:?} is not a URL: use the issuer from the oidc settings")))
-            }
-        }
-    }
-}
-
 async fn connect(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<NewConnection>,
 ) -> Result<Json<ScimToken>, ApiError> {
-    let (domain, view) = (body.domain()?, options.cluster.linearizable().await?);
-    let current = directory::all(&view).find(|(other, _)| *other == domain).map(|(_, current)| current);
-    let link_by = match &body.link_by {
-        Some(text) => text
-            .parse()
-            .map_err(|_| ApiError::conflict(format!("cannot link by {text:?}: use email or external-id")))?,
-        None => current.map_or(LinkBy::Email, |current| current.link_by),
-    };
-    let (issuer, mut write) = (body.issuer(&options, current)?, SecretWrite::new(&options, ctx.0));
-    let token = |write: &SecretWrite| format!("hskey-scim-{}-{}", &write.secret("prefix")[..12], write.secret("token"));
-    let new = Directory {
-        token: Some(SecretHash::of(&token(&write))),
-        issuer: issuer.clone(),
-        link_by,
-        creator: principal.user(&view),
-    };
-    write
-        .commit("connecting SCIM", &format!("{body:?}"), PeopleEdit::Directory(DirectoryEdit::Connect(domain, new)))
-        .await?;
-    Ok(Json(ScimToken {
-        url: endpoint::base_url(&options),
-        token: token(&write),
-        warning: issuer_warning(&options, &issuer),
-        issuer,
-    }))
+    let (token, issuer) = scim::connect(&options, &principal, ctx, body).await?;
+    Ok(Json(ScimToken { url: endpoint::base_url(&options), token, warning: issuer_warning(&options, &issuer), issuer }))
 }
 
 /// Only warns, because an admin may set up provisioning before single sign-on.
@@ -163,12 +108,6 @@ async fn disconnect(
     ctx: WriteContext,
     Path(domain): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    write(
-        &options,
-        ctx.0,
-        "disconnecting SCIM",
-        PeopleEdit::Directory(DirectoryEdit::Disconnect(domain.to_ascii_lowercase())),
-    )
-    .await?;
+    scim::disconnect(&options, ctx, &domain).await?;
     Ok(Json(Empty {}))
 }

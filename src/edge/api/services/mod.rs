@@ -2,12 +2,10 @@
 //!
 //! | Module | Contents |
 //! |---|---|
-//! | `edit` | the writes and their checks, shared with `v2::services` |
 //! | `types` | the JSON objects |
 //! | `render` | a service's status, and the reason that a host has no clients |
 //! | `setup` | the `tailscale serve` commands and the grant that put a service to use |
 
-pub mod edit;
 mod render;
 mod setup;
 pub mod types;
@@ -15,6 +13,7 @@ pub mod types;
 use crate::Options;
 use crate::auth::Principal;
 use crate::nodes::node_id;
+use crate::operations::services::{self, Definition, Mode};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -24,11 +23,11 @@ use crate::rest::request::{ReadState, WriteContext};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use edit::{Definition, Mode};
-use quorumscale_state::{HostDecision, ServiceEdit, ServiceName, ServicePorts, ServiceSpec};
+use quorumscale_state::{HostDecision, ServiceError, ServiceName, ServicePorts, ServiceSpec, Tag};
 use render::Renderer;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use types::{Service, ServiceList};
@@ -101,7 +100,7 @@ impl Fields {
             spec.ports = parse_ports(ports)?;
         }
         if let Some(tags) = &self.tags {
-            spec.tags = edit::parse_tags(tags)?;
+            spec.tags = parse_tags(tags)?;
         }
         spec.comment = self.comment.clone().unwrap_or(spec.comment);
         spec.display_name = self.display_name.clone().unwrap_or(spec.display_name);
@@ -117,7 +116,7 @@ impl Fields {
 /// Parses a service's name. The prefix is optional.
 fn parse_name(text: &str) -> Result<ServiceName, ApiError> {
     let prefix = if text.starts_with(ServiceName::PREFIX) { "" } else { ServiceName::PREFIX };
-    format!("{prefix}{text}").parse().map_err(edit::invalid)
+    format!("{prefix}{text}").parse().map_err(invalid)
 }
 
 /// Parses ports. A number without a protocol would require UDP as well, which `tailscale serve` cannot provide for a
@@ -126,7 +125,7 @@ fn parse_ports(texts: &[String]) -> Result<ServicePorts, ApiError> {
     let with_protocol = |text: &String| {
         if text.starts_with(|c: char| c.is_ascii_digit()) { format!("tcp:{text}") } else { text.clone() }
     };
-    texts.iter().map(with_protocol).collect::<Vec<_>>().try_into().map_err(edit::invalid)
+    texts.iter().map(with_protocol).collect::<Vec<_>>().try_into().map_err(invalid)
 }
 
 async fn list(
@@ -142,7 +141,7 @@ async fn show(
     Path(name): Path<String>,
     ReadState(view): ReadState,
 ) -> Result<Json<Service>, ApiError> {
-    Ok(Json(renderer.one(&view, edit::find(&view, &parse_name(&name)?)?)))
+    Ok(Json(renderer.one(&view, services::find(&view, &parse_name(&name)?)?)))
 }
 
 async fn create(
@@ -154,7 +153,7 @@ async fn create(
 ) -> Result<Json<Service>, ApiError> {
     let name = parse_name(fields.name.as_deref().unwrap_or_default())?;
     let record =
-        edit::put(&options, ctx, &principal, &name, Mode::Create, &|_| fields.applied_to(ServiceSpec::default()))
+        services::put(&options, ctx, &principal, &name, Mode::Create, &|_| fields.applied_to(ServiceSpec::default()))
             .await?;
     Ok(Json(renderer.one(&options.cluster.view(), &record)))
 }
@@ -169,7 +168,7 @@ async fn update(
 ) -> Result<Json<Service>, ApiError> {
     let name = parse_name(&name)?;
     let record =
-        edit::put(&options, ctx, &principal, &name, Mode::Update, &|spec| fields.applied_to(spec.clone())).await?;
+        services::put(&options, ctx, &principal, &name, Mode::Update, &|spec| fields.applied_to(spec.clone())).await?;
     Ok(Json(renderer.one(&options.cluster.view(), &record)))
 }
 
@@ -178,7 +177,7 @@ async fn destroy(
     ctx: WriteContext,
     Path(name): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    edit::delete(&options, ctx, parse_name(&name)?).await?;
+    services::delete(&options, ctx, parse_name(&name)?).await?;
     Ok(Json(Empty {}))
 }
 
@@ -190,7 +189,7 @@ async fn rebalance(
     _: OptionalBody<Empty>,
 ) -> Result<Json<Service>, ApiError> {
     let name = parse_name(&name)?;
-    edit::write(&options, ctx, "rebalancing service", ServiceEdit::Rebalance { name: name.clone() }).await?;
+    services::rebalance(&options, ctx, name.clone()).await?;
     show_after_write(&options, &renderer, &name)
 }
 
@@ -205,7 +204,7 @@ macro_rules! decisions {
             _: OptionalBody<Empty>,
         ) -> Result<Json<Service>, ApiError> {
             let name = parse_name(&name)?;
-            edit::decide_host(&options, ctx, name.clone(), node_id(&node)?, HostDecision::$decision).await?;
+            services::decide_host(&options, ctx, name.clone(), node_id(&node)?, HostDecision::$decision).await?;
             show_after_write(&options, &renderer, &name)
         }
     )*};
@@ -219,5 +218,16 @@ decisions! {
 
 fn show_after_write(options: &Options, renderer: &Renderer, name: &ServiceName) -> Result<Json<Service>, ApiError> {
     let view = options.cluster.view();
-    Ok(Json(renderer.one(&view, edit::find(&view, name)?)))
+    Ok(Json(renderer.one(&view, services::find(&view, name)?)))
+}
+
+/// Parses tags, keeping their order and dropping duplicates.
+pub fn parse_tags(texts: &[String]) -> Result<Vec<Tag>, ApiError> {
+    let mut seen = BTreeSet::new();
+    texts.iter().filter(|text| seen.insert(*text)).map(|text| crate::v2::tag(text)).collect()
+}
+
+/// Converts an invalid value to an error.
+pub fn invalid(error: ServiceError) -> ApiError {
+    ApiError::bad_request(error.to_string())
 }

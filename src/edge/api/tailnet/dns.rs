@@ -1,8 +1,7 @@
 //! DNS records, name servers and the base domain.
 
-use super::nameservers;
-use super::settings::{BASE_DOMAIN, check_domain_change, refusal};
 use crate::auth::Principal;
+use crate::operations::dns;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -12,15 +11,11 @@ use crate::types::LocalSettings;
 use crate::{Options, types};
 use axum::extract::State;
 use axum::{Extension, Json};
-use quorumscale_dns::{Certificates, DnsSettings, doh_fault, is_nameserver};
-use quorumscale_settings::Changes;
-use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
+use quorumscale_dns::{Certificates, DnsSettings};
+use quorumscale_state::{DnsName, DnsRecord, Nameserver, RecordData, State as View};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
-
-/// The maximum length of a name server's URL.
-const MAX_ADDRESS: usize = 255;
 
 /// Returns the operations on DNS settings.
 pub fn operations() -> Vec<Operation> {
@@ -165,16 +160,8 @@ async fn add_record(
     let (name, zone) = (record_name(&view, &body.name)?, view.base_domain());
     let data = RecordData::parse(&body.kind, &body.value).and_then(|data| data.qualified(zone));
     let data = data.map_err(ApiError::conflict)?;
-    // Clients cannot resolve TXT records locally, so the name servers have to serve them.
-    let public = body.public || matches!(data, RecordData::Txt(_));
-    if name.within(zone).is_none() && !body.any_domain && !public {
-        return Err(ApiError::conflict(format!(
-            "{name} is outside the zone {zone:?}: choose a name in the zone, or use --any-domain to override it for \
-             clients"
-        )));
-    }
-    let record = DnsRecord { name, data, public };
-    let _ = write(&options, ctx, "adding the record", DnsEdit::AddRecord(record.clone())).await?;
+    let record = DnsRecord { name, data, public: body.public };
+    let record = dns::add_record(&options, ctx, zone, record, body.any_domain).await?;
     Ok(Json(render_record(&view, &configured(local).with_managed(&view), &record)))
 }
 
@@ -184,8 +171,8 @@ async fn remove_records(
     Query(query): Query<RecordFields>,
 ) -> Changed {
     let name = record_name(&*options.cluster.linearizable().await?, &query.name)?;
-    let edit = DnsEdit::RemoveRecords { name, kind: non_empty(query.kind), value: non_empty(query.value) };
-    write(&options, ctx, "removing records", edit).await
+    dns::remove_records(&options, ctx, name, non_empty(query.kind), non_empty(query.value)).await?;
+    Ok(Json(types::Empty {}))
 }
 
 async fn add_nameserver(
@@ -194,16 +181,9 @@ async fn add_nameserver(
     Body(body): Body<NewNameserver>,
 ) -> Changed {
     let NewNameserver { address, domain, use_with_exit_node } = body;
-    if address.len() > MAX_ADDRESS || !is_nameserver(&address) {
-        return Err(ApiError::conflict(format!(
-            "{address:?} is not a name server address: use IP, IP:PORT or an https:// URL"
-        )));
-    }
-    if let Some(fault) = doh_fault(&address) {
-        return Err(ApiError::conflict(format!("{address:?}: {fault}")));
-    }
-    let server = Nameserver { domain: split_domain(domain)?, address, use_with_exit_node };
-    write(&options, ctx, "adding the name server", DnsEdit::AddNameserver(server)).await
+    dns::add_nameserver(&options, ctx, Nameserver { domain: split_domain(domain)?, address, use_with_exit_node })
+        .await?;
+    Ok(Json(types::Empty {}))
 }
 
 async fn remove_nameservers(
@@ -211,18 +191,8 @@ async fn remove_nameservers(
     ctx: WriteContext,
     Query(query): Query<NameserverFields>,
 ) -> Changed {
-    let (domain, address) = (split_domain(query.domain)?, non_empty(query.address));
-    if domain.is_none() && address.is_none() {
-        return Err(ApiError::conflict("specify the address or the domain of the name servers to remove"));
-    }
-    let removal = |view: &View| {
-        nameservers::removal(&options.settings, view, domain.as_ref().map(DnsName::as_str), address.as_deref())
-    };
-    if removal(&*options.cluster.linearizable().await?).is_some() {
-        let changes = |view: &View| removal(view).unwrap_or_default().changes(&options.settings, view);
-        return options.settings.update(&ctx.0, &changes).await.map(|_| Json(types::Empty {})).map_err(refusal);
-    }
-    write(&options, ctx, "removing name servers", DnsEdit::RemoveNameservers { domain, address }).await
+    dns::remove_nameservers(&options, ctx, split_domain(query.domain)?, non_empty(query.address)).await?;
+    Ok(Json(types::Empty {}))
 }
 
 async fn set_domain(
@@ -232,24 +202,7 @@ async fn set_domain(
     Body(body): Body<NewDomain>,
 ) -> Changed {
     let domain: DnsName = body.domain.parse().map_err(ApiError::conflict)?;
-    let host = options.server_url.get().parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
-    if let Some(host) = host.filter(|host| host.within(domain.as_str()).is_some()) {
-        return Err(ApiError::conflict(format!(
-            "{domain} contains the server's name {host}, which clients could then no longer resolve: choose a domain \
-             such as net.{domain}"
-        )));
-    }
-    let changes = Changes::parse([(BASE_DOMAIN.into(), domain.as_str().into())]).map_err(refusal)?;
-    check_domain_change(&options, &principal, &*options.cluster.linearizable().await?, &changes)?;
-    write(&options, ctx, "changing the domain", DnsEdit::SetDomain(domain)).await
-}
-
-async fn write(options: &Options, ctx: WriteContext, action: &str, edit: DnsEdit) -> Changed {
-    options
-        .cluster
-        .write_once(ctx.0, Command::EditDns { edit })
-        .await
-        .map_err(|error| ApiError::write(action, error))?;
+    dns::set_domain(&options, &principal, ctx, domain).await?;
     Ok(Json(types::Empty {}))
 }
 

@@ -3,24 +3,21 @@
 use super::nameservers;
 use crate::Options;
 use crate::auth::{Permission, Principal};
+use crate::operations::settings::{self, refusal};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::{Operation, Reach};
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use axum::Json;
 use axum::extract::State;
-use quorumscale_cluster::tailnets::is_operator;
-use quorumscale_config::settings::{Access, DefaultValue, Kind, SECTIONS, Setting, ValueSource};
-use quorumscale_dns::Certificates;
-use quorumscale_settings::{ChangeError, Changes, CurrentValue};
+use quorumscale_config::settings::{DefaultValue, Kind, SECTIONS, Setting, ValueSource};
+use quorumscale_settings::{Changes, CurrentValue};
 use quorumscale_state::State as View;
 use quorumscale_state::tailnets::SettingScope;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::sync::Arc;
-
-pub(crate) const BASE_DOMAIN: &str = "dns.base_domain";
 
 /// All settings, as applied by the responding replica.
 #[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
@@ -115,15 +112,7 @@ async fn change(
     Body(body): Body<NewValues>,
 ) -> Result<Json<SettingList>, ApiError> {
     let changes = Changes::parse(body.values).map_err(refusal)?;
-    changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
-    if let Some(reason) = changes.settings().find_map(|setting| scope_refusal(&options, setting)) {
-        return Err(ApiError::forbidden(reason));
-    }
-    if changes.settings().any(|setting| setting.key == BASE_DOMAIN) {
-        check_domain_change(&options, &principal, &*options.cluster.linearizable().await?, &changes)?;
-    }
-    let complete = |view: &View| nameservers::replacing_added(&options.settings, view, &changes);
-    let warnings = options.settings.update(&ctx.0, &complete).await.map_err(refusal)?;
+    let warnings = settings::change(&options, &principal, ctx, &changes).await?.map_err(refusal)?;
     Ok(Json(describe_all(&options, &principal, &options.cluster.view(), warnings)))
 }
 
@@ -132,7 +121,7 @@ async fn import(
     ctx: WriteContext,
     OptionalBody(body): OptionalBody<ImportOptions>,
 ) -> Result<Json<SettingsImport>, ApiError> {
-    let imported = options.settings.import(&ctx.0, body.dry_run).await.map_err(refusal)?;
+    let imported = settings::import(&options, ctx, body.dry_run).await?;
     let owned = |keys: Vec<&str>| keys.into_iter().map(str::to_owned).collect();
     Ok(Json(SettingsImport {
         replica: options.cluster.id().0,
@@ -142,43 +131,6 @@ async fn import(
     }))
 }
 
-/// Restricts a change of the base domain to admins while nodes can get certificates for names in it.
-pub(crate) fn check_domain_change(
-    options: &Options,
-    principal: &Principal,
-    view: &View,
-    changes: &Changes,
-) -> Result<(), ApiError> {
-    options.settings.validate(view, changes).map_err(refusal)?;
-    let is_same = changes.value(BASE_DOMAIN).is_some_and(|domain| domain == view.base_domain());
-    let has_certificates = options.settings.config(view).dns.settings().certificates != Certificates::Nowhere;
-    if has_certificates && !is_same && !principal.has(Permission::Administer) {
-        return Err(ApiError::forbidden(format!(
-            "nodes can get HTTPS certificates for names in {BASE_DOMAIN}, so only an admin can change it"
-        )));
-    }
-    Ok(())
-}
-
-fn scope_refusal(options: &Options, setting: &Setting) -> Option<String> {
-    SettingScope::refusal(setting.key, is_operator()).filter(|_| !options.cluster.tailnet().is_default())
-}
-
-fn permission(setting: &Setting) -> Permission {
-    match setting.access() {
-        Access::Features => Permission::ManageSettings,
-        Access::Network => Permission::ManageNetwork,
-        Access::Admin => Permission::Administer,
-    }
-}
-
-pub(crate) fn refusal(error: ChangeError) -> ApiError {
-    match error {
-        ChangeError::Write(error) => ApiError::write("changing settings", error),
-        ChangeError::Invalid(_) | ChangeError::File(_) => ApiError::conflict(error.to_string()),
-    }
-}
-
 fn describe_all(options: &Options, principal: &Principal, view: &View, warnings: Vec<String>) -> SettingList {
     let titles = SECTIONS.iter().flat_map(|section| section.settings.iter().map(|_| section.title));
     let entries = options.settings.list(view).into_iter().zip(titles);
@@ -186,7 +138,7 @@ fn describe_all(options: &Options, principal: &Principal, view: &View, warnings:
         .filter(|((setting, _), _)| view.tailnet().is_none() || SettingScope::of(setting.key) != SettingScope::Cluster)
         .map(|((setting, current), title)| {
             let current = nameservers::complete(&options.settings, view, setting.key, current);
-            let editable = principal.has(permission(setting)) && scope_refusal(options, setting).is_none();
+            let editable = settings::is_editable(options, principal, setting);
             describe(setting, title, current, editable)
         })
         .collect();

@@ -4,18 +4,17 @@ pub mod roles;
 mod search;
 
 use crate::auth::{Permission, Principal};
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::users::{self, NewUser};
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::{formats, render};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::{Command, Done, UserId};
+use quorumscale_state::{User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -48,6 +47,12 @@ pub fn operations() -> Vec<Operation> {
 #[derive(JsonSchema, Serialize)]
 struct UserAnswer {
     user: types::User,
+}
+
+impl UserAnswer {
+    fn of(user: User) -> Json<Self> {
+        Json(Self { user: render::user(&user) })
+    }
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -93,13 +98,8 @@ async fn create(
     ctx: WriteContext,
     Body(body): Body<CreateUser>,
 ) -> Result<Json<UserAnswer>, ApiError> {
-    let command = Command::CreateUser {
-        name: body.name,
-        display_name: body.display_name,
-        email: body.email,
-        profile_pic_url: body.picture_url,
-    };
-    write(&options, ctx, "creating user", command).await
+    let CreateUser { name, display_name, email, picture_url: profile_pic_url } = body;
+    users::create(&options, ctx, NewUser { name, display_name, email, profile_pic_url }).await.map(UserAnswer::of)
 }
 
 async fn rename(
@@ -108,7 +108,7 @@ async fn rename(
     Path((user, name)): Path<(String, String)>,
 ) -> Result<Json<UserAnswer>, ApiError> {
     let user: UserId = id("invalid user id", &user)?;
-    write(&options, ctx, "renaming user", Command::RenameUser { id: user, name }).await
+    users::rename(&options, ctx, user, name).await.map(UserAnswer::of)
 }
 
 async fn disable(
@@ -118,20 +118,7 @@ async fn disable(
     Path(user): Path<String>,
 ) -> Result<Json<UserAnswer>, ApiError> {
     let user: UserId = id("invalid user id", &user)?;
-    refuse_self(&principal, user, "disable")?;
-    let response = write(&options, ctx, "disabling user", Command::SetUserDisabled { user, disabled: true }).await?;
-    revoked_everywhere(&options).await;
-    Ok(response)
-}
-
-/// Prevents admins from locking themselves out. `verb` completes "you cannot … yourself".
-pub fn refuse_self(principal: &Principal, user: UserId, verb: &str) -> Result<(), ApiError> {
-    match principal {
-        Principal::Operator(operator) if operator.user == Some(user) => {
-            Err(ApiError::conflict(format!("you cannot {verb} yourself: ask another admin")))
-        }
-        _ => Ok(()),
-    }
+    users::disable(&options, &principal, ctx, ("disable", "disabling user"), user).await.map(UserAnswer::of)
 }
 
 async fn enable(
@@ -140,33 +127,17 @@ async fn enable(
     Path(user): Path<String>,
 ) -> Result<Json<UserAnswer>, ApiError> {
     let user: UserId = id("invalid user id", &user)?;
-    write(&options, ctx, "enabling user", Command::SetUserDisabled { user, disabled: false }).await
-}
-
-async fn write(
-    options: &Options,
-    ctx: WriteContext,
-    action: &str,
-    command: Command,
-) -> Result<Json<UserAnswer>, ApiError> {
-    match options.cluster.write_once(ctx.0, command).await {
-        Ok(Done::User(user)) => Ok(Json(UserAnswer { user: render::user(&user) })),
-        Ok(other) => Err(crate::rest::problem::unexpected(action, &other)),
-        Err(error) => Err(ApiError::write(action, error)),
-    }
+    users::enable(&options, ctx, "enabling user", user).await.map(UserAnswer::of)
 }
 
 async fn destroy(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     ctx: WriteContext,
     Path(user): Path<String>,
     Query(query): Query<DeleteOptions>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let id: UserId = id("invalid user id", &user)?;
-    let command = if query.with_nodes { Command::DeleteUserWithNodes { id } } else { Command::DeleteUser { id } };
-    let written = options.cluster.write_once(ctx.0, command).await;
-    written.map_err(|error| ApiError::write("deleting user", error))?;
-    revoked_everywhere(&options).await;
+    users::delete(&options, &principal, ctx, id("invalid user id", &user)?, query.with_nodes).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -181,13 +152,13 @@ async fn list(
         "" => None,
         text => Some(id::<UserId>("invalid id", text)?).filter(|id| id.0 != 0),
     };
-    let wanted = |user: &quorumscale_state::User| match (name, email, by_id) {
+    let wanted = |user: &User| match (name, email, by_id) {
         ("", "", None) => true,
         ("", "", Some(id)) => user.id == id,
         ("", email, _) => user.email.eq_ignore_ascii_case(email),
         (name, ..) => user.name == name,
     };
-    let is_shown = |user: &quorumscale_state::User| principal.member().is_none_or(|member| user.id == member);
+    let is_shown = |user: &User| principal.member().is_none_or(|member| user.id == member);
     let users = view.users().filter(|user| is_shown(user) && wanted(user)).map(|user| render::user(user)).collect();
     Ok(Json(UsersAnswer { users }))
 }

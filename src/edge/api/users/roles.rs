@@ -1,6 +1,7 @@
 //! The roles and groups of users.
 
 use crate::auth::Permission;
+use crate::operations::users;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -9,7 +10,7 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_state::people::directory;
-use quorumscale_state::{Command, Refused, Role, RoleError, User, UserAccess};
+use quorumscale_state::{Refused, RoleError, User};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -61,25 +62,6 @@ async fn set(
         .user(request::id("invalid user id", &id)?)
         .ok_or_else(|| ApiError::refused(ACTION, &Refused::UserNotFound))?;
     let role = body.role.parse().map_err(|error: RoleError| ApiError::conflict(error.to_string()))?;
-    assign(&options, ctx, user, role).await
-}
-
-/// Sets the role of a local user.
-pub async fn assign(
-    options: &Options,
-    ctx: WriteContext,
-    user: &User,
-    role: Role,
-) -> Result<Json<types::Empty>, ApiError> {
-    if !user.provider_id.is_empty() {
-        return Err(ApiError::conflict(format!(
-            "{} comes from an identity provider: to set their role, add their email address or one of their groups \
-             to oidc.roles",
-            user.name
-        )));
-    }
-    let access = UserAccess { role, ..user.access.clone() };
-    let command = Command::SetUserAccess { user: user.id, access, token: None, used_token: None };
-    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write(ACTION, error))?;
+    users::set_role(&options, ctx, user, role).await?;
     Ok(Json(types::Empty {}))
 }

@@ -3,7 +3,8 @@
 use super::hujson;
 use crate::Options;
 use crate::openapi::{Describe, Draft};
-use crate::policy::{diagnose, refuse_in_file_mode, validate_for_write};
+use crate::operations::policy;
+use crate::policy::diagnose;
 use crate::rest::body::{read_up_to, with_policy_size_hint};
 use crate::rest::error_text::scrub;
 use crate::rest::operation::Operation;
@@ -12,16 +13,15 @@ use crate::rest::query::Query;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
 use axum::Json;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
-use quorumscale_cluster::WriteError;
 use quorumscale_policy::Diagnostic;
-use quorumscale_state::{Command, Refused, State as View};
+use quorumscale_state::State as View;
 use quorumscale_util::text_file;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -100,25 +100,16 @@ async fn set(
     ctx: WriteContext,
     request: Request,
 ) -> Result<PolicyResponse, ApiError> {
-    refuse_in_file_mode(&options)?;
     let headers = request.headers().clone();
     let text = read_text(request).await?.unwrap_or_else(|| DEFAULT.to_owned());
-    let view = options.cluster.linearizable().await?;
     let expected = headers.get(header::IF_MATCH).map(|tag| tag.to_str().unwrap_or_default().trim());
-    if expected.is_some_and(|tag| !matches(tag, current(&view))) {
-        return Err(changed());
-    }
-    if let Err(error) = validate_for_write(view.clone(), text.clone()).await? {
-        let errors = diagnose(view, text).await.map(|diagnosis| diagnosis.errors).unwrap_or_default();
+    let is_expected = expected.filter(|tag| *tag != "*").map(|tag| move |view: &View| matches(tag, current(view)));
+    if let Err(error) = policy::set(&options, author, ctx, text.clone(), is_expected.as_ref().map(|it| it as _)).await?
+    {
+        let errors = diagnose(options.cluster.view(), text).await.map(|diagnosis| diagnosis.errors).unwrap_or_default();
         return Ok(rejection(if errors.is_empty() { vec![Diagnostic::general(error)] } else { errors }).await);
     }
-    let expected_version = expected.filter(|tag| *tag != "*").map(|_| view.policy_version());
-    let command = Command::PutPolicy { text: text.clone(), author: author.0, expected_version, restores: None };
-    match options.cluster.write_once(ctx.0, command).await {
-        Ok(_) => Ok(file(&options, &text, &headers)),
-        Err(WriteError::Refused(Refused::Stale)) => Err(changed()),
-        Err(error) => Err(ApiError::write(ACTION, error)),
-    }
+    Ok(file(&options, &text, &headers))
 }
 
 /// Reads a request body as text. Returns `None` if it is empty.
@@ -126,10 +117,6 @@ pub(super) async fn read_text(request: Request) -> Result<Option<String>, ApiErr
     let body = read_up_to(quorumscale_policy::MAX_TEXT, request).await.map_err(with_policy_size_hint)?;
     let text = (!body.is_empty()).then(|| text_file::decode(body.to_vec())).transpose();
     text.map_err(|error| ApiError::bad_request("reading the policy").because(error))
-}
-
-fn changed() -> ApiError {
-    ApiError::new(StatusCode::PRECONDITION_FAILED, "precondition failed, invalid old hash")
 }
 
 /// The errors that concern one source of a test. `user` is empty for all other errors.
@@ -201,7 +188,6 @@ fn hash(text: &str) -> String {
 
 fn matches(expected: &str, text: &str) -> bool {
     match expected {
-        "*" => true,
         "\"ts-default\"" | "ts-default" => text == DEFAULT,
         // Earlier releases hashed the text as it was set.
         expected => expected == hash(text) || expected == canonical_hash(text),

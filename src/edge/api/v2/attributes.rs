@@ -1,6 +1,7 @@
 //! The operations on posture attributes.
 
 use crate::nodes::attributes::{self, NodeAttributes, SetAttribute};
+use crate::operations::attributes::change;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -10,7 +11,7 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_state::{NodeId, PostureSetting, PostureUpdate, PostureValue};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -71,14 +72,15 @@ async fn list(
 }
 
 async fn set(
-    options: State<Arc<Options>>,
+    State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path((id, key)): Path<(String, String)>,
-    body: Body<SetAttribute>,
+    Body(SetAttribute { value, expiry, comment }): Body<SetAttribute>,
 ) -> Result<Json<DevicePostureAttributes>, ApiError> {
-    device_id(&id)?;
-    let Json(all) = attributes::set(options, ctx, Path((id, key)), body).await?;
-    Ok(Json(all.into()))
+    let id = device_id(&id)?;
+    let update = [(attributes::name(&key)?, Some(attributes::setting(value, expiry)))].into();
+    change(&options, ctx, [(id, update)].into(), comment).await?;
+    Ok(Json(NodeAttributes::of(&options, &options.cluster.view(), id)?.into()))
 }
 
 async fn delete(
@@ -87,7 +89,7 @@ async fn delete(
     Path((id, key)): Path<(String, String)>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let nodes = [(device_id(&id)?, [(attributes::name(&key)?, None)].into())].into();
-    attributes::write(&options, ctx, nodes, String::new()).await?;
+    change(&options, ctx, nodes, String::new()).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -154,7 +156,7 @@ async fn update_many(
             return Err(ApiError::bad_request(format!("device {id:?} is listed twice: merge its changes")));
         }
     }
-    attributes::write(&options, ctx, nodes, batch.comment).await?;
+    change(&options, ctx, nodes, batch.comment).await?;
     Ok(Json(types::Empty {}))
 }
 

@@ -4,8 +4,10 @@ use super::device::{Device, Renderer, Routes};
 use super::device_filter::DeviceFilter;
 use super::tags;
 use crate::auth::{self, Permission, Principal};
-use crate::nodes::client_update::{self, ErrorStyle, StartUpdate};
-use crate::nodes::{SetRoutes, edit};
+use crate::nodes::SetRoutes;
+use crate::nodes::client_update::StartUpdate;
+use crate::operations::client_update::{self, ErrorStyle};
+use crate::operations::{addresses, nodes};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -16,7 +18,7 @@ use crate::types::LocalSettings;
 use crate::{Options, types};
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
-use quorumscale_state::{Command, Expiry, Node, NodeId, State as View};
+use quorumscale_state::{Expiry, Node, NodeId, State as View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -121,7 +123,7 @@ async fn destroy(
     Path(id): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
-    edit::delete(&options, ctx, id).await.map(|()| Json(types::Empty {}))
+    nodes::delete(&options, ctx, id).await.map(|()| Json(types::Empty {}))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -140,8 +142,7 @@ async fn authorize(
     let node = device(&view, &id)?;
     // Rejecting a node that has never been approved also prevents a pre-approved key from approving it later.
     if node.awaits_approval == body.authorized || node.never_approved {
-        let command = Command::SetNodeApproval { id: node.id, approved: body.authorized };
-        edit::apply(&options, ctx, "authorizing the device", node.id, command).await?;
+        nodes::set_approval(&options, ctx, "authorizing the device", node.id, body.authorized).await?;
     }
     Ok(Json(types::Empty {}))
 }
@@ -162,8 +163,8 @@ async fn set_name(
     let node = device(&view, &id)?;
     match body.name.as_str() {
         "" if !node.renamed => {}
-        "" => edit::apply(&options, ctx, "resetting the name", node.id, Command::ResetNodeName { id: node.id }).await?,
-        name => edit::rename(&options, ctx, node.id, without_domain(name, &view).into()).await?,
+        "" => nodes::reset_name(&options, ctx, node.id).await?,
+        name => nodes::rename(&options, ctx, node.id, without_domain(name, &view).into()).await?,
     }
     Ok(Json(types::Empty {}))
 }
@@ -195,7 +196,7 @@ async fn set_tags(
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
     if !body.tags.is_empty() {
-        edit::set_tags(&options, &principal, ctx, id, tags(&body.tags)?).await?;
+        nodes::set_tags(&options, &principal, ctx, id, tags(&body.tags)?).await?;
     }
     Ok(Json(types::Empty {}))
 }
@@ -209,30 +210,33 @@ struct Key {
 
 async fn set_key(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<Key>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let view = options.cluster.linearizable().await?;
     let node = device(&view, &id)?;
-    let command = match body.key_expiry_disabled {
-        true => Command::SetNodeExpiry { id: node.id, expiry: Expiry::Never },
+    const ACTION: &str = "setting device key expiry";
+    match body.key_expiry_disabled {
+        true => nodes::set_expiry(&options, &principal, ctx, ACTION, node.id, Expiry::Never).await?,
         // Skipping the write lets this request succeed during a rolling upgrade.
-        false if node.expiry.is_some() => return Ok(Json(types::Empty {})),
-        false => Command::EnableNodeExpiry { id: node.id },
-    };
-    edit::apply(&options, ctx, "setting device key expiry", node.id, command).await.map(|_| Json(types::Empty {}))
+        false if node.expiry.is_some() => {}
+        false => nodes::enable_expiry(&options, ctx, ACTION, node.id).await?,
+    }
+    Ok(Json(types::Empty {}))
 }
 
 async fn expire(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     ctx: WriteContext,
     Path(id): Path<String>,
     _: OptionalBody<types::Empty>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
-    let command = Command::SetNodeExpiry { id, expiry: Expiry::Now };
-    edit::apply(&options, ctx, "expiring the device's key", id, command).await.map(|_| Json(types::Empty {}))
+    nodes::set_expiry(&options, &principal, ctx, "expiring the device's key", id, Expiry::Now).await?;
+    Ok(Json(types::Empty {}))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -252,7 +256,7 @@ async fn set_ip(
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
     let invalid = |_| ApiError::bad_request(format!("{ipv4:?} is not an IPv4 address, such as 100.64.0.7"));
     let addresses = vec![IpAddr::V4(ipv4.parse().map_err(invalid)?)];
-    edit::set_addresses(&options, &principal, ctx, id, addresses).await.map(|()| Json(types::Empty {}))
+    addresses::assign(&options, &principal, ctx, id, addresses).await.map(|()| Json(types::Empty {}))
 }
 
 async fn update_client(
@@ -262,7 +266,8 @@ async fn update_client(
     OptionalBody(request): OptionalBody<StartUpdate>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let view = options.cluster.linearizable().await?;
-    client_update::start(&options, ctx, &view, device(&view, &id)?, request, ErrorStyle::NotFound).await
+    client_update::start(&options, ctx, &view, device(&view, &id)?, request.force, ErrorStyle::NotFound).await?;
+    Ok(Json(types::Empty {}))
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -292,7 +297,7 @@ async fn set_routes(
     Body(body): Body<SetRoutes>,
 ) -> Result<Json<Routes>, ApiError> {
     let node = device(&*options.cluster.linearizable().await?, &id)?.id;
-    edit::set_routes(&options, ctx, node, &body.routes).await?;
+    nodes::set_routes(&options, ctx, node, &body.routes).await?;
     let view = options.cluster.view();
     Ok(Json(Routes::of(&view, device(&view, &id)?)))
 }

@@ -3,6 +3,7 @@
 use super::settings::refusal;
 use crate::Options;
 use crate::openapi::{Describe, Draft};
+use crate::operations::dns;
 use crate::rest::body::{Body, MAX_BODY, read_up_to};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -43,10 +44,8 @@ pub fn operations() -> Vec<Operation> {
 
 /// Applies an update, and returns the resulting configuration.
 async fn apply(options: &Options, ctx: WriteContext, update: Update) -> Result<DnsConfiguration, ApiError> {
-    update.validate().map_err(|error| ApiError::bad_request("changing DNS settings").because(error))?;
-    let settings = &options.settings;
-    settings.update(&ctx.0, &|view| update.changes(settings, view)).await.map_err(refusal)?;
-    Ok(DnsConfiguration::of(settings, &options.cluster.view()))
+    dns::update(options, ctx, &update).await?.map_err(refusal)?;
+    Ok(DnsConfiguration::of(&options.settings, &options.cluster.view()))
 }
 
 fn addresses(resolvers: Vec<DnsResolver>) -> Vec<String> {

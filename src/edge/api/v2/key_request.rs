@@ -68,18 +68,12 @@ impl KeyRequest {
         &self.capabilities.devices.create
     }
 
-    /// Validates the description, which all key types have.
-    pub fn check_description(&self) -> Result<(), ApiError> {
-        crate::preauthkeys::check_description(&self.description)
-    }
-
     /// Checks that this request is a valid update for a key of this type.
     pub fn check_update(&self, key_type: &str) -> Result<(), ApiError> {
         if !["", key_type].contains(&self.key_type.as_str()) {
             let text = format!("cannot change keyType from {key_type:?} to {:?}: create a new key", self.key_type);
             return Err(ApiError::bad_request(text));
         }
-        self.check_description()?;
         self.check_fields(key_type)
     }
 

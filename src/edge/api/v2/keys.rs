@@ -1,6 +1,6 @@
 //! Auth keys, API keys, OAuth clients and federated identities, which share endpoints in Tailscale's API.
 
-use super::key::{AUTH, CLIENT, FEDERATED, Key, api_key, auth_key, client};
+use super::key::{AUTH, CLIENT, FEDERATED, Key, api_key, auth_key};
 use super::key_request::{KeyRequest, NewDevices};
 use super::{federated, oauth_settings, tags};
 use crate::Options;
@@ -8,19 +8,18 @@ use crate::auth::Permission::{
     Administer, ManageAuthKeys, ManageFederation, ManageOauthClients, ReadAuthKeys, ReadFederation, ReadOauthClients,
     ReadTailnet,
 };
-use crate::auth::{CLIENT_PREFIX, Principal};
-use crate::keys::apikeys::revoked_everywhere;
-use crate::keys::preauthkeys::KEY_START;
+use crate::auth::Principal;
+use crate::operations::auth_keys::{self, KeyExpiry, KeyUser, NewAuthKey};
+use crate::operations::{api_keys, oauth_clients};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, WriteContext, read_id};
 use crate::types::{Empty, TailnetKey};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_operations::secret::{Lifetime, NewKey};
-use quorumscale_state::{ApiKey, AuthKeyId, Command, Done, KeyNote, OauthSettings, Owner, State as View, Time};
+use quorumscale_state::{ApiKey, AuthKeyId, State as View, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -29,18 +28,11 @@ use std::time::Duration;
 /// The lifetime of an auth key that is created without `expirySeconds`, as in Tailscale.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
-/// How much a key's lifetime may differ from the requested one. The expiry comes from the clock of the replica that
-/// handled the request, but the creation time comes from the leader's.
-const MAX_CLOCK_SKEW: Duration = Duration::from_secs(15);
-
 /// The length of an OAuth client ID. Some consist only of decimal digits, but auth key IDs are never this long.
 const CLIENT_ID_LEN: usize = 12;
 
 /// The first command format with pre-approved keys.
 const PREAPPROVED_FORMAT: u32 = 9;
-
-/// The first command format with disposable keys.
-const DISPOSABLE_FORMAT: u32 = 10;
 
 /// Returns the operations on keys. The required scope depends on the key type.
 pub fn operations() -> Vec<Operation> {
@@ -79,7 +71,6 @@ async fn create(
     principal: Principal,
     Body(params): Body<KeyRequest>,
 ) -> Result<Json<Key>, ApiError> {
-    params.check_description()?;
     Ok(Json(match params.key_type.as_str() {
         "" | AUTH => create_auth_key(&options, ctx, &principal, params).await?.into(),
         CLIENT => create_client(&options, ctx, &principal, params).await?.into(),
@@ -97,57 +88,18 @@ async fn create_auth_key(
     principal: &Principal,
     params: KeyRequest,
 ) -> Result<TailnetKey, ApiError> {
-    const ACTION: &str = "creating auth key";
     principal.require(&[ManageAuthKeys])?;
     params.check_fields(AUTH)?;
     let NewDevices { ephemeral, reusable, preauthorized, .. } = *params.devices();
     let tags = tags(params.devices().tags())?;
-    let view = options.cluster.linearizable().await?;
-    principal.check_tag_assignment(&options.policies.in_force(&view), &tags)?;
-    let owner = match (principal, principal.user(&view)) {
-        _ if !tags.is_empty() => Owner::Tags(tags),
-        (_, Some(user)) => Owner::User(user),
-        (Principal::Operator(_) | Principal::Member(_), None) => return Err(missing_owner()),
-        (Principal::OauthClient(_), None) => {
-            return Err(ApiError::forbidden("an OAuth client must create tagged auth keys"));
-        }
-    };
-    let all_replicas_support = |format| view.replicas().all(|replica| replica.command_format >= format);
-    let disposable =
-        !reusable && matches!(principal, Principal::OauthClient(_)) && all_replicas_support(DISPOSABLE_FORMAT);
-    let wanted = (params.expiry_seconds > 0).then(|| Duration::from_secs(params.expiry_seconds));
-    // A retry gets the original key, unless it requests a different lifetime.
-    let is_same_lifetime = |first: &Lifetime| {
-        wanted.is_none_or(|wanted| first.expires.since(first.created).abs_diff(wanted) < MAX_CLOCK_SKEW)
-    };
-    let expiration = |key: &NewKey| {
-        key.original
-            .filter(is_same_lifetime)
-            .map_or_else(|| Time::cluster_now() + wanted.unwrap_or(DEFAULT_LIFETIME), |first| first.expires)
-    };
-    let command = |key: &NewKey| Command::CreatePreAuthKey {
-        prefix: key.prefix.clone(),
-        hash: key.hash(),
-        owner: owner.clone(),
-        reusable,
-        ephemeral,
-        expiration: Some(expiration(key)),
-        note: KeyNote { creator: None, description: params.description.clone(), disposable },
-        // Many clients always set this flag, and must keep working during a rolling upgrade.
-        preapproved: preauthorized && all_replicas_support(PREAPPROVED_FORMAT),
-    };
-    match NewKey::create(&options.cluster, KEY_START, ctx.0, command).await {
-        Ok((key, Done::PreAuthKey(created))) => {
-            Ok(TailnetKey { key: Some(key.text()), ..auth_key(&created, Time::cluster_now()) })
-        }
-        Ok((_, other)) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(ApiError::write(ACTION, error)),
-    }
-}
-
-fn missing_owner() -> ApiError {
-    ApiError::bad_request("an auth key without tags must be created with a user-owned API key")
-        .because("add tags, or use an API key whose owner is a user name (\"apikeys create --owner NAME\")")
+    // Many clients always set this flag, and must keep working during a rolling upgrade.
+    let preapproved =
+        preauthorized && options.cluster.view().replicas().all(|replica| replica.command_format >= PREAPPROVED_FORMAT);
+    let requested = (params.expiry_seconds > 0).then(|| Duration::from_secs(params.expiry_seconds));
+    let (expiry, description) = (KeyExpiry::After { requested, default: DEFAULT_LIFETIME }, params.description);
+    let new = NewAuthKey { user: KeyUser::Caller, tags, reusable, ephemeral, preapproved, description, expiry };
+    let (key, created) = auth_keys::create(options, principal, ctx, "creating auth key", new).await?;
+    Ok(TailnetKey { key: Some(key.text()), ..auth_key(&created, Time::cluster_now()) })
 }
 
 async fn create_client(
@@ -156,24 +108,10 @@ async fn create_client(
     principal: &Principal,
     params: KeyRequest,
 ) -> Result<TailnetKey, ApiError> {
-    const ACTION: &str = "creating oauth client";
     principal.require(&[ManageOauthClients])?;
     params.check_fields(CLIENT)?;
-    let view = options.cluster.linearizable().await?;
-    let OauthSettings { scopes, tags, description } = oauth_settings::settings(options, &view, principal, &params)?;
-    let note = KeyNote { creator: principal.user(&view), description, disposable: false };
-    let command = |key: &NewKey| Command::CreateOauthClient {
-        id: key.prefix.clone(),
-        hash: key.hash(),
-        scopes: scopes.clone(),
-        tags: tags.clone(),
-        note: note.clone(),
-    };
-    match NewKey::create(&options.cluster, CLIENT_PREFIX, ctx.0, command).await {
-        Ok((key, Done::OauthClient(created))) => Ok(TailnetKey { key: Some(key.text()), ..client(&created) }),
-        Ok((_, other)) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(ApiError::write(ACTION, error)),
-    }
+    let (key, created) = oauth_clients::create(options, principal, ctx, oauth_settings::settings(&params)?).await?;
+    Ok(TailnetKey { key: Some(key.text()), ..client(&created) })
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -209,7 +147,7 @@ async fn show(
     let now = Time::cluster_now().max(view.clock());
     if federated::is_id(&id) {
         principal.require(&[ReadFederation])?;
-        return Ok(Json(Key::federated(view.federated_identity(&id).ok_or_else(|| federated::not_found(&id))?)));
+        return Ok(Json(Key::federated(oauth_clients::find_identity(&view, &id)?)));
     }
     if let Some(known) = view.oauth_client(&id).filter(|_| principal.has(ReadOauthClients)) {
         return Ok(Json(Key::client(&view, known)));
@@ -233,8 +171,6 @@ async fn update(
     Path((_, id)): Path<(String, String)>,
     Body(params): Body<KeyRequest>,
 ) -> Result<Json<Key>, ApiError> {
-    const ACTION: &str = "updating oauth client";
-    check_control(&options, &principal, &id).await?;
     if federated::is_id(&id) {
         return federated::update(&options, ctx, &principal, id, &params).await.map(Json);
     }
@@ -250,14 +186,8 @@ async fn update(
         return Err(ApiError::not_found("oauth client not found"));
     }
     params.check_update(CLIENT)?;
-    let settings = oauth_settings::settings(&options, &view, &principal, &params)?;
-    let written = options.cluster.write_once(ctx.0, Command::UpdateOauthClient { id, settings }).await;
-    let done = written.map_err(|error| ApiError::write(ACTION, error))?;
-    revoked_everywhere(&options).await;
-    match done {
-        Done::OauthClient(updated) => Ok(Json(Key::client(&options.cluster.view(), &updated))),
-        other => Err(unexpected(ACTION, &other)),
-    }
+    let updated = oauth_clients::update(&options, &principal, ctx, id, oauth_settings::settings(&params)?).await?;
+    Ok(Json(Key::client(&options.cluster.view(), &updated)))
 }
 
 /// Deletes an OAuth client or federated identity, or revokes a key. A revoked key can still be read for some time.
@@ -267,41 +197,20 @@ async fn destroy(
     principal: Principal,
     Path((_, id)): Path<(String, String)>,
 ) -> Result<Json<Empty>, ApiError> {
-    check_control(&options, &principal, &id).await?;
     if federated::is_id(&id) {
-        return federated::delete(&options, ctx, &principal, id).await.map(|()| Json(Empty {}));
-    }
-    if let Some(key) = visible_api_key(&*options.cluster.linearizable().await?, &principal, &id) {
+        principal.require(&[ManageFederation])?;
+        oauth_clients::delete_identity(&options, &principal, ctx, id).await?;
+    } else if let Some(key) = visible_api_key(&*options.cluster.linearizable().await?, &principal, &id) {
         principal.require(&[Administer])?;
-        let written = options.cluster.write_once(ctx.0, Command::ExpireApiKey { id: key.id }).await;
-        written.map_err(|error| ApiError::write("revoking api key", error))?;
-        revoked_everywhere(&options).await;
-        return Ok(Json(Empty {}));
+        api_keys::expire(&options, ctx, "revoking api key", key.id).await?;
+    } else if principal.has(ManageOauthClients) && id.len() == CLIENT_ID_LEN {
+        // The form of the ID decides, because a retry no longer finds the client but must issue the same command.
+        oauth_clients::delete(&options, &principal, ctx, id).await?;
+    } else {
+        principal.require(&[ManageAuthKeys])?;
+        auth_keys::revoke(&options, ctx, auth_key_id(&id)?).await?;
     }
-    // Decide by the form of the ID rather than by lookup: a retry no longer finds the client, but must issue the same
-    // command.
-    if principal.has(ManageOauthClients) && id.len() == CLIENT_ID_LEN {
-        let written = options.cluster.write_once(ctx.0, Command::DeleteOauthClient { id }).await;
-        written.map_err(|error| ApiError::write("deleting oauth client", error))?;
-        revoked_everywhere(&options).await;
-        return Ok(Json(Empty {}));
-    }
-    principal.require(&[ManageAuthKeys])?;
-    let command = Command::RevokePreAuthKey { id: auth_key_id(&id)? };
-    let written = options.cluster.write_once(ctx.0, command).await;
-    written.map_err(|error| ApiError::write("revoking auth key", error))?;
     Ok(Json(Empty {}))
-}
-
-/// Checks that the caller may change the OAuth client or federated identity with this ID, if there is one.
-async fn check_control(options: &Options, principal: &Principal, id: &str) -> Result<(), ApiError> {
-    let view = options.cluster.linearizable().await?;
-    let client = view.oauth_client(id).filter(|_| principal.has(ManageOauthClients)).map(|it| (&it.scopes, &it.tags));
-    let identity = view.federated_identity(id).filter(|_| principal.has(ManageFederation));
-    match client.or(identity.map(|it| (&it.settings.scopes, &it.settings.tags))) {
-        Some((scopes, tags)) => principal.check_control(&options.policies.in_force(&view), scopes, tags),
-        None => Ok(()),
-    }
 }
 
 fn visible_api_key<'v>(view: &'v View, principal: &Principal, id: &str) -> Option<&'v Arc<ApiKey>> {

@@ -2,12 +2,13 @@
 
 use crate::Options;
 use crate::auth::{Permission, Principal};
+use crate::operations::services::{self, Definition, Mode};
 use crate::rest::body::Body;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext, read_id};
-use crate::services::edit::{self, Definition, Mode};
+use crate::services::{invalid, parse_tags};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -116,10 +117,10 @@ impl TryFrom<ServiceRequest> for Definition {
             text.parse()
                 .map_err(|_| ApiError::bad_request(format!("{text:?} is not an IP address, such as 100.64.0.7")))
         };
-        let ports = ports.try_into().map_err(edit::invalid)?;
-        let tags = edit::parse_tags(&tags)?;
+        let ports = ports.try_into().map_err(invalid)?;
+        let tags = parse_tags(&tags)?;
         Ok(Self {
-            name: name.map(|name| name.parse()).transpose().map_err(edit::invalid)?,
+            name: name.map(|name| name.parse()).transpose().map_err(invalid)?,
             addresses: addrs.iter().map(parse_address).collect::<Result<_, _>>()?,
             spec: ServiceSpec { ports, tags, comment, display_name, annotations },
         })
@@ -134,7 +135,7 @@ async fn show(
     Path((_, name)): Path<(String, String)>,
     ReadState(view): ReadState,
 ) -> Result<Json<VipService>, ApiError> {
-    Ok(Json(VipService::of(edit::find(&view, &existing_name(&name)?)?)))
+    Ok(Json(VipService::of(services::find(&view, &existing_name(&name)?)?)))
 }
 
 async fn put(
@@ -144,10 +145,10 @@ async fn put(
     Path((_, name)): Path<(String, String)>,
     Body(request): Body<ServiceRequest>,
 ) -> Result<Json<VipService>, ApiError> {
-    let name: ServiceName = name.parse().map_err(edit::invalid)?;
+    let name: ServiceName = name.parse().map_err(invalid)?;
     let definition = Definition::try_from(request)?;
     let service =
-        edit::put(&options, ctx, &principal, &name, Mode::CreateOrUpdate, &|_| Ok(definition.clone())).await?;
+        services::put(&options, ctx, &principal, &name, Mode::CreateOrUpdate, &|_| Ok(definition.clone())).await?;
     Ok(Json(VipService::of(&service)))
 }
 
@@ -156,7 +157,7 @@ async fn destroy(
     ctx: WriteContext,
     Path((_, name)): Path<(String, String)>,
 ) -> Result<Json<Empty>, ApiError> {
-    edit::delete(&options, ctx, existing_name(&name)?).await?;
+    services::delete(&options, ctx, existing_name(&name)?).await?;
     Ok(Json(Empty {}))
 }
 
@@ -184,7 +185,7 @@ async fn hosts(
     ReadState(view): ReadState,
 ) -> Result<Json<ServiceHostList>, ApiError> {
     require_device_scope(&principal, Permission::ReadNodes)?;
-    let service = edit::find(&view, &existing_name(&name)?)?;
+    let service = services::find(&view, &existing_name(&name)?)?;
     let hosts = view.service_host_statuses(service).into_iter().map(|host| ServiceHostInfo {
         stable_node_id: host.node.to_string(),
         node_id: host.node.to_string(),
@@ -223,7 +224,7 @@ async fn approval(
     ReadState(view): ReadState,
 ) -> Result<Json<VipServiceApproval>, ApiError> {
     require_device_scope(&principal, Permission::ReadNodes)?;
-    let service = edit::find(&view, &existing_name(&name)?)?;
+    let service = services::find(&view, &existing_name(&name)?)?;
     let approval = view.host_approval(&service.name, existing_device(&view, &id)?);
     Ok(Json(VipServiceApproval {
         approved: approval.is_some_and(HostApproval::is_approved),
@@ -241,7 +242,7 @@ async fn decide(
     require_device_scope(&principal, Permission::ManageNodes)?;
     let node = read_id(&id).map_err(|_| device_not_found(&id))?;
     let decision = if approved { HostDecision::Approve } else { HostDecision::Reject };
-    edit::decide_host(&options, ctx, existing_name(&name)?, node, decision).await?;
+    services::decide_host(&options, ctx, existing_name(&name)?, node, decision).await?;
     Ok(Json(VipServiceApproval { approved, auto_approved: false }))
 }
 

@@ -1,5 +1,7 @@
 //! The tailnet's settings in Tailscale's format.
 
+use crate::auth::Principal;
+use crate::operations::settings;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -13,7 +15,7 @@ use quorumscale_settings::{ChangeError, Changes};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -156,13 +158,14 @@ impl NewSettings {
 async fn change(
     State(options): State<Arc<Options>>,
     local: Option<Extension<LocalSettings>>,
+    principal: Principal,
     ctx: WriteContext,
     Body(body): Body<NewSettings>,
 ) -> Result<Json<Settings>, ApiError> {
     let view = options.cluster.linearizable().await?;
     body.check_fixed(&Settings::of(&options, local.as_deref(), &view), options.policy_mode)?;
     let changes = body.into_changes().map_err(refusal)?;
-    options.settings.change(&ctx.0, &changes).await.map_err(refusal)?;
+    settings::change(&options, &principal, ctx, &changes).await?.map_err(refusal)?;
     Ok(Json(Settings::of(&options, local.as_deref(), &options.cluster.view())))
 }
 

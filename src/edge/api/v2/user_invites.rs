@@ -3,7 +3,7 @@
 use super::list_body::ListBody;
 use crate::Options;
 use crate::auth::Principal;
-use crate::people::invites::{self, InviteRequest};
+use crate::operations::invites::{self, InviteRequest};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
@@ -98,7 +98,8 @@ async fn delete(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    invites::revoke(&options, ctx, id).await
+    invites::revoke(&options, ctx, id).await?;
+    Ok(Json(Empty {}))
 }
 
 async fn resend(State(options): State<Arc<Options>>, Path(id): Path<String>) -> Result<Json<Empty>, ApiError> {

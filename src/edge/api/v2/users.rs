@@ -3,18 +3,17 @@
 use super::timestamp;
 use crate::Options;
 use crate::auth::Principal;
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::users;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, WriteContext, invalid_param, read_id};
 use crate::types::{Empty, ZERO_TIME};
-use crate::users::{refuse_self, roles};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_state::people::person;
-use quorumscale_state::{Command, RoleError, State as View, Time, User, UserId};
+use quorumscale_state::{RoleError, State as View, Time, User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -152,7 +151,8 @@ async fn set_role(
     let view = options.cluster.linearizable().await?;
     let user = user(&view, &id)?;
     let role = body.role.parse().map_err(|error: RoleError| ApiError::bad_request(error.to_string()))?;
-    roles::assign(&options, ctx, user, role).await
+    users::set_role(&options, ctx, user, role).await?;
+    Ok(Json(Empty {}))
 }
 
 async fn approve(
@@ -162,11 +162,7 @@ async fn approve(
     _: OptionalBody<Empty>,
 ) -> Result<Json<Empty>, ApiError> {
     let view = options.cluster.linearizable().await?;
-    let user = user(&view, &id)?.id;
-    if person(&view, user).needs_approval {
-        let written = options.cluster.write_once(ctx.0, Command::SetUserDisabled { user, disabled: false }).await;
-        written.map_err(|error| ApiError::write("approving user", error))?;
-    }
+    users::approve(&options, ctx, &view, user(&view, &id)?.id).await?;
     Ok(Json(Empty {}))
 }
 
@@ -177,9 +173,8 @@ async fn suspend(
     Path(id): Path<String>,
     _: OptionalBody<Empty>,
 ) -> Result<Json<Empty>, ApiError> {
-    let user = user_id(&id)?;
-    refuse_self(&principal, user, "suspend")?;
-    revoke(&options, ctx, "suspending user", Command::SetUserDisabled { user, disabled: true }).await
+    users::disable(&options, &principal, ctx, ("suspend", "suspending user"), user_id(&id)?).await?;
+    Ok(Json(Empty {}))
 }
 
 async fn restore(
@@ -188,8 +183,7 @@ async fn restore(
     Path(id): Path<String>,
     _: OptionalBody<Empty>,
 ) -> Result<Json<Empty>, ApiError> {
-    let command = Command::SetUserDisabled { user: user_id(&id)?, disabled: false };
-    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write("restoring user", error))?;
+    users::enable(&options, ctx, "restoring user", user_id(&id)?).await?;
     Ok(Json(Empty {}))
 }
 
@@ -200,15 +194,7 @@ async fn destroy(
     Path(id): Path<String>,
     _: OptionalBody<Empty>,
 ) -> Result<Json<Empty>, ApiError> {
-    let id = user_id(&id)?;
-    refuse_self(&principal, id, "delete")?;
-    revoke(&options, ctx, "deleting user", Command::DeleteUserWithNodes { id }).await
-}
-
-/// Writes a command that ends a user's access, and returns once no replica accepts their credentials.
-async fn revoke(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Json<Empty>, ApiError> {
-    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write(action, error))?;
-    revoked_everywhere(options).await;
+    users::delete(&options, &principal, ctx, user_id(&id)?, true).await?;
     Ok(Json(Empty {}))
 }
 

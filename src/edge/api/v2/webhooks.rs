@@ -4,20 +4,19 @@ use super::webhook::{Webhook, WebhookDeliveries, WebhookDelivery, WebhookList};
 use crate::Options;
 use crate::auth::{Permission, Principal};
 use crate::openapi::{Describe, Draft};
+use crate::operations::webhooks;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext, read_id};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use quorumscale_state::{
-    Command, Done, State as View, Webhook as Record, WebhookEdit, WebhookProvider, WebhookSubscription, WebhookUrl,
-};
+use quorumscale_state::{State as View, Webhook as Record, WebhookProvider, WebhookSubscription};
 use quorumscale_webhooks::secrets;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -100,8 +99,6 @@ async fn create(
     Body(request): Body<NewWebhook>,
 ) -> Result<Json<Webhook>, ApiError> {
     let NewWebhook { endpoint_url, provider_type, subscriptions } = request;
-    let url = options.outbound.check_url(&endpoint_url);
-    let url = url.map_err(|error| ApiError::bad_request("invalid endpoint URL").because(error))?;
     let provider =
         WebhookProvider::ALL.into_iter().find(|provider| provider.name() == provider_type).ok_or_else(|| {
             ApiError::bad_request(format!(
@@ -109,19 +106,7 @@ async fn create(
             ))
         })?;
     let subscriptions = parse_subscriptions(subscriptions)?;
-    let view = options.cluster.linearizable().await?;
-    let authority = url.authority().map_or("", |authority| authority.as_str());
-    let edit = WebhookEdit::Create {
-        url: WebhookUrl {
-            origin: format!("{}://{authority}", url.scheme_str().unwrap_or_default()),
-            sealed: secrets::seal_url(&options.cluster, &endpoint_url).ok_or_else(keys_unavailable)?,
-        },
-        url_digest: secrets::url_digest(&options.cluster, &endpoint_url),
-        provider,
-        subscriptions,
-        creator: principal.user(&view).and_then(|id| view.user(id)).map(|user| user.name.clone()).unwrap_or_default(),
-    };
-    let record = write_record(&options, ctx, "creating webhook", edit).await?;
+    let record = webhooks::create(&options, &principal, ctx, &endpoint_url, provider, subscriptions).await?;
     render_with_secret(&options, &principal, &record).map(Json)
 }
 
@@ -132,9 +117,8 @@ async fn update(
     Path(id): Path<String>,
     Body(request): Body<WebhookUpdate>,
 ) -> Result<Json<Webhook>, ApiError> {
-    let edit =
-        WebhookEdit::Subscribe { id: parse_id(&id)?, subscriptions: parse_subscriptions(request.subscriptions)? };
-    let record = write_record(&options, ctx, "updating webhook", edit).await?;
+    let record =
+        webhooks::subscribe(&options, ctx, parse_id(&id)?, parse_subscriptions(request.subscriptions)?).await?;
     render(&options, &principal, &options.cluster.view(), &record).map(Json)
 }
 
@@ -144,8 +128,7 @@ async fn rotate(
     principal: Principal,
     Path(id): Path<String>,
 ) -> Result<Json<Webhook>, ApiError> {
-    let edit = WebhookEdit::RotateSecret { id: parse_id(&id)? };
-    let record = write_record(&options, ctx, "rotating webhook secret", edit).await?;
+    let record = webhooks::rotate_secret(&options, ctx, parse_id(&id)?).await?;
     render_with_secret(&options, &principal, &record).map(Json)
 }
 
@@ -154,7 +137,7 @@ async fn test(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Queued, ApiError> {
-    write(&options, ctx, "testing webhook", WebhookEdit::Test { id: parse_id(&id)? }).await?;
+    webhooks::test(&options, ctx, parse_id(&id)?).await?;
     Ok(Queued)
 }
 
@@ -163,7 +146,7 @@ async fn destroy(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    write(&options, ctx, "deleting webhook", WebhookEdit::Delete { id: parse_id(&id)? }).await?;
+    webhooks::delete(&options, ctx, parse_id(&id)?).await?;
     Ok(Json(Empty {}))
 }
 
@@ -180,23 +163,6 @@ impl Describe for Queued {
     fn describe(draft: &mut Draft) {
         Json::<Empty>::describe(draft);
         draft.status = StatusCode::ACCEPTED.as_u16();
-    }
-}
-
-async fn write(options: &Options, ctx: WriteContext, action: &str, edit: WebhookEdit) -> Result<Done, ApiError> {
-    let written = options.cluster.write_once(ctx.0, Command::EditWebhooks { edit }).await;
-    written.map_err(|error| ApiError::write(action, error))
-}
-
-async fn write_record(
-    options: &Options,
-    ctx: WriteContext,
-    action: &str,
-    edit: WebhookEdit,
-) -> Result<Record, ApiError> {
-    match write(options, ctx, action, edit).await? {
-        Done::Webhook(record) => Ok(record),
-        other => Err(unexpected(action, &other)),
     }
 }
 
@@ -240,9 +206,4 @@ fn parse_id(text: &str) -> Result<u64, ApiError> {
 
 fn not_found(id: &str) -> ApiError {
     ApiError::not_found("webhook not found").because(format!("no webhook has ID {id:?}"))
-}
-
-fn keys_unavailable() -> ApiError {
-    let text = "this replica cannot decrypt the cluster's keys: check its log and cluster.secret_path";
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
 }

@@ -7,7 +7,8 @@ use quorumscale_state::{Owner, State, Tag, Wireguard, WireguardPeer};
 use quorumscale_tailcfg::{Hostinfo, NodeKey};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
+use serde_json::json;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
@@ -18,7 +19,7 @@ const MAX_PLACE: usize = 64;
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct PeerDescription {
+pub struct PeerDescription {
     /// The node's name.
     name: String,
     /// The public key in base64, as printed by `wg pubkey`.
@@ -47,7 +48,7 @@ pub(super) struct PeerDescription {
 
 /// An invalid field of a [`PeerDescription`].
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PeerError {
+pub enum PeerError {
     #[error("expected 1 to {MAX_ADDRESSES} endpoints (IP:PORT) and at most {MAX_ADDRESSES} resolvers")]
     AddressCount,
     #[error("{0:?} is not a public key: copy the 44 characters that \"wg pubkey\" prints")]

@@ -1,6 +1,6 @@
 //! Plain WireGuard peers.
 
-mod description;
+pub mod description;
 pub mod file;
 mod parse;
 #[cfg(test)]
@@ -8,8 +8,8 @@ mod tests;
 pub(super) mod warnings;
 
 use super::{NodeJson, node_id};
+use crate::operations::wireguard;
 use crate::rest::body::Body;
-use crate::rest::error_text::few;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::render;
@@ -21,15 +21,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use description::PeerDescription;
 use ipnet::IpNet;
-use quorumscale_operations::secret;
-use quorumscale_state::{Command, Masquerade, State as View};
+use quorumscale_state::Masquerade;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
-
-/// The maximum number of peers per request, all of which go into a single log entry.
-const MAX_PEERS: usize = 1000;
 
 /// Returns the operations on WireGuard peers. Node operations also apply to these peers.
 pub fn operations() -> Vec<Operation> {
@@ -82,36 +78,7 @@ async fn add(
     local: Option<Extension<types::LocalSettings>>,
     Body(body): Body<NewPeers>,
 ) -> Result<Json<AddedPeers>, ApiError> {
-    if !(1..=MAX_PEERS).contains(&body.peers.len()) {
-        return Err(ApiError::conflict(format!(
-            "the request has {} peers: add 1 to {MAX_PEERS} at a time",
-            body.peers.len()
-        )));
-    }
-    let mut names = BTreeSet::new();
-    if let Some(duplicate) = body.peers.iter().find(|peer| !names.insert(peer.name())) {
-        return Err(ApiError::conflict(format!("two peers have the name {:?}: rename one", duplicate.name())));
-    }
-    let seed = secret::seed(&options.cluster, "wireguard", &ctx.0);
-    let decide = |view: &Arc<View>| {
-        let policy = options.policies.in_force(view);
-        let (mut peers, mut errors) = (Vec::new(), Vec::new());
-        for peer in &body.peers {
-            match peer.check(view, &policy) {
-                Ok(checked) => peers.push(checked),
-                Err(error) => errors.push(format!("peer {:?}: {error}", peer.name())),
-            }
-        }
-        if !errors.is_empty() {
-            return Err(ApiError::conflict(few(errors, "; ")));
-        }
-        Ok(Command::PutWireguardPeers { peers, replace: body.replace, seed, policy_version: view.policy_version() })
-    };
-    options
-        .cluster
-        .write_optimistic(&ctx.0, decide)
-        .await?
-        .map_err(|error| ApiError::write("adding WireGuard peers", error))?;
+    wireguard::add_peers(&options, ctx, &body.peers, body.replace).await?;
     let view = options.cluster.view();
     let added: Vec<_> =
         body.peers.iter().filter_map(|peer| view.node_by_name(&peer.name())).map(AsRef::as_ref).collect();

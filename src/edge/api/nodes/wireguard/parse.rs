@@ -1,7 +1,7 @@
 //! Converts a file to peers for callers other than the CLI.
 
-use super::MAX_PEERS;
 use super::file::{self, FileError, MAX_FILE, PeerFile, Selection};
+use crate::operations::wireguard::MAX_PEERS;
 use crate::rest::body::Body;
 use crate::rest::error_text::has_private_key;
 use crate::rest::problem::ApiError;

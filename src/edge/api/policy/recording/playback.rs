@@ -2,9 +2,8 @@
 
 use super::storage;
 use crate::Options;
-use crate::audit::admin_action;
-use crate::audit::admin_actions::AdminActions;
 use crate::auth::Permission;
+use crate::operations::cluster;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -148,7 +147,7 @@ async fn download(
         ApiError::conflict("the replicas cannot read recordings: set recordings.s3.url or recordings.directory")
     })?;
     let name = archive.find(&id).await.map_err(|error| storage::error(&options, error))?;
-    AdminActions::record_or_fail(&options, &ctx, admin_action("playback.start", id.to_string(), "")).await?;
+    cluster::start_playback(&options, ctx, &id).await?;
     let headers = [(header::CONTENT_TYPE, "application/octet-stream"), (header::CACHE_CONTROL, "no-store")];
     Ok((headers, Body::from_stream(archive.into_stream(name))).into_response())
 }

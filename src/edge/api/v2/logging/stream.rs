@@ -3,13 +3,14 @@
 use super::stream_request::{self, StreamRequest};
 use crate::Options;
 use crate::auth::{Permission, Principal};
+use crate::operations::log_stream;
 use crate::rest::body::Body;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use crate::types::{Empty, ZERO_TIME};
 use axum::Json;
 use axum::extract::State;
-use quorumscale_state::{Command, LogDestination, LogStream, LogStreamConfig, LogStreamEdit, State as View};
+use quorumscale_state::{LogDestination, LogStream, LogStreamConfig, State as View};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::sync::Arc;
@@ -100,22 +101,16 @@ pub async fn show(principal: Principal, ReadState(view): ReadState) -> Result<Js
 
 pub async fn set(
     State(options): State<Arc<Options>>,
-    WriteContext(ctx): WriteContext,
+    ctx: WriteContext,
     Body(request): Body<StreamRequest>,
 ) -> Result<Json<LogStreamConfiguration>, ApiError> {
     let config = request.into_config(&options)?;
-    let command = Command::EditLogStream { edit: LogStreamEdit::Set(Box::new(config.clone())) };
-    let written = options.cluster.write_once(ctx, command).await;
-    written.map_err(|error| ApiError::write("configuring the log stream", error))?;
+    log_stream::set(&options, ctx, config.clone()).await?;
     Ok(Json(config.into()))
 }
 
-pub async fn delete(
-    State(options): State<Arc<Options>>,
-    WriteContext(ctx): WriteContext,
-) -> Result<Json<Empty>, ApiError> {
-    let written = options.cluster.write_once(ctx, Command::EditLogStream { edit: LogStreamEdit::Delete }).await;
-    written.map_err(|error| ApiError::write("deleting the log stream", error))?;
+pub async fn delete(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, ApiError> {
+    log_stream::delete(&options, ctx).await?;
     Ok(Json(Empty {}))
 }
 

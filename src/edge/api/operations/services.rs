@@ -1,14 +1,15 @@
-//! Changes services, for both versions of the API.
+//! Changes services, and decides about their hosts.
 
+use super::write;
 use crate::Options;
 use crate::auth::Principal;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::request::WriteContext;
-use axum::http::StatusCode;
+use crate::services::invalid;
 use quorumscale_policy::PolicyView;
 use quorumscale_state::{
-    Command, Done, HostDecision, NodeId, Service, ServiceConflict, ServiceEdit, ServiceError, ServiceName,
-    ServicePrecondition, ServiceSpec, State as View, Tag,
+    Command, Done, HostDecision, NodeId, Service, ServiceConflict, ServiceEdit, ServiceName, ServicePrecondition,
+    ServiceSpec, State as View, Tag,
 };
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -96,7 +97,15 @@ fn check_added_tags(
 
 /// Deletes a service, even if nodes still advertise it.
 pub async fn delete(options: &Options, ctx: WriteContext, name: ServiceName) -> Result<(), ApiError> {
-    write(options, ctx, "deleting service", ServiceEdit::Delete { name, expect: ServicePrecondition::Any }).await
+    let edit = ServiceEdit::Delete { name, expect: ServicePrecondition::Any };
+    write(options, ctx, "deleting service", Command::EditServices { edit }).await.map(drop)
+}
+
+/// Spreads a service's clients over its hosts.
+pub async fn rebalance(options: &Options, ctx: WriteContext, name: ServiceName) -> Result<(), ApiError> {
+    write(options, ctx, "rebalancing service", Command::EditServices { edit: ServiceEdit::Rebalance { name } })
+        .await
+        .map(drop)
 }
 
 /// Records an admin's decision about a host.
@@ -117,34 +126,8 @@ pub async fn decide_host(
     written.map(drop).map_err(|error| ApiError::write_node(action, node, error))
 }
 
-/// Applies an edit that has no result.
-pub async fn write(options: &Options, ctx: WriteContext, action: &str, edit: ServiceEdit) -> Result<(), ApiError> {
-    let written = options.cluster.write_once(ctx.0, Command::EditServices { edit }).await;
-    written.map(drop).map_err(|error| ApiError::write(action, error))
-}
-
 /// Returns a service, or 404.
 pub fn find<'v>(view: &'v View, name: &ServiceName) -> Result<&'v Service, ApiError> {
     let not_found = || ApiError::not_found(ServiceConflict::NotFound(name.clone()).to_string());
     view.service(name).map(|service| &**service).ok_or_else(not_found)
-}
-
-/// Parses tags, keeping their order and dropping duplicates.
-pub fn parse_tags(texts: &[String]) -> Result<Vec<Tag>, ApiError> {
-    let mut seen = BTreeSet::new();
-    texts.iter().filter(|text| seen.insert(*text)).map(|text| crate::v2::tag(text)).collect()
-}
-
-/// Converts an invalid value to an error.
-pub fn invalid(error: ServiceError) -> ApiError {
-    ApiError::bad_request(error.to_string())
-}
-
-/// Returns the status for a rejected edit.
-pub fn status_of(conflict: &ServiceConflict) -> StatusCode {
-    match conflict {
-        ServiceConflict::NotFound(_) => StatusCode::NOT_FOUND,
-        ServiceConflict::Invalid(_) | ServiceConflict::SameFamily(..) => StatusCode::BAD_REQUEST,
-        _ => StatusCode::CONFLICT,
-    }
 }

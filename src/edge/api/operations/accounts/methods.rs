@@ -1,9 +1,10 @@
 //! Validates new passwords, authenticator apps and passkeys.
 
 use super::attempts::hasher;
-use super::{seal, setting};
 use crate::Options;
 use crate::auth::now;
+use crate::operations::secret::seal;
+use crate::people::setting;
 use crate::rest::problem::ApiError;
 use quorumscale_accounts::passkey::RelyingParty;
 use quorumscale_accounts::totp;
@@ -13,14 +14,14 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 /// The purposes that stored values are encrypted for.
-pub(super) const PASSWORD: &str = "password hash";
-pub(super) const TOTP: &str = "TOTP secret";
-pub(super) const MAX_BODY: usize = 16 << 10;
+pub const PASSWORD: &str = "password hash";
+pub const TOTP: &str = "TOTP secret";
+pub const MAX_BODY: usize = 16 << 10;
 const MAX_NAME: usize = 50;
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct NewMethods {
+pub struct NewMethods {
     /// A new password.
     pub password: String,
     /// The secret of a new authenticator app.
@@ -80,15 +81,15 @@ impl NewMethods {
     }
 }
 
-pub(super) fn requires_second_factor(options: &Options) -> bool {
+pub fn requires_second_factor(options: &Options) -> bool {
     setting(options, "users.require_second_factor") == true
 }
 
-pub(super) fn second_factor_required() -> ApiError {
+pub fn second_factor_required() -> ApiError {
     ApiError::conflict("this tailnet requires a second factor: set up an authenticator app, or use only passkeys")
 }
 
-pub(super) fn new_totp(options: &Options, secret: &str, code: &str, seed: &str) -> Result<Totp, ApiError> {
+pub fn new_totp(options: &Options, secret: &str, code: &str, seed: &str) -> Result<Totp, ApiError> {
     let wrong = || ApiError::bad_request("the code is wrong: enter the next one, and check the time on your phone");
     Ok(Totp {
         last_step: totp::verify(secret.as_bytes(), code, totp_step(options.cluster.now())).ok_or_else(wrong)?,
@@ -97,18 +98,18 @@ pub(super) fn new_totp(options: &Options, secret: &str, code: &str, seed: &str) 
     })
 }
 
-pub(super) fn relying_party(options: &Options) -> Result<RelyingParty, ApiError> {
+pub fn relying_party(options: &Options) -> Result<RelyingParty, ApiError> {
     let party = RelyingParty::of(&options.server_url.get());
     party.ok_or_else(|| ApiError::conflict("passkeys need a server_url with HTTPS and a DNS name: use a password"))
 }
 
 /// Returns a challenge that every replica can verify.
-pub(super) fn new_challenge(options: &Options) -> String {
+pub fn new_challenge(options: &Options) -> String {
     let expires = now(&options.cluster, &options.cluster.view()) + CHALLENGE_LIFETIME;
     signed(options, Challenge { nonce: rand::random(), expires })
 }
 
-pub(super) fn read_challenge(options: &Options, text: &str) -> Option<Challenge> {
+pub fn read_challenge(options: &Options, text: &str) -> Option<Challenge> {
     let mut parts = text.split('.');
     let challenge = Challenge { nonce: parts.next()?.parse().ok()?, expires: Time(parts.next()?.parse().ok()?) };
     (SecretHash::of(text) == SecretHash::of(&signed(options, challenge))).then_some(challenge)

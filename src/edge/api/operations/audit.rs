@@ -8,12 +8,11 @@
 //! The audit log omits clients' status reports, automatic route approvals and automatic expiries. Anyone with root
 //! access to a replica can tamper with the audit log.
 
-use super::admin_action;
 use crate::Options;
 use crate::rest::problem::ApiError;
 use crate::rest::request::WriteContext;
 use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
-use quorumscale_state::{AdminAction, Command};
+use quorumscale_state::{AdminAction, NodeId};
 
 /// Audits an operation that has no command of its own, such as a membership change. One entry is written before the
 /// operation starts, and another with its outcome. The operation does not start unless the first entry is written, so
@@ -36,7 +35,7 @@ impl<'a> AdminActions<'a> {
         details: &str,
     ) -> Result<Self, ApiError> {
         let recorder = Self { options, ctx, action, subject, details: details.to_owned() };
-        Self::record_or_fail(options, &recorder.ctx, recorder.admin_action("begun")).await?;
+        Self::record_or_fail(options, &recorder.ctx, None, recorder.admin_action("begun")).await?;
         Ok(recorder)
     }
 
@@ -51,14 +50,14 @@ impl<'a> AdminActions<'a> {
             Ok(_) => self.admin_action("done"),
             Err(error) => admin_action(self.action, self.subject.as_str(), format!("failed: {error}")),
         };
-        Self::record(self.options, &self.ctx, admin_action).await;
+        Self::record(self.options, &self.ctx, None, admin_action).await;
         result
     }
 
     /// Records an operation that has already happened, or that must work even if the audit log cannot be written. Falls
     /// back to the server log.
-    pub async fn record(options: &Options, ctx: &WriteContext, admin_action: AdminAction) {
-        if let Err(error) = write(options, ctx, admin_action.clone()).await {
+    pub async fn record(options: &Options, ctx: &WriteContext, node: Option<NodeId>, admin_action: AdminAction) {
+        if let Err(error) = write(options, ctx, node, admin_action.clone()).await {
             log(ctx, &admin_action, &error);
         }
     }
@@ -68,9 +67,10 @@ impl<'a> AdminActions<'a> {
     pub async fn record_or_fail(
         options: &Options,
         ctx: &WriteContext,
+        node: Option<NodeId>,
         admin_action: AdminAction,
     ) -> Result<(), ApiError> {
-        match write(options, ctx, admin_action.clone()).await {
+        match write(options, ctx, node, admin_action.clone()).await {
             Ok(()) => Ok(()),
             Err(error @ WriteError::Unavailable(Unavailable::Mixed { .. })) => {
                 log(ctx, &admin_action, &error);
@@ -86,17 +86,27 @@ impl<'a> AdminActions<'a> {
     }
 }
 
-async fn write(options: &Options, ctx: &WriteContext, admin_action: AdminAction) -> Result<(), WriteError> {
+async fn write(
+    options: &Options,
+    ctx: &WriteContext,
+    node: Option<NodeId>,
+    admin_action: AdminAction,
+) -> Result<(), WriteError> {
     // Fail fast without a quorum.
     if !*options.cluster.quorum().borrow() {
         return Err(Unavailable::NoQuorum.into());
     }
     // Drop the idempotency key, which would otherwise be shared by several different writes.
     let request_ctx = RequestContext { idempotency_key: None, ..ctx.0.clone() };
-    options.cluster.write_once(request_ctx, Command::Note(admin_action)).await.map(drop)
+    quorumscale_operations::audit::note(&options.cluster, request_ctx, node, admin_action).await
 }
 
 fn log(ctx: &WriteContext, admin_action: &AdminAction, error: &WriteError) {
     let by = ctx.0.origin.as_ref().map(|origin| origin.by.as_str()).unwrap_or_default();
     tracing::warn!(by, ?admin_action, %error, "could not write an audit log entry");
+}
+
+/// Builds the audit entry for an operation on the cluster itself.
+pub fn admin_action(action: &str, subject: impl Into<String>, detail: impl Into<String>) -> AdminAction {
+    AdminAction { action: action.into(), subject: subject.into(), detail: detail.into() }
 }

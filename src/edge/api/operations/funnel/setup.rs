@@ -2,10 +2,11 @@
 
 use super::attribute;
 use crate::Options;
-use crate::policy::{refuse_in_file_mode, refused, validate_for_write};
+use crate::operations::policy::refuse_in_file_mode;
+use crate::operations::settings::{BASE_DOMAIN, refusal};
+use crate::policy::{refused, validate_for_write};
 use crate::rest::problem::ApiError;
 use crate::rest::request::{RequestAuthor, WriteContext};
-use crate::tailnet::settings::{BASE_DOMAIN, refusal};
 use quorumscale_cluster::RequestContext;
 use quorumscale_dns::Certificates;
 use quorumscale_settings::Changes;
@@ -32,7 +33,7 @@ pub struct Setup {
 
 impl Setup {
     /// Validates all changes, applies them, and returns notes for the admin.
-    pub async fn apply(
+    pub(super) async fn apply(
         &self,
         options: &Options,
         ctx: &WriteContext,
@@ -67,7 +68,7 @@ impl Setup {
         let mut values = Vec::new();
         if !self.domain.is_empty() {
             let domain: DnsName = self.domain.parse().map_err(ApiError::conflict)?;
-            if !super::checks::is_public(domain.as_str()) {
+            if !crate::funnel::checks::is_public(domain.as_str()) {
                 return Err(ApiError::conflict(format!(
                     "{domain} is not a public domain: use a subdomain of a domain that you own, such as net.example.com"
                 )));

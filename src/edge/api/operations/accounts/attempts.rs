@@ -17,18 +17,18 @@ const BUSY_WAIT: Duration = Duration::from_secs(2);
 
 /// Returns the token that marks a browser as known. It only selects a rate limit, and grants no access. It changes with
 /// the password, so that someone who knew an old password cannot use up that limit.
-pub(super) fn browser_token(options: &Options, account: &Account) -> String {
+pub fn browser_token(options: &Options, account: &Account) -> String {
     let input = format!("{} {}", account.handle, account.password.as_deref().unwrap_or_default());
     hex::encode(options.cluster.derive("known browser", input.as_bytes()))
 }
 
-pub(super) fn hasher(is_known: bool) -> Result<Hasher, ApiError> {
+pub fn hasher(is_known: bool) -> Result<Hasher, ApiError> {
     Hasher::reserve(is_known).ok_or_else(|| ApiError::too_many_requests("too many sign-ins are in progress", BUSY_WAIT))
 }
 
 /// Counts an attempt before its password is checked, which keeps parallel guesses at different replicas within the
 /// limits. Returns the buckets that it was counted in.
-pub(super) async fn admit(options: &Options, attempt: &Attempt<'_>) -> Result<(Vec<Bucket>, Hasher), ApiError> {
+pub async fn admit(options: &Options, attempt: &Attempt<'_>) -> Result<(Vec<Bucket>, Hasher), ApiError> {
     let cluster = &options.cluster;
     for _ in 0..MAX_TRIES {
         let view = cluster.view();

@@ -15,7 +15,7 @@ use std::net::IpAddr;
 /// A name and password, or a passkey's assertion in URL-safe base64.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct Credentials {
+pub struct Credentials {
     /// A user name or email address.
     pub name: String,
     /// The account's password.
@@ -34,7 +34,7 @@ pub(super) struct Credentials {
     pub signature: String,
 }
 
-pub(super) enum Verdict {
+pub enum Verdict {
     Proven(Box<User>, Proof),
     /// The password is right, but the account also has an authenticator app.
     NeedsCode,

@@ -1,0 +1,76 @@
+//! Every change that the API can make, as one function for all of its entry points.
+//!
+//! An operation takes the tailnet's [`Options`], the caller and typed input. It applies the rules, writes, and returns
+//! a typed result, so handlers only parse and render. The route's declaration (`rest::operation`) has already checked
+//! the caller's permission and limits. Where the API versions word an error differently, the handler passes `action`.
+//!
+//! `src/edge/clippy.toml` rejects writes anywhere else in this crate.
+
+#![allow(clippy::disallowed_methods, reason = "this is the layer that writes")]
+
+pub mod access;
+pub mod accounts;
+pub mod addresses;
+pub mod api_keys;
+pub mod attributes;
+mod audit;
+pub mod auth_keys;
+pub mod client_update;
+pub mod cluster;
+pub mod dns;
+pub mod funnel;
+pub mod id_tokens;
+pub mod import;
+pub mod invites;
+pub mod log_stream;
+pub mod logins;
+pub mod nodes;
+pub mod oauth_clients;
+pub mod policy;
+pub mod scim;
+mod secret;
+pub mod services;
+pub mod sessions;
+pub mod settings;
+pub mod trash;
+pub mod users;
+pub mod webhooks;
+pub mod wireguard;
+
+use crate::Options;
+use crate::auth::REVOKED_EVERYWHERE;
+use crate::rest::problem::ApiError;
+use crate::rest::request::WriteContext;
+use quorumscale_cluster::RequestContext;
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::{Command, Done, FeatureEdit};
+
+/// Waits until a revocation made on this replica has taken effect on all replicas.
+pub async fn revoked_everywhere(options: &Options) {
+    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
+}
+
+/// Writes a command. `action` names it in an error.
+async fn write(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Done, ApiError> {
+    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write(action, error))
+}
+
+/// Writes a command that takes access away, and returns once no replica grants that access.
+async fn revoke(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Done, ApiError> {
+    let done = write(options, ctx, action, command).await?;
+    revoked_everywhere(options).await;
+    Ok(done)
+}
+
+async fn edit_feature(
+    options: &Options,
+    ctx: RequestContext,
+    action: &str,
+    edit: FeatureEdit,
+) -> Result<Done, ApiError> {
+    options.cluster.edit(ctx, edit).await.map_err(|error| ApiError::write(action, error))
+}
+
+async fn edit_people(options: &Options, ctx: RequestContext, action: &str, edit: PeopleEdit) -> Result<Done, ApiError> {
+    edit_feature(options, ctx, action, FeatureEdit::People(edit)).await
+}
