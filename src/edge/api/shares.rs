@@ -2,21 +2,19 @@
 
 use crate::Options;
 use crate::auth::{Permission, Principal, now};
-use crate::keys::apikeys::revoked_everywhere;
-use crate::people::mail;
+use crate::operations::shares::{finish, invite, redeem};
 use crate::rest::body::Body;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext, id};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
 use quorumscale_cluster::tailnets::Offer;
 use quorumscale_policy::sharing::Reason;
-use quorumscale_state::sharing::{self, INVITATION_LIFETIME, Share, ShareEdit, Terms, login_name};
-use quorumscale_state::{Done, FeatureEdit, NodeId, State as View, TailnetId, UserId};
+use quorumscale_state::sharing::{self, INVITATION_LIFETIME, Share, Terms, login_name};
+use quorumscale_state::{NodeId, State as View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -125,7 +123,7 @@ pub(crate) fn secrets(
     Some((code, url))
 }
 
-fn node_name(view: &View, id: NodeId) -> String {
+pub(crate) fn node_name(view: &View, id: NodeId) -> String {
     view.node(id).map(|node| node.given_name.clone()).unwrap_or_default()
 }
 
@@ -157,80 +155,6 @@ impl ReceivedShare {
 
 pub(crate) fn not_found(id: &str) -> ApiError {
     ApiError::not_found(format!("share {id:?} not found: see \"quorumscale shares list\""))
-}
-
-async fn write(options: &Options, ctx: WriteContext, action: &str, edit: ShareEdit) -> Result<Done, ApiError> {
-    options.cluster.edit(ctx.0, FeatureEdit::Share(edit)).await.map_err(|error| ApiError::write(action, error))
-}
-
-fn check_unlocked(view: &View) -> Result<(), ApiError> {
-    match view.lock_log() {
-        None => Ok(()),
-        Some(_) => Err(ApiError::conflict(
-            "nodes cannot be shared under tailnet lock, because clients drop the unsigned nodes of other tailnets: \
-             disable the lock first",
-        )),
-    }
-}
-
-/// Creates invitations, and returns them with the state that has them.
-pub(crate) async fn invite(
-    options: &Options,
-    ctx: WriteContext,
-    all: Vec<Terms>,
-) -> Result<(Arc<View>, Vec<Share>), ApiError> {
-    const ACTION: &str = "sharing the node";
-    let view = options.cluster.linearizable().await?;
-    check_unlocked(&view)?;
-    for terms in all.iter().filter(|terms| terms.allows_exit_node) {
-        let routes = view.node(terms.node).map(|node| view.effective_routes(node));
-        if routes.is_some_and(|routes| routes.iter().all(|route| route.prefix_len() > 0)) {
-            let name = node_name(&view, terms.node);
-            return Err(ApiError::conflict(format!("{name} is not an approved exit node: approve it first")));
-        }
-    }
-    let done = write(options, ctx, ACTION, ShareEdit::Invite(all)).await?;
-    let (Done::Changes(ids), view) = (&done, options.cluster.view()) else { return Err(unexpected(ACTION, &done)) };
-    let find = |id: &String| id.parse().ok().and_then(|id| view.share(id)).cloned().ok_or_else(|| not_found(id));
-    let shares = ids.iter().map(find).collect::<Result<_, _>>()?;
-    Ok((view, shares))
-}
-
-/// Sends an invitation's link to the address that it was created for.
-pub(crate) async fn email(options: &Options, view: &View, share: &Share, url: &str) -> Result<(), ApiError> {
-    let mailer = mail::mailer(options).filter(|_| !share.terms.email.is_empty());
-    let mailer = mailer.ok_or_else(no_mailer)?;
-    let text = format!(
-        "You have been invited to use the machine {}. An admin of your tailnet can accept the invitation here:\n\n{url}\n",
-        node_name(view, share.terms.node)
-    );
-    let sent = mailer.send(&share.terms.email, "A machine was shared with you", &text).await;
-    sent.map_err(|error| ApiError::new(StatusCode::BAD_GATEWAY, error.to_string()))
-}
-
-pub(crate) fn no_mailer() -> ApiError {
-    ApiError::conflict("email needs smtp.host and an address: send the link yourself")
-}
-
-/// Accepts an invitation for a user.
-pub(crate) async fn redeem(options: &Options, ctx: WriteContext, code: &str, user: UserId) -> Result<Offer, ApiError> {
-    const ACTION: &str = "accepting the invitation";
-    let offer = options.cluster.open_share(code).await?;
-    let offer = offer.ok_or_else(|| ApiError::refused(ACTION, &sharing::invalid_invitation()))?;
-    check_unlocked(&options.cluster.view())?;
-    let received = sharing::ReceivedShare { share: offer.share, user, node: offer.node, name: offer.full_name.clone() };
-    write(options, ctx, ACTION, ShareEdit::Accept(received)).await?;
-    Ok(offer)
-}
-
-/// Revokes one of this tailnet's invitations, or leaves another tailnet's share.
-pub(crate) async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<Json<Empty>, ApiError> {
-    let id = text.parse().map_err(|_| not_found(text))?;
-    let is_own = TailnetId::owning(id) == options.cluster.tailnet();
-    let edit = if is_own { ShareEdit::Revoke { id } } else { ShareEdit::Leave { id } };
-    write(options, ctx, "ending the share", edit).await?;
-    revoked_everywhere(options).await;
-    Ok(Json(Empty {}))
 }
 
 async fn list(
@@ -286,5 +210,5 @@ async fn end(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    finish(&options, ctx, &id).await
+    finish(&options, ctx, &id).await.map(|()| Json(Empty {}))
 }

@@ -1,22 +1,19 @@
 //! The operations with which cluster operators manage hosted tailnets.
 
 use crate::Options;
-use crate::audit::admin_action;
-use crate::audit::admin_actions::AdminActions;
-use crate::auth::{CLIENT_PREFIX, Permission, Principal, REVOKED_EVERYWHERE};
+use crate::auth::{Permission, Principal};
 use crate::import::MAX_IMPORT;
+use crate::operations::tailnets::{self, Draft, add};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
-use crate::rest::task;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use quorumscale_cluster::tailnets::{Tailnets, is_operator};
-use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit};
-use quorumscale_state::{Done, FeatureEdit, SecretHash, State as View, TailnetId};
+use quorumscale_cluster::tailnets::is_operator;
+use quorumscale_state::tailnets::{PackedTailnet, Quotas};
+use quorumscale_state::{State as View, TailnetId};
 use quorumscale_util::sensitive::Sensitive;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -215,59 +212,6 @@ fn summary(options: &Options, id: TailnetId) -> Result<Json<TailnetSummary>, Api
     Ok(Json(TailnetSummary::of(&root, find(&root, &id.to_string())?)))
 }
 
-fn seal(options: &Options, key: &[u8; 32]) -> Result<String, ApiError> {
-    let sealed = Tailnets::of(&options.cluster).and_then(|tailnets| tailnets.seal_key(key));
-    sealed.ok_or_else(|| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "this replica is still starting: try again"))
-}
-
-/// Writes an edit, and returns the IDs of the tailnet and of its new OAuth client.
-async fn write(
-    options: &Options,
-    ctx: WriteContext,
-    action: &str,
-    edit: TailnetEdit,
-) -> Result<(TailnetId, Option<String>), ApiError> {
-    let written = options.cluster.edit(ctx.0, FeatureEdit::Tailnet(edit)).await;
-    let done = written.map_err(|error| ApiError::write(action, error))?;
-    let Done::Changes(ids) = &done else { return Err(unexpected(action, &done)) };
-    let id = ids.first().and_then(|id| id.parse().ok()).ok_or_else(|| unexpected(action, &done))?;
-    // Replicas route requests by their own state, and a suspension is a revocation.
-    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
-    Ok((TailnetId(id), ids.get(1).cloned()))
-}
-
-/// A tailnet to create.
-pub(crate) struct Draft {
-    pub name: String,
-    pub display_name: String,
-    pub domain: Option<String>,
-    pub quotas: Quotas,
-    pub has_client: bool,
-}
-
-/// Creates a tailnet, and returns its ID with the ID and the secret of its OAuth client.
-pub(crate) async fn add(
-    options: &Options,
-    ctx: WriteContext,
-    Draft { name, display_name, domain, quotas, has_client }: Draft,
-) -> Result<(TailnetId, Option<(String, String)>), ApiError> {
-    // A retry gets the first request's client ID, from which it derives the same secret.
-    let request = ctx.0.idempotency_key.clone().unwrap_or_else(|| hex::encode(rand::random::<[u8; 32]>()));
-    let secret = |id: &str| hex::encode(options.cluster.derive("new tailnet", format!("{id} {request}").as_bytes()));
-    let client = has_client.then(|| hex::encode(rand::random::<[u8; 6]>()));
-    let new = NewTailnet {
-        domain: domain.unwrap_or_else(|| format!("{name}.internal")),
-        name,
-        display_name,
-        quotas,
-        seed: rand::random(),
-        sealed_key: seal(options, &Sensitive::new(rand::random()))?,
-        client: client.map(|id| (id.clone(), SecretHash::of(&secret(&id)))),
-    };
-    let (id, client) = write(options, ctx, "creating the tailnet", TailnetEdit::Create(Box::new(new))).await?;
-    Ok((id, client.map(|id| (id.clone(), format!("{CLIENT_PREFIX}{id}-{}", secret(&id))))))
-}
-
 async fn list(ReadState(root): ReadState) -> Json<TailnetList> {
     Json(TailnetList { tailnets: all(&root).into_iter().map(|state| TailnetSummary::of(&root, state)).collect() })
 }
@@ -294,7 +238,7 @@ async fn update(
     let old = state.tailnet().map(|tailnet| tailnet.quotas).unwrap_or_default();
     let (id, quotas) = (state.tailnet_id(), quotas.map(|quotas| quotas.over(old)).transpose()?);
     if id.is_default() || name.is_some() || is_suspended.is_some() || quotas.is_some_and(|quotas| quotas != old) {
-        write(&options, ctx, "changing the tailnet", TailnetEdit::Update { id, name, is_suspended, quotas }).await?;
+        tailnets::update(&options, ctx, id, name, is_suspended, quotas).await?;
     }
     summary(&options, id)
 }
@@ -306,7 +250,7 @@ async fn delete(
     Path(name): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
     let id = find(&*options.cluster.linearizable().await?, &name)?.tailnet_id();
-    write(&options, ctx, "deleting the tailnet", TailnetEdit::Delete { id, by }).await.map(|_| Json(Empty {}))
+    tailnets::delete(&options, ctx, id, by).await.map(|()| Json(Empty {}))
 }
 
 async fn export(
@@ -316,14 +260,7 @@ async fn export(
 ) -> Result<Json<TailnetExport>, ApiError> {
     let root = options.cluster.linearizable().await?;
     let id = find(&root, &name)?.tailnet_id();
-    let state = root.hosted(id).cloned().ok_or_else(|| {
-        ApiError::conflict("the default tailnet cannot be exported alone: use \"quorumscale cluster snapshot save\"")
-    })?;
-    let failed = || ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "exporting the tailnet failed; see the log");
-    let key = Tailnets::of(&options.cluster).and_then(|tailnets| tailnets.key_of(&state)).ok_or_else(failed)?;
-    let subject = format!("tailnet {id} ({})", state.tailnet_name());
-    AdminActions::record_or_fail(&options, &ctx, admin_action("tailnet.export", subject, "")).await?;
-    let content = task::spawn_blocking(move || PackedTailnet::of(&state)).await.map_err(|_| failed())?;
+    let (content, key) = tailnets::export(&options, ctx, &root, id).await?;
     Ok(Json(TailnetExport { content, key: hex::encode(*key) }))
 }
 
@@ -332,14 +269,8 @@ async fn import(
     ctx: WriteContext,
     Body(ImportTailnet { export, name, replace }): Body<ImportTailnet, MAX_IMPORT>,
 ) -> Result<Json<TailnetSummary>, ApiError> {
-    const ACTION: &str = "importing the tailnet";
     let mut key = Sensitive::new([0; 32]);
     hex::decode_to_slice(&export.key, &mut *key)
         .map_err(|_| ApiError::conflict("the export's key is not 64 hexadecimal digits: export the tailnet again"))?;
-    // Invalid content is rejected here, so that it doesn't take up space in the log.
-    let checked = task::spawn_blocking(move || export.content.open().map(|_| export.content)).await;
-    let content = checked.map_err(|error| error.to_string()).flatten();
-    let content = content.map_err(|reason| ApiError::conflict(ACTION).because(reason))?;
-    let edit = TailnetEdit::Import { content, sealed_key: seal(&options, &key)?, name, replace };
-    summary(&options, write(&options, ctx, ACTION, edit).await?.0)
+    summary(&options, tailnets::import(&options, ctx, export.content, &key, name, replace).await?)
 }

@@ -10,6 +10,7 @@ use crate::Options;
 use crate::auth::Permission;
 use crate::nodes::listing::scan;
 use crate::nodes::node_id;
+use crate::operations::lock;
 use crate::rest::body::OptionalBody;
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -18,7 +19,7 @@ use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
 use crate::types::{Empty, LockEnabled, LockStatus};
 use axum::Json;
 use axum::extract::State;
-use quorumscale_state::{Command, LockEdit, Time};
+use quorumscale_state::Time;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -60,18 +61,12 @@ async fn allow(
     RequestAuthor(by): RequestAuthor,
     OptionalBody(body): OptionalBody<AllowLockInit>,
 ) -> Result<Json<LockStatus>, ApiError> {
-    const ACTION: &str = "allowing initialization";
     let node = (!body.node.is_empty()).then(|| node_id(&body.node)).transpose()?;
-    let command = Command::EditLock { edit: LockEdit::AllowInit { node, by } };
-    options.cluster.write_once(ctx.0, command).await.map_err(|error| match node {
-        Some(id) => ApiError::write_node(ACTION, id, error),
-        None => ApiError::write(ACTION, error),
-    })?;
+    lock::allow_init(&options, ctx, node, by).await?;
     show(ReadState(options.cluster.view())).await
 }
 
 async fn revoke(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, ApiError> {
-    let written = options.cluster.write_once(ctx.0, Command::EditLock { edit: LockEdit::RevokeInit }).await;
-    written.map_err(|error| ApiError::write("withdrawing consent", error))?;
+    lock::revoke_init(&options, ctx).await?;
     Ok(Json(Empty {}))
 }

@@ -3,7 +3,7 @@
 use super::list_body::ListBody;
 use super::timestamp;
 use crate::auth::Principal;
-use crate::people::mail;
+use crate::operations::shares::{finish, invite, redeem, send};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -12,12 +12,11 @@ use crate::types::Empty;
 use crate::{Options, shares};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_limits::FailureLimiter;
 use quorumscale_state::sharing::{Share, Terms, login_name};
 use quorumscale_state::{NodeId, State as View, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long accepting waits for the shared node to get its addresses.
@@ -169,9 +168,6 @@ async fn create(
 ) -> Result<Json<Vec<DeviceInvite>>, ApiError> {
     let view = options.cluster.linearizable().await?;
     let (node, sharer) = (device(&view, &id)?, principal.user(&view));
-    if all.iter().any(|new| !new.email.is_empty()) && mail::mailer(&options).is_none() {
-        return Err(shares::no_mailer());
-    }
     let terms = |NewDeviceInvite { multi_use, allow_exit_node, email }| Terms {
         node,
         is_multi_use: multi_use,
@@ -179,20 +175,11 @@ async fn create(
         email,
         sharer,
     };
-    let (view, created) = shares::invite(&options, ctx, all.into_iter().map(terms).collect()).await?;
+    let (view, created) = invite(&options, ctx, all.into_iter().map(terms).collect()).await?;
     for share in created.iter().filter(|share| !share.terms.email.is_empty()) {
         send(&options, &principal, &view, share).await?;
     }
     Ok(Json(created.iter().map(|share| DeviceInvite::of(&options, &principal, &view, share)).collect()))
-}
-
-async fn send(options: &Options, principal: &Principal, view: &View, share: &Share) -> Result<(), ApiError> {
-    static SENT: LazyLock<FailureLimiter<u64>> = LazyLock::new(|| FailureLimiter::new(1));
-    let closed = || ApiError::conflict("this invitation has expired or was used: create another");
-    let (_, url) = shares::secrets(options, principal, view, share).ok_or_else(closed)?;
-    mail::mailer(options).ok_or_else(shares::no_mailer)?;
-    SENT.try_spend(share.id).map_err(|wait| ApiError::too_many_requests("a link can be sent once a minute", wait))?;
-    shares::email(options, view, share, &url).await
 }
 
 async fn show(
@@ -209,7 +196,7 @@ async fn delete(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    shares::finish(&options, ctx, &id).await
+    finish(&options, ctx, &id).await.map(|()| Json(Empty {}))
 }
 
 async fn resend(
@@ -232,7 +219,7 @@ async fn accept(
         ApiError::conflict("this credential belongs to no user: use an API key with an owner, or /api/v1/shares/accept")
     })?;
     let mut applied = options.cluster.applied();
-    let offer = shares::redeem(&options, ctx, &invite, user.id).await?;
+    let offer = redeem(&options, ctx, &invite, user.id).await?;
     let assigned = || options.cluster.view().guest_addresses(offer.node);
     if view.nodes_of_user(user.id).next().is_some() {
         let wait = async { while assigned().is_none() && applied.changed().await.is_ok() {} };

@@ -3,14 +3,14 @@
 use super::timestamp;
 use crate::Options;
 use crate::auth::Permission;
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::tailnets::{self, Draft};
 use crate::rest::body::Body;
 use crate::rest::formats;
 use crate::rest::operation::{Operation, Reach};
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext, invalid_param};
-use crate::tailnets::{self, Draft};
+use crate::tailnets::not_found;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -149,7 +149,7 @@ async fn create(
         _ => error,
     })?;
     let tailnet = options.cluster.view().hosted(id).map(|state| OrganizationTailnet::of(state));
-    let (tailnet, (id, secret)) = tailnet.zip(client).ok_or_else(|| tailnets::not_found(&id.to_string()))?;
+    let (tailnet, (id, secret)) = tailnet.zip(client).ok_or_else(|| not_found(&id.to_string()))?;
     Ok(Json(CreatedTailnet { tailnet, already_exists: false, oauth_client: TailnetClient { id, secret } }))
 }
 
@@ -158,8 +158,6 @@ async fn delete(
     RequestAuthor(by): RequestAuthor,
     ctx: WriteContext,
 ) -> Result<Json<Empty>, ApiError> {
-    let deleted = options.cluster.delete_own_tailnet(ctx.0, by).await;
-    deleted.map_err(|error| ApiError::write("deleting the tailnet", error))?;
-    revoked_everywhere(&options).await;
+    tailnets::delete_own(&options, ctx, by).await?;
     Ok(Json(Empty {}))
 }

@@ -1,0 +1,102 @@
+//! Shares nodes with other tailnets, and accepts or ends shares.
+
+use super::revoked_everywhere;
+use crate::Options;
+use crate::auth::Principal;
+use crate::people::mail;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::request::WriteContext;
+use crate::shares::{node_name, not_found, secrets};
+use axum::http::StatusCode;
+use quorumscale_cluster::tailnets::Offer;
+use quorumscale_limits::FailureLimiter;
+use quorumscale_state::sharing::{self, Share, ShareEdit, Terms};
+use quorumscale_state::{Done, FeatureEdit, State as View, TailnetId, UserId};
+use std::sync::{Arc, LazyLock};
+
+/// Creates invitations, and returns them with the state that has them.
+pub async fn invite(
+    options: &Options,
+    ctx: WriteContext,
+    all: Vec<Terms>,
+) -> Result<(Arc<View>, Vec<Share>), ApiError> {
+    const ACTION: &str = "sharing the node";
+    let view = options.cluster.linearizable().await?;
+    if all.iter().any(|terms| !terms.email.is_empty()) && mail::mailer(options).is_none() {
+        return Err(no_mailer());
+    }
+    check_unlocked(&view)?;
+    for terms in all.iter().filter(|terms| terms.allows_exit_node) {
+        let routes = view.node(terms.node).map(|node| view.effective_routes(node));
+        if routes.is_some_and(|routes| routes.iter().all(|route| route.prefix_len() > 0)) {
+            let name = node_name(&view, terms.node);
+            return Err(ApiError::conflict(format!("{name} is not an approved exit node: approve it first")));
+        }
+    }
+    let done = write(options, ctx, ACTION, ShareEdit::Invite(all)).await?;
+    let (Done::Changes(ids), view) = (&done, options.cluster.view()) else { return Err(unexpected(ACTION, &done)) };
+    let find = |id: &String| id.parse().ok().and_then(|id| view.share(id)).cloned().ok_or_else(|| not_found(id));
+    let shares = ids.iter().map(find).collect::<Result<_, _>>()?;
+    Ok((view, shares))
+}
+
+/// Accepts an invitation for a user.
+pub async fn redeem(options: &Options, ctx: WriteContext, code: &str, user: UserId) -> Result<Offer, ApiError> {
+    const ACTION: &str = "accepting the invitation";
+    let offer = options.cluster.open_share(code).await?;
+    let offer = offer.ok_or_else(|| ApiError::refused(ACTION, &sharing::invalid_invitation()))?;
+    check_unlocked(&options.cluster.view())?;
+    let received = sharing::ReceivedShare { share: offer.share, user, node: offer.node, name: offer.full_name.clone() };
+    write(options, ctx, ACTION, ShareEdit::Accept(received)).await?;
+    Ok(offer)
+}
+
+/// Revokes one of this tailnet's invitations, or leaves another tailnet's share.
+pub async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<(), ApiError> {
+    let id = text.parse().map_err(|_| not_found(text))?;
+    let is_own = TailnetId::owning(id) == options.cluster.tailnet();
+    let edit = if is_own { ShareEdit::Revoke { id } } else { ShareEdit::Leave { id } };
+    write(options, ctx, "ending the share", edit).await?;
+    revoked_everywhere(options).await;
+    Ok(())
+}
+
+/// Emails the link of an open invitation.
+pub async fn send(options: &Options, principal: &Principal, view: &View, share: &Share) -> Result<(), ApiError> {
+    static SENT: LazyLock<FailureLimiter<u64>> = LazyLock::new(|| FailureLimiter::new(1));
+    let closed = || ApiError::conflict("this invitation has expired or was used: create another");
+    let (_, url) = secrets(options, principal, view, share).ok_or_else(closed)?;
+    mail::mailer(options).ok_or_else(no_mailer)?;
+    SENT.try_spend(share.id).map_err(|wait| ApiError::too_many_requests("a link can be sent once a minute", wait))?;
+    email(options, view, share, &url).await
+}
+
+/// Sends an invitation's link to the address that it was created for.
+async fn email(options: &Options, view: &View, share: &Share, url: &str) -> Result<(), ApiError> {
+    let mailer = mail::mailer(options).filter(|_| !share.terms.email.is_empty());
+    let mailer = mailer.ok_or_else(no_mailer)?;
+    let text = format!(
+        "You have been invited to use the machine {}. An admin of your tailnet can accept the invitation here:\n\n{url}\n",
+        node_name(view, share.terms.node)
+    );
+    let sent = mailer.send(&share.terms.email, "A machine was shared with you", &text).await;
+    sent.map_err(|error| ApiError::new(StatusCode::BAD_GATEWAY, error.to_string()))
+}
+
+fn no_mailer() -> ApiError {
+    ApiError::conflict("email needs smtp.host and an address: send the link yourself")
+}
+
+async fn write(options: &Options, ctx: WriteContext, action: &str, edit: ShareEdit) -> Result<Done, ApiError> {
+    options.cluster.edit(ctx.0, FeatureEdit::Share(edit)).await.map_err(|error| ApiError::write(action, error))
+}
+
+fn check_unlocked(view: &View) -> Result<(), ApiError> {
+    match view.lock_log() {
+        None => Ok(()),
+        Some(_) => Err(ApiError::conflict(
+            "nodes cannot be shared under tailnet lock, because clients drop the unsigned nodes of other tailnets: \
+             disable the lock first",
+        )),
+    }
+}
