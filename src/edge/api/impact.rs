@@ -27,6 +27,7 @@ pub(crate) fn operations() -> Vec<Operation> {
             "Shows the consequences of a deletion or a new base domain",
             preview,
         )
+        .changes_nothing()
         .description("Changes nothing.")
         .needs(Permission::ReadTailnet)
         .errors(&[404]),

@@ -32,8 +32,8 @@
 //! | `v2` | Tailscale's API |
 //!
 //! Each topic lists its endpoints in an `operations` function. The router, the permission checks, the limits and
-//! the OpenAPI document are built from those lists. `routing` declares the event stream and the sign-in, token and SCIM
-//! endpoints.
+//! the OpenAPI document are built from those lists, which also name each endpoint's audit entries. `routing` declares
+//! the event stream and the endpoints that need no permission.
 //!
 //! - **Reads** are linearizable. With `?stale=true` or the header `X-Quorumscale-Stale: true`, they return this
 //!   replica's local state, which also works without a quorum.
@@ -90,7 +90,9 @@ use openapi::Version;
 use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
-use rest::operation::{Operation, Reach, group, within};
+#[cfg(test)]
+use rest::operation::Operation;
+use rest::operation::{Permitted, Reach, group, within};
 pub use rest::request::{SocketUser, parse_timestamp};
 pub use routing::{authenticated, router};
 use std::sync::{Arc, OnceLock};
@@ -148,7 +150,7 @@ static VERSION: Version = Version {
 static VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
 
 /// Returns the operations under [`ROOT`], with the default permissions of each group.
-fn operations() -> Vec<Operation> {
+fn operations() -> Permitted {
     use Permission::*;
     let admin = |operations| group(operations, ReadTailnet, Administer);
     let groups = [
@@ -196,5 +198,5 @@ fn operations() -> Vec<Operation> {
         group(within(Reach::Default(funnel::ONLY_DEFAULT), funnel::operations()), ReadFunnel, ManageFunnel),
         group(settings::operations(), ReadSettings, Administer),
     ];
-    groups.into_iter().flatten().collect()
+    groups.into_iter().collect()
 }

@@ -14,14 +14,28 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use quorumscale_limits::{RequestLimiter, SourceNetwork};
+use quorumscale_operations::audit::Audit;
 use quorumscale_web::ClientIp;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 
-/// The endpoints that issue a credential or check one of their own, so they have no [`Permission`]. A path that ends
-/// with a slash covers the routes below it.
-const SELF_AUTHENTICATING: [&str; 5] =
-    [v2::oauth::PATH, v2::token_exchange::PATH, console::SIGN_IN_PATH, people::sign_in::ROOT, "/scim/v2/"];
+/// The endpoints that have no [`Permission`], because they are public, issue a credential or check one of their own. A
+/// path that ends with a slash covers the routes below it.
+const OPEN: [(&str, Audit); 13] = [
+    (v2::oauth::PATH, Audit::Exempt("a token is not stored, and each change names its client")),
+    (v2::token_exchange::PATH, Audit::Exempt("a token is not stored, and each change names its identity")),
+    (console::SIGN_IN_PATH, Audit::Records(&["console.signin"])),
+    (people::sign_in::ROOT, Audit::Records(&["account.create", "account.signin", "console.signout"])),
+    ("/scim/v2/", Audit::Records(&["scim.update", "scim.delete", "user.delete"])),
+    ("/api/v1/docs", Audit::ChangesNothing),
+    ("/api/v1/openapi.json", Audit::ChangesNothing),
+    ("/api/v1/openapi.yaml", Audit::ChangesNothing),
+    ("/api/v2/docs", Audit::ChangesNothing),
+    ("/api/v2/openapi.json", Audit::ChangesNothing),
+    ("/api/v2/openapi.yaml", Audit::ChangesNothing),
+    ("/swagger", Audit::ChangesNothing),
+    ("/swagger/v1/openapiv2.json", Audit::ChangesNothing),
+];
 
 /// Returns the API for the Unix socket, which requires no authentication.
 pub fn router(options: Options) -> Router {
@@ -41,7 +55,7 @@ pub fn authenticated(options: Options) -> Router {
         let guarded = routes(version).layer(from_fn(auth::authorize)).layer(select.clone());
         Router::new().nest(version.root, guarded.layer(from_fn(problem::adapt_for_client)))
     };
-    let versions = VERSIONS.into_iter().map(version).fold(openapi::router(), Router::merge);
+    let versions = VERSIONS.into_iter().map(version).fold(limit_by_address(openapi::router()), Router::merge);
     versions.merge(self_authenticating(default))
 }
 
@@ -78,10 +92,7 @@ pub(crate) fn reach(request: &Parts) -> Reach {
 
 fn routes(version: &Version) -> Router {
     let root = version.root;
-    let add = |router: Router, operation: Operation| {
-        assert!(!operation.permissions.is_empty(), "the operation {} should declare a permission", operation.id);
-        router.route(operation.path, operation.into_route())
-    };
+    let add = |router: Router, operation: Operation| router.route(operation.path, operation.into_route());
     let mut router = (version.operations)().into_iter().fold(Router::new(), add);
     if root == v2::ROOT {
         router = router.route_layer(from_fn(v2::guard::check));
@@ -111,6 +122,11 @@ pub(crate) fn limit_by_address(routes: Router) -> Router {
     routes.route_layer(from_fn_with_state(Arc::new(RequestLimiter::new(request_limits::OPERATOR)), admit_address))
 }
 
+/// Returns the declaration that covers a route without a permission.
+pub(crate) fn open_endpoint(path: &str) -> Option<(&'static str, Audit)> {
+    OPEN.into_iter().find(|(declared, _)| path == *declared || declared.ends_with('/') && path.starts_with(declared))
+}
+
 async fn admit_address(
     State(limiter): State<Arc<RequestLimiter>>,
     path: MatchedPath,
@@ -118,8 +134,7 @@ async fn admit_address(
     next: Next,
 ) -> Result<Response, ApiError> {
     let path = path.as_str();
-    let covers = |declared: &&str| path == *declared || declared.ends_with('/') && path.starts_with(declared);
-    let Some(endpoint) = SELF_AUTHENTICATING.into_iter().find(covers) else {
+    let Some((endpoint, _)) = open_endpoint(path) else {
         return Err(ApiError::not_found(format!("no such operation: {} {path}", request.method())));
     };
     let source = request.extensions().get::<ClientIp>().map(|client| SourceNetwork::of(client.0));

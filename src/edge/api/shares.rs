@@ -23,10 +23,15 @@ use std::sync::Arc;
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/shares", "listShares", "Lists the shares with other tailnets", list),
-        Operation::post("/shares", "createShare", "Creates an invitation to use a node", create).errors(&[404, 409]),
-        Operation::post("/shares/accept", "acceptShare", "Accepts another tailnet's invitation", accept)
+        Operation::post("/shares", "createShare", "Creates an invitation to use a node", create)
+            .audits(&["share.create"])
             .errors(&[404, 409]),
-        Operation::delete("/shares/{id}", "endShare", "Ends a share, from either side", end).errors(&[404]),
+        Operation::post("/shares/accept", "acceptShare", "Accepts another tailnet's invitation", accept)
+            .audits(&["share.accept"])
+            .errors(&[404, 409]),
+        Operation::delete("/shares/{id}", "endShare", "Ends a share, from either side", end)
+            .audits(&["share.revoke", "share.leave"])
+            .errors(&[404]),
     ]
 }
 

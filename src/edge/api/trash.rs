@@ -20,12 +20,15 @@ pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/trash", "listTrash", "Lists the deletions that can be undone, newest first", list),
         Operation::post("/trash/restore", "restoreTrash", "Restores deleted nodes, users or services", restore)
+            .audits(&["trash.restore"])
             .description("A name must be unambiguous. If any item has a conflict, nothing is restored.")
             .errors(&[404, 409]),
         Operation::post("/trash/purge", "purgeTrash", "Permanently erases items in the trash", purge)
+            .audits(&["trash.purge"])
             .description("A name selects all items that had it.")
             .errors(&[404, 409]),
-        Operation::delete("/trash", "emptyTrash", "Permanently erases everything in the trash", empty),
+        Operation::delete("/trash", "emptyTrash", "Permanently erases everything in the trash", empty)
+            .audits(&["trash.purge"]),
     ]
 }
 

@@ -1,7 +1,7 @@
 //! Declares the audit entries of a route, and writes the entries that have no command of their own.
 
 use quorumscale_cluster::{Cluster, RequestContext, WriteError};
-use quorumscale_state::{AdminAction, Command, FEATURE_FORMAT, FeatureCommand, FeatureEdit, NodeId};
+use quorumscale_state::{AdminAction, Command, FEATURE_FORMAT, FeatureCommand, FeatureEdit, NodeId, State};
 
 /// What a route adds to the audit log. Every edge declares this for each of its routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +20,15 @@ impl Audit {
             Self::Records(actions) => actions,
             Self::ChangesNothing | Self::Exempt(_) => &[],
         }
+    }
+
+    /// Returns the actions that were recorded between two views, but are not declared. Tests check this.
+    pub fn undeclared(self, before: &State, after: &State) -> Vec<String> {
+        let last = before.audit().next().map(|entry| entry.id);
+        // The cluster adds entries of its own, for example when a request in another tailnet ends a share.
+        let is_request = |from: &str| !["timer", "sharing", "the cluster"].contains(&from);
+        let added = after.audit().take_while(|entry| Some(entry.id) > last).filter(|entry| is_request(&entry.from));
+        added.map(|entry| entry.action.clone()).filter(|action| !self.actions().contains(&action.as_str())).collect()
     }
 }
 

@@ -19,12 +19,14 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/cluster/invitation", "createInvitation", "Creates an invitation for a new replica", create)
+            .audits(&["invitation.create"])
             .description(
                 "Run `quorumscale join TOKEN` on the new server. The token is single-use and is returned only in \
                  this response. Anyone who has it can join the cluster and obtain the cluster secret.",
             ),
         Operation::get("/cluster/invitation", "listInvitations", "Lists invitations, without their tokens", list),
         Operation::delete("/cluster/invitation/{id}", "revokeInvitation", "Revokes an invitation", revoke)
+            .audits(&["invitation.revoke"])
             .description("A replica that has already joined with the invitation stays in the cluster."),
     ]
 }

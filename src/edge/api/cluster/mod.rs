@@ -66,22 +66,29 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/cluster/verify", "verifyCluster", "Verifies that all replicas have the same data", verify)
             .expensive(),
         Operation::post("/cluster/member", "addMember", "Adds a replica as a learner", add)
+            .audits(&["replica.add"])
             .description("The request completes when the replica has caught up."),
-        Operation::post("/cluster/member/{id}/promote", "promoteMember", "Promotes a learner to a voter", promote),
-        Operation::delete("/cluster/member/{id}", "removeMember", "Permanently removes a replica", remove),
+        Operation::post("/cluster/member/{id}/promote", "promoteMember", "Promotes a learner to a voter", promote)
+            .audits(&["replica.promote"]),
+        Operation::delete("/cluster/member/{id}", "removeMember", "Permanently removes a replica", remove)
+            .audits(&["replica.remove"]),
         Operation::post(
             "/cluster/leader",
             "transferLeader",
             "Transfers leadership to another replica",
             transfer_leadership,
         )
+        .audits(&["leader.transfer"])
         .description("If `id` is omitted, the most up-to-date voter becomes the leader."),
         Operation::post("/cluster/secret", "rotateSecret", "Switches to the new cluster secret", rotate)
+            .audits(&["secret.rotate"])
             .description("All replicas must already be configured to accept the new secret."),
         Operation::get("/cluster/snapshot", "getBackup", "Downloads an unencrypted backup", backup)
+            .audits(&["backup.take"])
             .needs(Permission::TakeBackups)
             .description("The backup contains the server's private keys. Set `stale` to take one without a quorum."),
         Operation::post("/cluster/snapshot", "createBackup", "Downloads an encrypted backup", encrypted_backup::take)
+            .audits(&["backup.take"])
             .needs(Permission::TakeBackups)
             .description(
                 "The file has the same format as the output of `cluster snapshot save`, and is verified before it is \

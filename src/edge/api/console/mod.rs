@@ -25,6 +25,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 pub use quorumscale_operations::session::{COOKIE, SESSION_LIFETIME, SESSION_PREFIX};
+use quorumscale_state::key_parts;
 use quorumscale_state::{ConsoleSession, State as View, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,10 +45,12 @@ pub fn operations() -> Vec<Operation> {
             .needs(Permission::OwnSession)
             .reach(Reach::Session),
         Operation::delete("/console/session", "signOut", "Signs out of the current console session", sign_out)
+            .audits(&["console.signout"])
             .needs(Permission::OwnSession)
             .reach(Reach::Session),
         Operation::get("/console/sessions", "listConsoleSessions", "Lists console sessions", list),
         Operation::delete("/console/sessions/{id}", "endConsoleSession", "Revokes a console session", end)
+            .audits(&["console.signout"])
             .description("The request completes once no replica accepts the credential."),
         Operation::post(
             "/console/links",
@@ -55,6 +58,7 @@ pub fn operations() -> Vec<Operation> {
             "Creates a single-use sign-in link for the console",
             link,
         )
+        .audits(&["console.link"])
         .description(
             "The link is valid for five minutes. Revoking the credential that created it also revokes the link and \
              its session. If the cluster cannot accept writes, a request on the Unix socket returns a link to a \

@@ -56,6 +56,7 @@ const MAX_RUNNING: usize = 64;
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/diagnose", "diagnose", "Checks whether a node can reach a destination", diagnose)
+            .changes_nothing()
             .description(
                 "Checks the name, access, online status, policy, route and client settings, and then asks the source \
                  to ping. This changes nothing, and takes up to 15 seconds. Members can diagnose only their own nodes.",

@@ -37,12 +37,14 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/funnel", "getFunnel", "Shows whether Funnel is ready, and what is missing", show),
         Operation::post("/funnel/enable", "enableFunnel", "Enables Funnel", enable)
+            .audits(&["funnel.enable", "settings.set", "policy.set"])
             .description(
                 "The optional fields set up the requirements first. If one of them is invalid, nothing is changed. \
                  The ingresses start in the background. Poll `GET /funnel` until they are ready.",
             )
             .errors(&[409]),
         Operation::post("/funnel/disable", "disableFunnel", "Disables Funnel", disable)
+            .audits(&["funnel.disable"])
             .description("Closes all connections from the internet. Nodes keep their Funnel configuration."),
         Operation::get("/funnel/nodes", "listFunnelNodes", "Lists the nodes that run a Funnel", nodes::list),
     ]

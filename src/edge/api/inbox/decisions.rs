@@ -33,12 +33,15 @@ const MAX_ROUTES: usize = 1000;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/node/{nodeId}/reject", "rejectNode", "Rejects a node that is awaiting approval", reject_node)
+            .audits(&["node.reject"])
             .description("The node stays registered without access, and can be approved later.")
             .needs(Permission::ManageNodes),
         Operation::post("/node/{nodeId}/routes/approve", "approveRoutes", "Approves advertised routes", approve_routes)
+            .audits(&["node.routes.approve", "node.routes"])
             .description("The node's other routes are unchanged.")
             .needs(Permission::ManageRoutes),
         Operation::post("/node/{nodeId}/routes/reject", "rejectRoutes", "Rejects advertised routes", reject_routes)
+            .audits(&["node.routes.reject"])
             .description("Revokes any approval, and overrides `autoApprovers` until an admin approves the route.")
             .needs(Permission::ManageRoutes),
     ]

@@ -24,10 +24,16 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/apikey", "listApiKeys", "Lists API keys", list),
         Operation::post("/apikey", "createApiKey", "Creates an API key", create)
+            .audits(&["apikey.create"])
             .description("The full key is returned only in this response."),
-        Operation::post("/apikey/expire", "expireApiKey", "Revokes an API key", expire).description(REVOKED),
-        Operation::delete("/apikey/{prefix}", "deleteApiKey", "Deletes an API key", destroy).description(REVOKED),
+        Operation::post("/apikey/expire", "expireApiKey", "Revokes an API key", expire)
+            .audits(&["apikey.expire"])
+            .description(REVOKED),
+        Operation::delete("/apikey/{prefix}", "deleteApiKey", "Deletes an API key", destroy)
+            .audits(&["apikey.delete"])
+            .description(REVOKED),
         Operation::delete("/apikey/", "deleteApiKeyById", "Deletes an API key by ID", destroy_by_id)
+            .audits(&["apikey.delete"])
             .description(REVOKED),
     ]
 }

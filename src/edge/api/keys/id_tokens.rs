@@ -17,6 +17,7 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/id-tokens", "getIdTokenIssuer", "Shows the issuer and signing key of ID tokens", show),
         Operation::post("/id-tokens/rotate-key", "rotateIdTokenKey", "Replaces the key that signs ID tokens", rotate)
+            .audits(&["idtoken.rotate"])
             .description("The previous key is removed from the published key set immediately."),
     ]
 }

@@ -12,6 +12,7 @@ use crate::rest::{formats, render};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_state::shown_part;
 use quorumscale_state::{AuthKeyId, KeyNote, Owner, PreAuthKey, State as View, Tag, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,12 +25,12 @@ pub fn operations() -> Vec<Operation> {
             .description("`user` is a user ID or name. Members see only their own keys."),
         Operation::get("/preauthkey/search", "searchPreAuthKeys", "Searches auth keys", super::search::search)
             .description("Includes each key's description and use count. Members see only their own keys."),
-        Operation::post("/preauthkey", "createPreAuthKey", "Creates an auth key", create).description(
+        Operation::post("/preauthkey", "createPreAuthKey", "Creates an auth key", create).audits(&["preauthkey.create"]).description(
             "The full key is returned only in this response. Nodes that register with it get its tags, or belong to \
              its user if it has no tags.",
         ),
-        Operation::post("/preauthkey/expire", "expirePreAuthKey", "Expires an auth key", expire),
-        Operation::delete("/preauthkey", "deletePreAuthKey", "Deletes an auth key", destroy)
+        Operation::post("/preauthkey/expire", "expirePreAuthKey", "Expires an auth key", expire).audits(&["preauthkey.expire"]),
+        Operation::delete("/preauthkey", "deletePreAuthKey", "Deletes an auth key", destroy).audits(&["preauthkey.delete"])
             .needs(Permission::Administer),
     ]
 }

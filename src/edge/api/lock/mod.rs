@@ -32,9 +32,11 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/lock/enabled", "isLockEnabled", "Shows whether new nodes need a signature", is_enabled)
             .needs(Permission::ReadNodes),
         Operation::post("/lock/consent", "allowLockInit", "Allows a node to enable tailnet lock", allow)
+            .audits(&["lock.allow"])
             .description("The consent is valid for one `tailscale lock init` within an hour, and replaces any other.")
             .errors(&[404, 409]),
         Operation::delete("/lock/consent", "revokeLockInit", "Withdraws the consent to enable tailnet lock", revoke)
+            .audits(&["lock.disallow"])
             .errors(&[409]),
     ]
 }

@@ -19,15 +19,18 @@ use std::sync::Arc;
 /// Returns the operations on addresses.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::post("/node/{nodeId}/ip", "setNodeAddresses", "Changes a node's addresses", assign),
+        Operation::post("/node/{nodeId}/ip", "setNodeAddresses", "Changes a node's addresses", assign)
+            .audits(&["node.addresses"]),
         Operation::get("/reservations", "listReservations", "Lists reserved addresses", list),
         Operation::post(
             "/reservations",
             "reserveAddresses",
             "Reserves addresses so that they are not assigned to new nodes",
             reserve,
-        ),
-        Operation::delete("/reservations", "releaseAddresses", "Removes a reservation", release),
+        )
+        .audits(&["addresses.reserve"]),
+        Operation::delete("/reservations", "releaseAddresses", "Removes a reservation", release)
+            .audits(&["addresses.release"]),
     ]
 }
 

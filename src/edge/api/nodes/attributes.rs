@@ -23,8 +23,10 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/node/{nodeId}/attributes", "listNodeAttributes", "Lists a node's posture attributes", list),
         Operation::put(ONE, "setNodeAttribute", "Sets a custom posture attribute", set)
+            .audits(&["node.attributes"])
             .description("Replaces the attribute's value, expiry and comment."),
-        Operation::delete(ONE, "deleteNodeAttribute", "Deletes a custom posture attribute", delete),
+        Operation::delete(ONE, "deleteNodeAttribute", "Deletes a custom posture attribute", delete)
+            .audits(&["node.attributes"]),
     ]
 }
 

@@ -21,6 +21,7 @@ pub fn operations() -> Vec<Operation> {
             "Enables a node's key expiry",
             enable_expiry,
         )
+        .audits(&["node.expire"])
         .description(
             "Restores the expiry time from before expiry was disabled, even if it has passed. A key that never had \
                  one expires after `node.expiry`, counted from now.",
@@ -31,6 +32,7 @@ pub fn operations() -> Vec<Operation> {
             "Makes a node's name follow its host name",
             reset_name,
         )
+        .audits(&["node.rename"])
         .needs(Permission::EditNodes),
     ]
 }

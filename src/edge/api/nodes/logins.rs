@@ -21,20 +21,25 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/auth/register", "authRegister", "Registers a node that has a pending login", auth_register)
+            .audits(&["login.approve"])
             .description(
                 "The node belongs to the user, unless it requested tags. In that case, the user must own all of \
                  those tags.",
             )
             .needs(Permission::RegisterNodes),
-        Operation::post("/auth/approve", "authApprove", "Approves a pending login or SSH session", approve),
-        Operation::post("/auth/reject", "authReject", "Rejects a pending login or SSH session", reject),
+        Operation::post("/auth/approve", "authApprove", "Approves a pending login or SSH session", approve)
+            .audits(&["login.approve", "ssh.approve"]),
+        Operation::post("/auth/reject", "authReject", "Rejects a pending login or SSH session", reject)
+            .audits(&["login.reject", "ssh.reject"]),
         Operation::post(
             "/node/register",
             "registerNode",
             "Registers a node (legacy form of authRegister)",
             node_register,
-        ),
+        )
+        .audits(&["login.approve"]),
         Operation::post("/debug/node", "debugCreateNode", "Creates a fake pending login", debug_create)
+            .not_audited("a pending login is audited when it is decided")
             .description("For testing only. No client has the node's private keys, so it can never connect."),
     ]
 }

@@ -63,6 +63,7 @@ pub fn operations() -> Vec<Operation> {
             "Starts an update of a node's client",
             client_update::create,
         )
+        .audits(&["node.update_client"])
         .description(
             "Returns when the update is running. The status is 409 if the node is offline or declines, and 424 if its \
              updater does not start.",
@@ -75,30 +76,40 @@ pub fn operations() -> Vec<Operation> {
             "Lists a node's peers and the ports that are open between them",
             peers::show,
         ),
-        Operation::delete("/node/{nodeId}", "deleteNode", "Deletes a node", destroy).needs(Permission::EditNodes),
+        Operation::delete("/node/{nodeId}", "deleteNode", "Deletes a node", destroy)
+            .audits(&["node.delete"])
+            .needs(Permission::EditNodes),
         Operation::post("/node/{nodeId}/expire", "expireNode", "Sets a node's key expiry", expire)
+            .audits(&["node.expire"])
             .description("Without a request body, the key expires immediately.")
             .needs(Permission::EditNodes),
         Operation::post("/node/{nodeId}/rename/{newName}", "renameNode", "Renames a node", rename)
+            .audits(&["node.rename"])
             .needs(Permission::EditNodes),
-        Operation::post("/node/{nodeId}/tags", "setTags", "Replaces a node's tags", set_tags).description(
-            "The policy must define every tag, or the request fails with 409. A tagged node no longer belongs to a \
+        Operation::post("/node/{nodeId}/tags", "setTags", "Replaces a node's tags", set_tags)
+            .audits(&["node.tags"])
+            .description(
+                "The policy must define every tag, or the request fails with 409. A tagged node no longer belongs to a \
              user, and its last tag cannot be removed.",
-        ),
+            ),
         Operation::post(
             "/node/{nodeId}/approve_routes",
             "setApprovedRoutes",
             "Replaces the approved routes",
             approve_routes,
         )
+        .audits(&["node.routes"])
         .description("Approving either 0.0.0.0/0 or ::/0 approves both, which allows the node to act as an exit node.")
         .needs(Permission::ManageRoutes),
         Operation::post("/node/{nodeId}/user", "setNodeOwner", "Assigns a node to a user", owner::set)
+            .audits(&["node.owner"])
             .description("The node gets the user's access without a new login. A tagged node loses its tags.")
             .needs(Permission::ChangeOwners),
         Operation::get("/approvals", "listUnapprovedNodes", "Lists nodes that are awaiting approval", list_unapproved),
-        Operation::post("/node/{nodeId}/approve", "approveNode", "Approves a node, or revokes its approval", approve),
+        Operation::post("/node/{nodeId}/approve", "approveNode", "Approves a node, or revokes its approval", approve)
+            .audits(&["node.approve", "node.unapprove"]),
         Operation::post("/node/backfillips", "backfillNodeIPs", "Assigns missing IP addresses to nodes", backfill)
+            .audits(&["node.backfillips"])
             .description("Use this after adding an IPv4 or IPv6 prefix."),
     ]
 }

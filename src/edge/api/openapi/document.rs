@@ -10,7 +10,8 @@ use quorumscale_state::Role;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
 use schemars::{Schema, SchemaGenerator};
-use serde_json::{Map, Value, json};
+use serde_json::json;
+use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
 /// Builds the OpenAPI 3.1 document of a version.
@@ -24,7 +25,7 @@ pub fn write(version: &Version) -> Value {
     let problem = schemas.subschema_for::<ProblemResponse>().to_value();
     let mut bodies = Map::new();
     let mut paths = Map::new();
-    for operation in &(version.operations)() {
+    for operation in (version.operations)().iter() {
         let described = describe(version, operation, &problem, &mut schemas, &mut bodies);
         let path = paths.entry(format!("{}{}", version.root, operation.path)).or_insert_with(|| json!({}));
         path[operation.method.as_str().to_lowercase()] = described;
@@ -94,6 +95,9 @@ fn describe(
     });
     if !operation.description.is_empty() {
         described["description"] = operation.description.into();
+    }
+    if !operation.audit.actions().is_empty() {
+        described["x-audit-actions"] = operation.audit.actions().into();
     }
     if let Some(body) = draft.body {
         let mut name = operation.id.to_owned();

@@ -14,7 +14,7 @@ mod page;
 
 pub use describe::{Describe, Draft};
 
-use crate::rest::operation::Operation;
+use crate::rest::operation::Permitted;
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::Redirect;
@@ -29,7 +29,7 @@ pub struct Version {
     pub root: &'static str,
     pub title: &'static str,
     pub description: &'static str,
-    pub operations: fn() -> Vec<Operation>,
+    pub operations: fn() -> Permitted,
     /// Whether every `id` is a 64-bit number.
     pub has_numeric_ids: bool,
     /// The error statuses that any operation can return, besides those of all versions.

@@ -28,12 +28,15 @@ pub(crate) fn operations() -> Vec<Operation> {
             "Approves someone else's access request",
             approve,
         )
+        .audits(&["access.approve"])
         .errors(&[409]),
         Operation::delete("/access/{id}", "closeAccessRequest", "Rejects an access request, or ends its access", close)
+            .audits(&["access.reject", "access.revoke"])
             .errors(&[409]),
         Operation::get("/account/access", "listOwnAccessRequests", "Lists your access requests", list_own)
             .needs(Permission::OwnAccount),
         Operation::post("/account/access", "requestAccess", "Requests membership in a group", create)
+            .audits(&["access.request"])
             .needs(Permission::OwnAccount),
         Operation::delete(
             "/account/access/{id}",
@@ -41,6 +44,7 @@ pub(crate) fn operations() -> Vec<Operation> {
             "Withdraws your request, or ends its access",
             withdraw,
         )
+        .audits(&["access.revoke"])
         .needs(Permission::OwnAccount)
         .errors(&[409]),
     ]

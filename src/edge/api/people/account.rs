@@ -21,11 +21,14 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/account", "getAccount", "Shows your sign-in methods and sessions", show),
         Operation::post("/account/methods", "addSignInMethod", "Sets a password, authenticator app or passkey", add)
+            .audits(&["account.update"])
             .description("Requires a sign-in within the last 10 minutes, and ends your other sessions."),
         Operation::delete("/account/methods/{method}", "removeSignInMethod", "Removes a sign-in method", remove)
+            .audits(&["account.update"])
             .description("The method is `password`, `totp` or the ID of a passkey.")
             .errors(&[409]),
         Operation::delete("/account/sessions/{id}", "endOwnSession", "Ends one of your sessions", end_session)
+            .audits(&["console.signout"])
             .errors(&[409]),
         Operation::post(
             "/account/link",
@@ -33,6 +36,7 @@ pub fn operations() -> Vec<Operation> {
             "Merges your single sign-on user into your built-in account",
             link,
         )
+        .audits(&["user.merge"])
         .errors(&[429]),
     ]
 }

@@ -19,8 +19,10 @@ pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/invites", "listUserInvites", "Lists open invitations, with their links", list),
         Operation::post("/invites", "inviteUser", "Invites a new or existing user to create an account", invite)
+            .audits(&["user.invite", "account.reset"])
             .errors(&[404]),
-        Operation::delete("/invites/{inviteId}", "revokeUserInvite", "Revokes an invitation", delete),
+        Operation::delete("/invites/{inviteId}", "revokeUserInvite", "Revokes an invitation", delete)
+            .audits(&["user.uninvite"]),
     ]
 }
 

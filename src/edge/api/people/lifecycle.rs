@@ -25,9 +25,12 @@ pub(crate) fn operations() -> Vec<Operation> {
             "offboardUser",
             "Disables a user, and revokes or transfers their assets",
             offboard,
-        ),
-        Operation::post("/user/{id}/merge", "mergeUser", "Moves a user's logins and assets to another user", merge),
-        Operation::put("/user/{id}/end-date", "setUserEndDate", "Sets when a user will be disabled", set_end_date),
+        )
+        .audits(&["user.offboard"]),
+        Operation::post("/user/{id}/merge", "mergeUser", "Moves a user's logins and assets to another user", merge)
+            .audits(&["user.merge"]),
+        Operation::put("/user/{id}/end-date", "setUserEndDate", "Sets when a user will be disabled", set_end_date)
+            .audits(&["user.end_date"]),
     ]
 }
 

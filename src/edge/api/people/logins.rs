@@ -21,6 +21,7 @@ pub fn operations() -> Vec<Operation> {
             "Approves your login or SSH check",
             approve,
         )
+        .audits(&["login.approve", "ssh.approve"])
         .description("An SSH check requires a sign-in that is newer than the check.")
         .errors(&[400, 409]),
     ]

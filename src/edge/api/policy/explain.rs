@@ -24,8 +24,10 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/policy/test", "testPolicy", "Runs the policy's tests", test)
+            .changes_nothing()
             .description("Failed tests are reported in a successful response."),
         Operation::post("/policy/compare", "comparePolicy", "Shows how a proposed policy would change access", compare)
+            .changes_nothing()
             .description(
                 "Compares the proposed policy with the active one, and summarizes the changes by group, tag and user.",
             ),
@@ -34,32 +36,38 @@ pub fn operations() -> Vec<Operation> {
             "explainAccess",
             "Explains whether a source can reach a destination",
             access,
-        ),
+        )
+        .changes_nothing(),
         Operation::post(
             "/policy/explain/ssh",
             "explainSsh",
             "Explains whether a source can connect to a destination over SSH",
             ssh,
-        ),
+        )
+        .changes_nothing(),
         Operation::post(
             "/policy/explain/route",
             "explainRoute",
             "Explains how a route is approved and which nodes can use it",
             route,
-        ),
+        )
+        .changes_nothing(),
         Operation::post(
             "/policy/explain/service",
             "explainService",
             "Explains how a service's host is approved and which nodes can use the service",
             service,
-        ),
-        Operation::post("/policy/explain/tag", "explainTag", "Explains whether a user can assign a tag", tag),
+        )
+        .changes_nothing(),
+        Operation::post("/policy/explain/tag", "explainTag", "Explains whether a user can assign a tag", tag)
+            .changes_nothing(),
         Operation::post(
             "/policy/explain/rules",
             "previewRules",
             "Lists the rules that apply to a user or a destination",
             rules,
-        ),
+        )
+        .changes_nothing(),
     ]
 }
 

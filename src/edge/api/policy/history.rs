@@ -28,7 +28,8 @@ pub fn operations() -> Vec<Operation> {
             .description("Versions are returned newest first. The first one is active."),
         Operation::get("/policy/history/{version}", "getPolicyVersion", "Shows a policy version", show),
         Operation::get("/policy/diff", "diffPolicies", "Shows the diff between two policy versions", diff),
-        Operation::post("/policy/rollback", "rollBackPolicy", "Restores an earlier policy version", rollback),
+        Operation::post("/policy/rollback", "rollBackPolicy", "Restores an earlier policy version", rollback)
+            .audits(&["policy.rollback"]),
     ]
 }
 

@@ -27,8 +27,9 @@ use workers::WRITES;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/policy", "getPolicy", "Shows the active policy", show),
-        Operation::put("/policy", "setPolicy", "Sets the policy", set),
+        Operation::put("/policy", "setPolicy", "Sets the policy", set).audits(&["policy.set"]),
         Operation::post("/policy/check", "checkPolicy", "Validates a policy without applying it", check)
+            .changes_nothing()
             .needs(Permission::ReadPolicy),
     ]
 }

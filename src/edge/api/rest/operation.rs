@@ -1,5 +1,8 @@
-//! Declares an operation's route, permissions, limits, handler and documentation in one place. The request and response types
+//! Declares an operation's route, permissions, limits, audit entries and handler in one place. The request and response types
 //! are derived from the handler's signature.
+//!
+//! Two types keep an incomplete declaration from compiling. A method other than `GET` starts as [`Unaudited`], and only
+//! [`group`], which supplies permissions, produces the [`Permitted`] list that a router accepts.
 
 use crate::Options;
 use crate::auth::{Permission, request_limits};
@@ -13,6 +16,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 use futures::future::BoxFuture;
 use quorumscale_cluster::tailnets;
 use quorumscale_limits::RequestLimits;
+use quorumscale_operations::audit::Audit;
 use std::sync::Arc;
 
 /// An HTTP method and path, with its handler.
@@ -31,12 +35,59 @@ pub struct Operation {
     pub permissions: Vec<Permission>,
     /// The limits for each principal, in addition to those that all operations share.
     pub limits: Option<RequestLimits>,
+    pub audit: Audit,
     /// Error statuses that cannot be derived from the handler's signature.
     pub errors: &'static [u16],
     pub describe: fn(&mut Draft),
     pub reach: Reach,
     method_filter: MethodFilter,
     handler: ErasedHandler,
+}
+
+/// An operation that may change something, and has not declared its audit entries yet.
+pub struct Unaudited(Operation);
+
+impl Unaudited {
+    /// Declares the actions that the operation adds to the audit log.
+    pub fn audits(self, actions: &'static [&'static str]) -> Operation {
+        self.0.audits(actions)
+    }
+
+    /// Declares that the operation only reads.
+    pub fn changes_nothing(self) -> Operation {
+        self.0
+    }
+
+    /// Declares why the operation's changes have no entry.
+    pub fn not_audited(self, reason: &'static str) -> Operation {
+        Operation { audit: Audit::Exempt(reason), ..self.0 }
+    }
+}
+
+/// Operations that each have a permission.
+pub struct Permitted(Vec<Operation>);
+
+impl FromIterator<Self> for Permitted {
+    fn from_iter<I: IntoIterator<Item = Self>>(groups: I) -> Self {
+        Self(groups.into_iter().flatten().collect())
+    }
+}
+
+impl IntoIterator for Permitted {
+    type Item = Operation;
+    type IntoIter = std::vec::IntoIter<Operation>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter()
+    }
+}
+
+impl std::ops::Deref for Permitted {
+    type Target = [Operation];
+
+    fn deref(&self) -> &[Operation] {
+        &self.0
+    }
 }
 
 /// A step of a request, which may end it with an error response.
@@ -74,12 +125,12 @@ impl Reach {
 }
 
 macro_rules! methods {
-    ($($name:ident $method:ident)*) => {
+    ($($name:ident $method:ident $declared:ident $wrap:path;)*) => {
         $(
             #[doc = concat!("Creates a `", stringify!($method), "` operation.")]
-            pub fn $name<H: Endpoint<P>, P>(path: &'static str, id: &'static str, summary: &'static str, handler: H) -> Self
+            pub fn $name<H: Endpoint<P>, P>(path: &'static str, id: &'static str, summary: &'static str, handler: H) -> $declared
             {
-                Self {
+                $wrap(Self {
                     method: Method::$method,
                     path,
                     id,
@@ -87,12 +138,13 @@ macro_rules! methods {
                     description: "",
                     permissions: Vec::new(),
                     limits: None,
+                    audit: Audit::ChangesNothing,
                     errors: &[],
                     describe: H::describe,
                     reach: Reach::Any,
                     method_filter: MethodFilter::$method,
                     handler: Arc::new(move |request, options| handler.clone().call(request, options)),
-                }
+                })
             }
         )*
     };
@@ -100,11 +152,16 @@ macro_rules! methods {
 
 impl Operation {
     methods! {
-        get GET
-        post POST
-        put PUT
-        patch PATCH
-        delete DELETE
+        get GET Operation std::convert::identity;
+        post POST Unaudited Unaudited;
+        put PUT Unaudited Unaudited;
+        patch PATCH Unaudited Unaudited;
+        delete DELETE Unaudited Unaudited;
+    }
+
+    /// Declares the actions that a `GET` adds to the audit log, because its response is sensitive.
+    pub fn audits(self, actions: &'static [&'static str]) -> Self {
+        Self { audit: Audit::Records(actions), ..self }
     }
 
     /// Adds a permission that allows the operation.
@@ -152,13 +209,13 @@ impl Operation {
 
 /// Sets the default permission for operations that don't declare their own: `read` for `GET`, and `write` for other
 /// methods.
-pub fn group(operations: Vec<Operation>, read: Permission, write: Permission) -> Vec<Operation> {
+pub fn group(operations: Vec<Operation>, read: Permission, write: Permission) -> Permitted {
     let complete = |operation: Operation| match (operation.permissions.is_empty(), operation.method == Method::GET) {
         (false, _) => operation,
         (true, true) => operation.needs(read),
         (true, false) => operation.needs(write),
     };
-    operations.into_iter().map(complete).collect()
+    Permitted(operations.into_iter().map(complete).collect())
 }
 
 /// Sets the reach of all operations.

@@ -32,13 +32,15 @@ use std::sync::Arc;
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/scim", "listScimConnections", "Lists the domains that are provisioned through SCIM", list),
-        Operation::post("/scim", "connectScim", "Creates or replaces the SCIM token of a domain", connect),
+        Operation::post("/scim", "connectScim", "Creates or replaces the SCIM token of a domain", connect)
+            .audits(&["scim.connect"]),
         Operation::delete(
             "/scim/{domain}",
             "disconnectScim",
             "Revokes a SCIM token, and removes its groups",
             disconnect,
-        ),
+        )
+        .audits(&["scim.disconnect"]),
     ]
 }
 

@@ -37,23 +37,28 @@ pub fn operations() -> Vec<Operation> {
     const ONE: &str = "/services/{service}";
     vec![
         Operation::get("/services", "listServices", "Lists services and their hosts", list),
-        Operation::post("/services", "createService", "Creates a service", create),
+        Operation::post("/services", "createService", "Creates a service", create).audits(&["service.create"]),
         Operation::get(ONE, "getService", "Shows a service and its hosts", show),
         Operation::patch(ONE, "updateService", "Changes a service", update)
+            .audits(&["service.update", "service.rename"])
             .description("Absent and null fields are unchanged."),
-        Operation::delete(ONE, "deleteService", "Deletes a service", destroy),
+        Operation::delete(ONE, "deleteService", "Deletes a service", destroy).audits(&["service.delete"]),
         Operation::post("/services/{service}/rebalance", "rebalanceService", "Spreads clients over hosts", rebalance)
+            .audits(&["service.rebalance"])
             .description("Clients that move to another host lose their open connections to the service."),
         Operation::post("/services/{service}/hosts/{nodeId}/approve", "approveServiceHost", "Approves a host", approve)
+            .audits(&["service.approve"])
             .description("A tagged node can be approved before it advertises the service."),
         Operation::post("/services/{service}/hosts/{nodeId}/reject", "rejectServiceHost", "Rejects a host", reject)
+            .audits(&["service.reject"])
             .description("Revokes any approval, and overrides `autoApprovers`."),
         Operation::post(
             "/services/{service}/hosts/{nodeId}/reset",
             "resetServiceHost",
             "Removes an admin's approval or rejection, so that `autoApprovers` applies again",
             reset,
-        ),
+        )
+        .audits(&["service.reset"]),
     ]
 }
 

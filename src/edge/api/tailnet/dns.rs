@@ -21,11 +21,15 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/dns", "getDns", "Lists DNS records and name servers", show),
-        Operation::post("/dns/records", "addDnsRecord", "Adds a DNS record", add_record),
-        Operation::delete("/dns/records", "removeDnsRecords", "Removes the DNS records for a name", remove_records),
-        Operation::post("/dns/nameservers", "addNameserver", "Adds a name server for clients", add_nameserver),
-        Operation::delete("/dns/nameservers", "removeNameservers", "Removes name servers", remove_nameservers),
+        Operation::post("/dns/records", "addDnsRecord", "Adds a DNS record", add_record).audits(&["dns.record.add"]),
+        Operation::delete("/dns/records", "removeDnsRecords", "Removes the DNS records for a name", remove_records)
+            .audits(&["dns.record.remove"]),
+        Operation::post("/dns/nameservers", "addNameserver", "Adds a name server for clients", add_nameserver)
+            .audits(&["dns.nameserver.add"]),
+        Operation::delete("/dns/nameservers", "removeNameservers", "Removes name servers", remove_nameservers)
+            .audits(&["dns.nameserver.remove", "settings.set"]),
         Operation::put("/dns/domain", "setBaseDomain", "Changes the tailnet's base domain", set_domain)
+            .audits(&["dns.domain"])
             .description("Records in the old domain move to the new one."),
     ]
 }

@@ -23,7 +23,7 @@ pub const MAX_IMPORT: usize = 30 << 20;
 /// Returns `POST /import`, which applies an [`ImportRequest`] to a cluster without nodes, users or auth keys. Repeating
 /// the same import has no effect.
 pub fn operations() -> Vec<Operation> {
-    vec![Operation::post("/import", "import", "Imports the state of another server", import).expensive().description(
+    vec![Operation::post("/import", "import", "Imports the state of another server", import).audits(&["cluster.import"]).expensive().description(
         "Used by `quorumscale import` of the same release. The format of the content is internal and may change.",
     )]
 }

@@ -70,6 +70,7 @@ pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/settings", "listSettings", "Lists the tailnet-wide settings and their sources", list),
         Operation::patch("/settings", "changeSettings", "Sets or unsets tailnet-wide settings", change)
+            .audits(&["settings.set", "settings.unset", "dns.nameserver.remove"])
             .description("The change is atomic. Each setting requires the permission for its section.")
             .needs(Permission::ManageSettings)
             .or(Permission::ManageNetwork),
@@ -79,6 +80,7 @@ pub(crate) fn operations() -> Vec<Operation> {
             "Imports tailnet-wide settings from this replica's configuration file",
             import,
         )
+        .audits(&["settings.set"])
         .description("Values that the cluster already has are kept.")
         .reach(Reach::CLUSTER),
     ]

@@ -46,13 +46,6 @@ async fn key(world: &World, body: Value) -> String {
     world.ok("POST", "/apikey", body).await["apiKey"].as_str().unwrap().to_owned()
 }
 
-#[test]
-fn every_operation_names_a_permission() {
-    for Operation { id, permissions, .. } in crate::VERSIONS.into_iter().flat_map(|version| (version.operations)()) {
-        assert!(!permissions.is_empty(), "{id}");
-    }
-}
-
 #[tokio::test]
 async fn auditor_key_reads_everything_but_secrets() {
     const SECRETS: [&str; 7] = [

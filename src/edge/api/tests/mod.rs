@@ -7,6 +7,7 @@ mod audit;
 mod callers;
 mod clients;
 mod console;
+mod declared_audit;
 mod diagnose;
 mod edges;
 mod federation;
@@ -121,12 +122,12 @@ impl World {
             outage_sessions: Default::default(),
             outbound: quorumscale_util::outbound::Outbound::allowing_loopback(),
         };
-        Self { cluster, api: router(options.clone()), options }
+        Self { api: declared_audit::checked(router(options.clone()), &cluster), cluster, options }
     }
 
     /// Returns the authenticated network API.
     pub fn network(&self) -> Router {
-        authenticated(Options {
+        let api = authenticated(Options {
             cluster: self.cluster.clone(),
             policies: Arc::new(CompiledPolicies::default()),
             policy_mode: PolicyMode::Database,
@@ -137,7 +138,8 @@ impl World {
             journal: self.options.journal.clone(),
             outage_sessions: self.options.outage_sessions.clone(),
             outbound: self.options.outbound.clone(),
-        })
+        });
+        declared_audit::checked(api, &self.cluster)
     }
 
     pub async fn call(&self, method: &str, path: &str, body: Value) -> TestResponse {

@@ -136,7 +136,7 @@ async fn token_is_limited_to_its_scopes() {
         let (_, secret) = create_client(&client, &[own], &["tag:ci"]).await;
         let token_client = token_client(&client, &secret, "").await;
         let own: quorumscale_state::Scope = own.parse().unwrap();
-        for operation in &operations {
+        for operation in operations.iter() {
             let path = operation.path.replace("{tailnet}", "-").replace("{id}", "99").replace(['{', '}'], "");
             let response = token_client.call(operation.method.as_str(), &path, &[], "{}").await;
             let is_allowed = needed(operation).iter().any(|scope| own.gives(scope));

@@ -54,7 +54,7 @@ fn every_operation_is_described() {
 fn check_operations(version: &crate::Version) {
     let (operations, document) = ((version.operations)(), version.document());
     let mut ids = BTreeSet::new();
-    for operation in &operations {
+    for operation in operations.iter() {
         let (method, path) = (operation.method.as_str(), operation.path);
         assert!(ids.insert(operation.id), "duplicate operation ID {}", operation.id);
         let described = &document["paths"][format!("{}{path}", version.root)][method.to_lowercase()];

@@ -27,18 +27,22 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/user/search", "searchUsers", "Searches users", search::search)
             .description("Returns one page of users, sorted by name, with their roles and numbers of nodes.")
             .needs(Permission::ReadTailnet),
-        Operation::post("/user", "createUser", "Creates a user", create),
-        Operation::post("/user/{oldId}/rename/{newName}", "renameUser", "Renames a user", rename),
+        Operation::post("/user", "createUser", "Creates a user", create).audits(&["user.create"]),
+        Operation::post("/user/{oldId}/rename/{newName}", "renameUser", "Renames a user", rename)
+            .audits(&["user.rename"]),
         Operation::post("/user/{id}/disable", "disableUser", "Disables a user", disable)
+            .audits(&["user.disable"])
             .description(
                 "The user's untagged nodes, auth keys and console sessions lose access, as do the API keys that they \
              own or created in the console.",
             )
             .needs(Permission::ManageUsers),
         Operation::post("/user/{id}/enable", "enableUser", "Enables a user", enable)
+            .audits(&["user.enable"])
             .description("Also enables a user who was disabled by the identity provider.")
             .needs(Permission::ManageUsers),
         Operation::delete("/user/{id}", "deleteUser", "Deletes a user", destroy)
+            .audits(&["user.delete"])
             .description("The user must have no nodes, unless `withNodes` is true. Their keys are also deleted.")
             .needs(Permission::ManageUsers),
     ]

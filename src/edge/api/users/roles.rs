@@ -20,6 +20,7 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/roles", "listUserRoles", "Lists the roles and groups of all users", list),
         Operation::put("/roles/{id}", "setUserRole", "Sets the role of a local user", set)
+            .audits(&["user.access", "user.disable"])
             .description("Users from an identity provider get their role from `oidc.roles`.")
             .needs(Permission::ManageUsers),
     ]

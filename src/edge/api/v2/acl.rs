@@ -21,6 +21,7 @@ use quorumscale_state::State as View;
 use quorumscale_util::text_file;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -31,7 +32,7 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/tailnet/{tailnet}/acl", "getACL", "Shows the active policy", show)
             .description("Returns the policy as it was set, or without comments for `Accept: application/json`."),
-        Operation::post("/tailnet/{tailnet}/acl", "setACL", "Sets the policy", set).errors(&[412, 413]).description(
+        Operation::post("/tailnet/{tailnet}/acl", "setACL", "Sets the policy", set).audits(&["policy.set"]).errors(&[412, 413]).description(
             "The request body is the policy in HuJSON format. An empty body restores the default policy, which allows \
              all traffic. With `If-Match`, the request fails unless the active policy has that ETag.",
         ),

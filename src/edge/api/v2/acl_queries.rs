@@ -26,6 +26,7 @@ pub fn operations() -> Vec<Operation> {
             "Validates a policy, or runs tests",
             validate,
         )
+        .changes_nothing()
         .description(
             "The request body is a policy in HuJSON format, or a list of tests to run against the active policy. \
                  The status is 200 even if there are errors, which are reported in `message` and `data`.",
@@ -36,6 +37,7 @@ pub fn operations() -> Vec<Operation> {
             "Lists the rules that apply to a user or a destination",
             preview,
         )
+        .changes_nothing()
         .description("The request body is a policy in HuJSON format. Without one, the active policy is used."),
     ]
 }

@@ -11,6 +11,7 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_state::{NodeId, PostureSetting, PostureUpdate, PostureValue};
+use schemars::json_schema;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -31,8 +32,10 @@ pub fn operations() -> Vec<Operation> {
             list,
         ),
         Operation::post(ONE, "setCustomDevicePostureAttributes", "Sets a custom posture attribute", set)
+            .audits(&["node.attributes"])
             .description("Replaces the attribute's value, expiry and comment."),
         Operation::delete(ONE, "deleteCustomDevicePostureAttributes", "Deletes a custom posture attribute", delete)
+            .audits(&["node.attributes"])
             .description("Succeeds even if the device does not have the attribute."),
         Operation::patch(
             "/tailnet/{tailnet}/device-attributes",
@@ -40,6 +43,7 @@ pub fn operations() -> Vec<Operation> {
             "Changes custom posture attributes of several devices",
             update_many,
         )
+        .audits(&["node.attributes"])
         .description("Applies all changes or none. `null` deletes an attribute, and unlisted attributes are kept."),
     ]
 }

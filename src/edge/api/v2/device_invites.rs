@@ -28,17 +28,20 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get(OF_DEVICE, "listDeviceInvites", "Lists the invitations to use a device", list),
         Operation::post(OF_DEVICE, "createDeviceInvites", "Shares a device with other tailnets", create)
+            .audits(&["share.create"])
             .errors(&[409, 502]),
         Operation::get(ONE, "getDeviceInvite", "Shows an invitation to use a device", show),
-        Operation::delete(ONE, "deleteDeviceInvite", "Ends a share", delete),
+        Operation::delete(ONE, "deleteDeviceInvite", "Ends a share", delete).audits(&["share.revoke", "share.leave"]),
         Operation::post(
             "/device-invites/{inviteId}/resend",
             "resendDeviceInvite",
             "Emails a share's link again",
             resend,
         )
+        .not_audited("it only sends an existing link to the same address")
         .errors(&[409, 502]),
         Operation::post("/device-invites/-/accept", "acceptDeviceInvite", "Accepts another tailnet's share", accept)
+            .audits(&["share.accept"])
             .description("The API key must belong to a user, whose devices get access.")
             .errors(&[409]),
     ]

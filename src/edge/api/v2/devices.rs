@@ -30,26 +30,36 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/tailnet/{tailnet}/devices", "listDevices", "Lists devices", list)
             .description("A device must match all filters. A list field matches if it contains the value."),
         Operation::get("/device/{id}", "getDevice", "Shows a device", show),
-        Operation::delete("/device/{id}", "deleteDevice", "Deletes a device", destroy).needs(Permission::EditNodes),
+        Operation::delete("/device/{id}", "deleteDevice", "Deletes a device", destroy)
+            .audits(&["node.delete"])
+            .needs(Permission::EditNodes),
         Operation::post(
             "/device/{id}/authorized",
             "authorizeDevice",
             "Approves a device, or revokes its approval",
             authorize,
-        ),
+        )
+        .audits(&["node.approve", "node.unapprove"]),
         Operation::post("/device/{id}/name", "setDeviceName", "Renames a device", set_name)
+            .audits(&["node.rename"])
             .needs(Permission::EditNodes),
-        Operation::post("/device/{id}/tags", "setDeviceTags", "Replaces a device's tags", set_tags),
-        Operation::post("/device/{id}/key", "setDeviceKey", "Disables or enables key expiry", set_key).description(
-            "Enabling key expiry restores the earlier expiry time, even if it has passed. A key that never had one \
+        Operation::post("/device/{id}/tags", "setDeviceTags", "Replaces a device's tags", set_tags)
+            .audits(&["node.tags"]),
+        Operation::post("/device/{id}/key", "setDeviceKey", "Disables or enables key expiry", set_key)
+            .audits(&["node.expire"])
+            .description(
+                "Enabling key expiry restores the earlier expiry time, even if it has passed. A key that never had one \
                  expires after `node.expiry`, counted from now.",
-        ),
+            ),
         Operation::post("/device/{id}/expire", "expireDeviceKey", "Expires a device's key", expire)
+            .audits(&["node.expire"])
             .needs(Permission::EditNodes),
         Operation::post("/device/{id}/ip", "setDeviceIp", "Changes a device's IPv4 address", set_ip)
+            .audits(&["node.addresses"])
             .needs(Permission::ManageNetwork)
             .or(Permission::ManageNodes),
         Operation::post("/device/{id}/update-client", "updateDeviceClient", "Updates a device's client", update_client)
+            .audits(&["node.update_client"])
             .description(
                 "Returns when the update is running. The status is 404 if the device is offline or does not start the \
                  update, and `message` explains why.",
@@ -65,6 +75,7 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/device/{id}/routes", "getDeviceRoutes", "Shows a device's routes", show_routes)
             .needs(Permission::ReadRoutes),
         Operation::post("/device/{id}/routes", "setDeviceRoutes", "Replaces the approved routes", set_routes)
+            .audits(&["node.routes"])
             .needs(Permission::ManageRoutes),
     ]
 }

@@ -27,17 +27,23 @@ pub fn operations() -> Vec<Operation> {
     const CONFIGURATION: &str = "/tailnet/{tailnet}/dns/configuration";
     vec![
         Operation::get(NAMESERVERS, "listDnsNameservers", "Lists the global name servers", show_nameservers),
-        Operation::post(NAMESERVERS, "setDnsNameservers", "Replaces the global name servers", set_nameservers),
+        Operation::post(NAMESERVERS, "setDnsNameservers", "Replaces the global name servers", set_nameservers)
+            .audits(&["settings.set", "dns.nameserver.remove"]),
         Operation::get(PREFERENCES, "getDnsPreferences", "Shows whether MagicDNS is enabled", show_preferences),
-        Operation::post(PREFERENCES, "setDnsPreferences", "Enables or disables MagicDNS", set_preferences),
+        Operation::post(PREFERENCES, "setDnsPreferences", "Enables or disables MagicDNS", set_preferences)
+            .audits(&["settings.set"]),
         Operation::get(SEARCH_PATHS, "listDnsSearchPaths", "Lists the search domains", show_search_paths),
-        Operation::post(SEARCH_PATHS, "setDnsSearchPaths", "Replaces the search domains", set_search_paths),
+        Operation::post(SEARCH_PATHS, "setDnsSearchPaths", "Replaces the search domains", set_search_paths)
+            .audits(&["settings.set"]),
         Operation::get(SPLIT, "getSplitDns", "Lists the name servers of individual domains", show_split),
-        Operation::put(SPLIT, "setSplitDns", "Replaces all split DNS domains", set_split),
+        Operation::put(SPLIT, "setSplitDns", "Replaces all split DNS domains", set_split)
+            .audits(&["settings.set", "dns.nameserver.remove"]),
         Operation::patch(SPLIT, "updateSplitDns", "Replaces the name servers of the given domains", update_split)
+            .audits(&["settings.set", "dns.nameserver.remove"])
             .description("Null or an empty list removes a domain. Other domains are not affected."),
         Operation::get(CONFIGURATION, "getDnsConfiguration", "Shows the DNS configuration", show_configuration),
         Operation::post(CONFIGURATION, "setDnsConfiguration", "Replaces the DNS configuration", set_configuration)
+            .audits(&["settings.set", "dns.nameserver.remove"])
             .description("An absent field is empty or false, so MagicDNS is disabled unless the request enables it."),
     ]
 }

@@ -1,5 +1,6 @@
 //! Auth keys, API keys, OAuth clients and federated identities, which share endpoints in Tailscale's API.
 
+use super::key::client;
 use super::key::{AUTH, CLIENT, FEDERATED, Key, api_key, auth_key};
 use super::key_request::{KeyRequest, NewDevices};
 use super::{federated, oauth_settings, tags};
@@ -42,21 +43,23 @@ pub fn operations() -> Vec<Operation> {
     let write = |operation: Operation| operation.needs(ManageAuthKeys).or(ManageOauthClients).or(ManageFederation);
     vec![
         read(Operation::get(KEYS_PATH, "listKeys", "Lists active keys, OAuth clients and federated identities", list)),
-        write(Operation::post(
-            KEYS_PATH,
-            "createKey",
-            "Creates an auth key, OAuth client or federated identity",
-            create,
-        )),
+        write(
+            Operation::post(KEYS_PATH, "createKey", "Creates an auth key, OAuth client or federated identity", create)
+                .audits(&["preauthkey.create", "oauthclient.create", "federatedidentity.create"]),
+        ),
         read(Operation::get(KEY_PATH, "getKey", "Shows a key, OAuth client or federated identity", show)),
         Operation::put(KEY_PATH, "updateKey", "Updates an OAuth client or federated identity", update)
+            .audits(&["oauthclient.update", "federatedidentity.update"])
             .description(
                 "Replaces all editable fields. Existing tokens lose any scopes and tags that are removed. Changing the \
                  issuer, subject, audience or claim rules of a federated identity revokes its tokens.",
             )
             .needs(ManageOauthClients)
             .or(ManageFederation),
-        write(Operation::delete(KEY_PATH, "deleteKey", "Revokes a key, OAuth client or federated identity", destroy)),
+        write(
+            Operation::delete(KEY_PATH, "deleteKey", "Revokes a key, OAuth client or federated identity", destroy)
+                .audits(&["preauthkey.revoke", "apikey.expire", "oauthclient.delete", "federatedidentity.delete"]),
+        ),
     ]
 }
 

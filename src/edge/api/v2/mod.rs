@@ -36,7 +36,7 @@ mod webhooks;
 
 use crate::auth::Permission;
 use crate::openapi::Version;
-use crate::rest::operation::{Operation, group};
+use crate::rest::operation::{Permitted, group};
 use crate::rest::problem::ApiError;
 use quorumscale_state::{Tag, Time};
 use std::collections::BTreeSet;
@@ -58,7 +58,7 @@ pub static VERSION: Version = Version {
 };
 
 /// Returns all operations.
-pub fn operations() -> Vec<Operation> {
+pub fn operations() -> Permitted {
     use Permission::*;
     let groups = [
         group(attributes::operations(), ReadAttributes, ManageAttributes),
@@ -68,15 +68,15 @@ pub fn operations() -> Vec<Operation> {
         group(user_invites::operations(), InviteUsers, InviteUsers),
         group(device_invites::operations(), ReadShares, ManageShares),
         group(tailnets::operations(), ReadTailnets, ManageTailnets),
-        keys::operations(),
+        group(keys::operations(), ReadAuthKeys, ManageAuthKeys),
         group(webhooks::operations(), ReadWebhooks, ManageWebhooks),
-        logging::operations(),
+        group(logging::operations(), ReadLogStream, ManageLogStream),
         group(settings::operations(), ReadSettings, ManageSettings),
         group(acl::operations(), ReadPolicy, ManagePolicy),
         group(acl_queries::operations(), ReadPolicy, ReadPolicy),
         group(dns::operations(), ReadDns, ManageDns),
     ];
-    groups.into_iter().flatten().collect()
+    groups.into_iter().collect()
 }
 
 /// Parses a list of tags.

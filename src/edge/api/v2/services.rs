@@ -28,16 +28,19 @@ macro_rules! operations_under {
         [
             Operation::get(ALL, concat!("list", $noun, "s"), "Lists services", list),
             Operation::get(ONE, concat!("get", $noun), "Shows a service", show),
-            Operation::put(ONE, concat!("update", $noun), "Creates or replaces a service", put).description(
-                "Absent fields are cleared, except for `name` and `addrs`. An OAuth token can add only its own tags \
-                 and the tags that they own.",
-            ),
-            Operation::delete(ONE, concat!("delete", $noun), "Deletes a service", destroy),
+            Operation::put(ONE, concat!("update", $noun), "Creates or replaces a service", put)
+                .audits(&["service.create", "service.update", "service.rename"])
+                .description(
+                    "Absent fields are cleared, except for `name` and `addrs`. An OAuth token can add only its own \
+                     tags and the tags that they own.",
+                ),
+            Operation::delete(ONE, concat!("delete", $noun), "Deletes a service", destroy).audits(&["service.delete"]),
             Operation::get(HOSTS, concat!("list", $noun, "Hosts"), "Lists a service's hosts", hosts)
                 .description("An OAuth token also needs the scope `devices:core:read`."),
             Operation::get(APPROVAL, concat!("get", $noun, "DeviceApproval"), "Shows a host's approval", approval)
                 .description("An OAuth token also needs the scope `devices:core:read`."),
             Operation::post(APPROVAL, concat!("update", $noun, "DeviceApproval"), "Approves or rejects a host", decide)
+                .audits(&["service.approve", "service.reject"])
                 .description(
                     "A rejection overrides `autoApprovers`. An OAuth token also needs the scope `devices:core`.",
                 ),

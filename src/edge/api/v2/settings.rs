@@ -16,6 +16,7 @@ use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ pub fn operations() -> Vec<Operation> {
     const PATH: &str = "/tailnet/{tailnet}/settings";
     vec![
         Operation::get(PATH, "getTailnetSettings", "Shows the tailnet's settings", show),
-        Operation::patch(PATH, "updateTailnetSettings", "Changes the tailnet's settings", change).description(
+        Operation::patch(PATH, "updateTailnetSettings", "Changes the tailnet's settings", change).audits(&["settings.set"]).description(
             "The change is atomic, and a field that is absent or null keeps its value. A field that cannot be changed \
              is accepted only with its current value.",
         ),

@@ -29,9 +29,11 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get(PATH, "listOrganizationTailnets", "Lists the tailnets", list).reach(Reach::CLUSTER),
         Operation::post(PATH, "createOrganizationTailnet", "Creates a tailnet", create)
+            .audits(&["tailnet.create"])
             .description("The response has an OAuth client with the scope `all` in the new tailnet.")
             .reach(Reach::CLUSTER),
         Operation::delete("/tailnet/{tailnet}", "deleteOwnTailnet", "Moves the tailnet to the trash", delete)
+            .audits(&["tailnet.delete"])
             .needs(Permission::DeleteOwnTailnet)
             .errors(&[409]),
     ]

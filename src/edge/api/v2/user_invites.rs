@@ -18,10 +18,13 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/tailnet/{tailnet}/user-invites", "listUserInvites", "Lists open invitations", list),
         Operation::post("/tailnet/{tailnet}/user-invites", "createUserInvites", "Invites users", create)
+            .audits(&["user.invite"])
             .description("Each user is created immediately, and named after their email address."),
         Operation::get("/user-invites/{inviteId}", "getUserInvite", "Shows an invitation", show),
-        Operation::delete("/user-invites/{inviteId}", "deleteUserInvite", "Revokes an invitation", delete),
+        Operation::delete("/user-invites/{inviteId}", "deleteUserInvite", "Revokes an invitation", delete)
+            .audits(&["user.uninvite"]),
         Operation::post("/user-invites/{inviteId}/resend", "resendUserInvite", "Emails an invitation again", resend)
+            .not_audited("it only sends an existing link to the same address")
             .errors(&[409, 502]),
     ]
 }

@@ -25,13 +25,18 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/tailnet/{tailnet}/users", "listUsers", "Lists users", list),
         Operation::get("/users/{id}", "getUser", "Shows a user", show),
         Operation::post("/users/{id}/role", "updateUserRole", "Sets the role of a local user", set_role)
+            .audits(&["user.access", "user.disable"])
             .description("Users from an identity provider get their role from `oidc.roles`."),
         Operation::post("/users/{id}/approve", "approveUser", "Approves a user", approve)
+            .audits(&["user.enable"])
             .description("Admits a new user under `users.approval`. It does not lift a suspension."),
         Operation::post("/users/{id}/suspend", "suspendUser", "Suspends a user", suspend)
+            .audits(&["user.disable"])
             .description("The user's untagged devices, auth keys and console sessions lose access."),
-        Operation::post("/users/{id}/restore", "restoreUser", "Restores a suspended user", restore),
+        Operation::post("/users/{id}/restore", "restoreUser", "Restores a suspended user", restore)
+            .audits(&["user.enable"]),
         Operation::post("/users/{id}/delete", "deleteUser", "Deletes a user", destroy)
+            .audits(&["user.delete"])
             .description("Also deletes the user's untagged devices and auth keys."),
     ]
 }

@@ -5,6 +5,7 @@ use crate::Options;
 use crate::auth::{Permission, Principal};
 use crate::openapi::{Describe, Draft};
 use crate::operations::webhooks;
+use crate::operations::webhooks::keys_unavailable;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -16,6 +17,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use quorumscale_state::{State as View, Webhook as Record, WebhookProvider, WebhookSubscription};
 use quorumscale_webhooks::secrets;
+use schemars::json_schema;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 use std::sync::Arc;
@@ -26,12 +28,16 @@ pub fn operations() -> Vec<Operation> {
     const ONE: &str = "/webhooks/{id}";
     vec![
         Operation::get(ALL, "listWebhooks", "Lists webhook endpoints", list),
-        Operation::post(ALL, "createWebhook", "Creates a webhook endpoint and returns its secret", create),
+        Operation::post(ALL, "createWebhook", "Creates a webhook endpoint and returns its secret", create)
+            .audits(&["webhook.create"]),
         Operation::get(ONE, "getWebhook", "Shows a webhook endpoint", show),
-        Operation::patch(ONE, "updateWebhook", "Replaces a webhook endpoint's subscriptions", update),
-        Operation::delete(ONE, "deleteWebhook", "Deletes a webhook endpoint and its undelivered events", destroy),
-        Operation::post("/webhooks/{id}/test", "testWebhook", "Queues a test event", test),
-        Operation::post("/webhooks/{id}/rotate", "rotateWebhookSecret", "Replaces a webhook endpoint's secret", rotate),
+        Operation::patch(ONE, "updateWebhook", "Replaces a webhook endpoint's subscriptions", update)
+            .audits(&["webhook.update"]),
+        Operation::delete(ONE, "deleteWebhook", "Deletes a webhook endpoint and its undelivered events", destroy)
+            .audits(&["webhook.delete"]),
+        Operation::post("/webhooks/{id}/test", "testWebhook", "Queues a test event", test).audits(&["webhook.test"]),
+        Operation::post("/webhooks/{id}/rotate", "rotateWebhookSecret", "Replaces a webhook endpoint's secret", rotate)
+            .audits(&["webhook.rotate"]),
         Operation::get("/webhooks/{id}/deliveries", "listWebhookDeliveries", "Lists recent requests", deliveries)
             .description(
                 "Returns the last 10 successful and the last 10 failed requests. Not part of Tailscale's API.",

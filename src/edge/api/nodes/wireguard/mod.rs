@@ -31,6 +31,7 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/wireguard", "addWireguardPeers", "Adds plain WireGuard peers as nodes", add)
+            .audits(&["node.wireguard"])
             .description("The request is atomic: if any peer is invalid, none is added."),
         Operation::post(
             "/wireguard/parse",
@@ -38,6 +39,7 @@ pub fn operations() -> Vec<Operation> {
             "Lists the peers in a wg-quick file or a server list",
             parse::parse,
         )
+        .changes_nothing()
         .description("Changes nothing. Remove the values of `PrivateKey` and `PresharedKey` before you send a file.")
         .errors(&[409]),
         Operation::get(

@@ -38,6 +38,7 @@ pub fn operations() -> Vec<Operation> {
             .description("Covers seven days, newest first. The `recordings` settings name the storage.")
             .errors(&[409]),
         Operation::get("/session-recording/recordings/{name}", "getRecording", "Downloads an SSH recording", download)
+            .audits(&["playback.start"])
             .description("The file is in asciinema's format. Each request is added to the audit log first.")
             .errors(&[400, 404, 409]),
     ];

@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::VERSIONS;
+use quorumscale_operations::audit::Audit;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
@@ -16,6 +17,7 @@ struct Call {
     method: String,
     path: String,
     body: Value,
+    audit: Audit,
 }
 
 struct Generator {
@@ -36,7 +38,13 @@ impl Generator {
                 let fill = |part: &str| part.strip_prefix('{').map_or(part.into(), |name| self.text(name));
                 let path = template.split('/').map(fill).collect::<Vec<_>>().join("/");
                 let body = self.value(document, &declared["requestBody"]["content"]["application/json"]["schema"], "");
-                calls.push(Call { id: operation.id, method: operation.method.to_string(), path, body });
+                calls.push(Call {
+                    id: operation.id,
+                    method: operation.method.to_string(),
+                    path,
+                    body,
+                    audit: operation.audit,
+                });
             }
         }
         calls.shuffle(&mut self.random);
@@ -143,7 +151,7 @@ async fn observe(seed: u64, has_activity: bool) -> (Vec<String>, BTreeSet<&'stat
             tokio::task::yield_now().await;
             let (before, mut changes) = (a.world.cluster.view(), a.world.cluster.changes());
             for (tenant, calls) in &mut pending {
-                let Call { id, method, path, body } = calls.pop().unwrap();
+                let Call { id, method, path, body, .. } = calls.pop().unwrap();
                 succeeded.extend(tenant.call(&method, &path, body).await.status.is_success().then_some(id));
                 // Maps and DNS responses follow from the state, and events from its changes.
                 let after = a.world.cluster.view();
@@ -175,27 +183,28 @@ async fn every_change_is_audited() {
     let is_bookkeeping = |kind: &str| {
         ["clock", "request", "apikey"].iter().any(|word| kind.to_lowercase().replace(['_', ' '], "").contains(word))
     };
-    let (mut unaudited, mut audited) = (BTreeSet::new(), BTreeSet::new());
+    let (mut mismatches, mut audited) = (BTreeSet::new(), BTreeSet::new());
     for seed in 0..6 {
         let host = Host::new();
         let tenant = host.create("a").await;
         populate(&tenant).await;
         let (cluster, base) = (&tenant.world.cluster, tenant.world.cluster.tailnet().id_base());
-        for Call { id, method, path, body } in
+        for Call { id, method, path, body, audit } in
             (Generator { random: StdRng::seed_from_u64(seed), bases: vec![base] }).round()
         {
             let before = cluster.view();
             tenant.call(&method, &path, body).await;
             let after = cluster.view();
+            mismatches.extend(audit.undeclared(&before, &after).iter().map(|action| format!("{id} recorded {action}")));
             let mut changed = before.state_hash().differences(after.state_hash()).into_iter();
             if after.audit().count() > before.audit().count() {
                 audited.insert(id);
-            } else if let Some(kind) = changed.find(|kind| !is_bookkeeping(kind)) {
-                unaudited.insert(format!("{id} changed {kind}"));
+            } else if let Some(kind) = changed.find(|kind| !is_bookkeeping(kind))
+                && !matches!(audit, Audit::Exempt(_))
+            {
+                mismatches.insert(format!("{id} changed {kind}"));
             }
         }
     }
-    // A fake login is no different from a client's request, which is audited when it is decided.
-    unaudited.retain(|change| !change.starts_with("debugCreateNode"));
-    assert!(unaudited.is_empty() && audited.len() >= 30, "{unaudited:#?} {}", audited.len());
+    assert!(mismatches.is_empty() && audited.len() >= 30, "{mismatches:#?} {}", audited.len());
 }

@@ -17,18 +17,16 @@ pub fn operations() -> Vec<Operation> {
         Operation::get(LOG, "listConfigurationAuditLogs", "Lists audit log entries in a time range", entries::list)
             .description("Returns all matching entries that the audit log still has, oldest first.")
             .needs(Permission::ReadAuditLog),
-        Operation::get(STREAM, "getLogStreamingConfiguration", "Shows the log stream's configuration", stream::show)
-            .needs(Permission::ReadLogStream),
+        Operation::get(STREAM, "getLogStreamingConfiguration", "Shows the log stream's configuration", stream::show),
         Operation::put(STREAM, "setLogStreamingConfiguration", "Creates or replaces the log stream", stream::set)
+            .audits(&["logstream.create", "logstream.update"])
             .description(
                 "A new stream starts with the entry for its own creation. A replaced stream keeps its position, so \
                  pending entries go to the new destination. Every request must include the secret.",
-            )
-            .needs(Permission::ManageLogStream),
+            ),
         Operation::delete(STREAM, "disableLogStreaming", "Deletes the log stream", stream::delete)
-            .description("Pending entries are not sent.")
-            .needs(Permission::ManageLogStream),
-        Operation::get(STATUS, "getLogStreamingStatus", "Shows the log stream's status", stream::status)
-            .needs(Permission::ReadLogStream),
+            .audits(&["logstream.delete"])
+            .description("Pending entries are not sent."),
+        Operation::get(STATUS, "getLogStreamingStatus", "Shows the log stream's status", stream::status),
     ]
 }
