@@ -4,8 +4,6 @@
 
 use super::ClientMachine;
 use super::node_lookup::now;
-use super::set_device_attr::origin;
-use super::ssh_recording::node_name;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::post;
 use axum::{Extension, Router};
@@ -13,7 +11,6 @@ use bytes::Bytes;
 use http::StatusCode;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::FailureLimiter;
-use quorumscale_state::{AdminAction, Command};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use serde::Deserialize;
 use std::fmt::Display;
@@ -22,8 +19,6 @@ use std::sync::Arc;
 const ENTRIES_PER_MINUTE: u32 = 10;
 /// The maximum size of a request in bytes.
 const MAX_REQUEST: usize = 16 << 10;
-/// The number of characters of a reason that are recorded.
-const MAX_REASON: usize = 500;
 
 pub(super) fn router(cluster: &Cluster) -> Router {
     Router::new()
@@ -68,14 +63,8 @@ async fn endpoint(
         metrics::counter!("quorumscale_limited_total", "what" => "client audit entries").increment(1);
         (StatusCode::TOO_MANY_REQUESTS, format!("too many entries: try again in {} seconds", wait.as_secs() + 1))
     })?;
-    let reason: String = details.chars().take(MAX_REASON).collect();
-    let entry = AdminAction {
-        action: "node.disconnect".into(),
-        subject: node_name(&view, node.id),
-        detail: format!("reason: {reason:?}"),
-    };
-    let written = recorder.cluster.write_once(origin(&peer, &node).into(), Command::Note(entry)).await;
-    written.map(drop).map_err(with(StatusCode::SERVICE_UNAVAILABLE))
+    let written = super::operations::disconnect::record(&recorder.cluster, &peer, &node, &details).await;
+    written.map_err(with(StatusCode::SERVICE_UNAVAILABLE))
 }
 
 fn with<E: Display>(status: StatusCode) -> impl Fn(E) -> (StatusCode, String) {

@@ -3,7 +3,7 @@
 
 use super::ClientMachine;
 use super::node_lookup::now;
-use super::set_dns::Publisher;
+use super::operations::acme_challenge::Publisher;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};

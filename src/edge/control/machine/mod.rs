@@ -13,14 +13,12 @@ mod feature;
 mod home_relay;
 mod id_token;
 mod identity;
-mod ip_forwarding;
-pub(crate) mod login_url;
 mod login_waiters;
 mod lookup_limiter;
 mod map;
 mod node_lookup;
+mod operations;
 mod ping;
-mod public_address;
 mod publish_command;
 mod publish_limiter;
 mod register;
@@ -36,6 +34,7 @@ mod stream_limiter;
 mod tka;
 
 pub(super) use dispatch::Dispatcher;
+pub(super) use operations::login_url;
 pub(super) use tka::extra_body_size;
 
 use super::Options;
@@ -48,15 +47,16 @@ use http::StatusCode;
 use login_waiters::LoginWaiters;
 use lookup_limiter::LookupLimiter;
 use map::MapHandler;
+use operations::acme_challenge::Publisher;
+use operations::register::{FOLLOWUP_TIMEOUT, Registrar};
+use operations::ssh::{SshSessions, TIMEOUT as SSH_TIMEOUT};
+use operations::{ip_forwarding, public_address};
 use quorumscale_cluster::Cluster;
 use quorumscale_dns::Certificates;
 use quorumscale_limits::{FailureLimiter, Limits};
 use quorumscale_netmap::Hub;
 use quorumscale_operations::id_token::Issuer;
 use quorumscale_util::live::Live;
-use register::{FOLLOWUP_TIMEOUT, Registrar};
-use set_dns::Publisher;
-use ssh::SshSessions;
 use std::sync::Arc;
 
 /// The maximum size of a feature query or a DNS challenge in bytes. Real ones have fewer than 500.
@@ -74,7 +74,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         logins: logins.clone(),
         by_provider: options.by_provider.clone(),
         lookups: LookupLimiter::new(cluster, options.limits, "SSH sessions"),
-        time_limit: ssh::TIMEOUT,
+        time_limit: SSH_TIMEOUT,
     };
     let registrar = Registrar {
         cluster: cluster.clone(),
@@ -84,7 +84,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         limits: options.limits,
         failed_keys: FailureLimiter::new(options.limits.failed_keys_per_minute),
         lookups: LookupLimiter::new(cluster, options.limits, "registrations"),
-        renewals: FailureLimiter::new(register::RENEWALS_PER_MINUTE),
+        renewals: FailureLimiter::new(operations::register::RENEWALS_PER_MINUTE),
         tailnet_lock: tka::LockRegistrar::new(cluster),
         time_limit: FOLLOWUP_TIMEOUT,
     };
@@ -164,6 +164,8 @@ async fn whoami(Extension(peer): Extension<ClientMachine>) -> String {
     format!("{} at {}, capability version {}\n", peer.machine_key, peer.ip, peer.version.0)
 }
 
+#[cfg(test)]
+mod declared_audit;
 #[cfg(test)]
 mod map_tests;
 #[cfg(test)]

@@ -1,5 +1,4 @@
-//! Declares the limits of every `/machine` endpoint, so that none can flood the log or the replica. A route that is not
-//! listed here is not served.
+//! Declares the limits and the audit entries of every `/machine` endpoint. A route that is not listed here is not served.
 
 use super::ClientMachine;
 use axum::extract::{MatchedPath, Request, State};
@@ -9,46 +8,56 @@ use axum::{Extension, Router};
 use http::{StatusCode, header};
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{RequestLimiter, RequestLimits};
+use quorumscale_operations::audit::Audit::{self, ChangesNothing, Exempt, Records};
 use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Each group's endpoints share one budget for each registered machine. Handlers may add stricter limits.
-const ENDPOINTS: [(RequestLimits, &[&str]); 4] = [
+pub(super) const ENDPOINTS: [(RequestLimits, &[(&str, Audit)]); 4] = [
     // A node needs its map and its probes even while it is over another limit.
     (
         RequestLimits { per_minute: 1200, concurrent: 32 },
-        &["/machine/register", "/machine/map", "/machine/ping/{name}", "/machine/c2n/{name}"],
+        &[
+            ("/machine/register", Records(&["node.register", "node.login", "node.logout"])),
+            ("/machine/map", Exempt("a node reports its own state")),
+            ("/machine/ping/{name}", Exempt("the response to a probe decides a failover")),
+            ("/machine/c2n/{name}", ChangesNothing),
+        ],
     ),
     // On a busy SSH server, many sessions can wait for a check.
     (
         RequestLimits { per_minute: 1200, concurrent: 1024 },
-        &["/machine/ssh/action/{src}/to/{dst}", "/machine/ssh/notify", "/machine/ssh/unrecorded/{src}"],
+        &[
+            ("/machine/ssh/action/{src}/to/{dst}", Exempt("a check is audited when it is decided")),
+            ("/machine/ssh/notify", Records(&["recording.reject", "recording.terminate", "recording.fail"])),
+            ("/machine/ssh/unrecorded/{src}", Records(&["recording.reject"])),
+        ],
     ),
     (
         RequestLimits { per_minute: 1200, concurrent: 32 },
         &[
-            "/machine/audit-log",
-            "/machine/c2n",
-            "/machine/feature/query",
-            "/machine/id-token",
-            "/machine/set-device-attr",
-            "/machine/set-dns",
-            "/machine/update-health",
-            "/machine/whoami",
+            ("/machine/audit-log", Records(&["node.disconnect"])),
+            ("/machine/c2n", ChangesNothing),
+            ("/machine/feature/query", ChangesNothing),
+            ("/machine/id-token", Exempt("each token is in the server log")),
+            ("/machine/set-device-attr", Records(&["node.attributes"])),
+            ("/machine/set-dns", Exempt("a challenge expires within an hour, and is in the server log")),
+            ("/machine/update-health", ChangesNothing),
+            ("/machine/whoami", ChangesNothing),
         ],
     ),
     // Removing a lock key makes one machine sign every affected node again.
     (
         RequestLimits { per_minute: 12_000, concurrent: 32 },
         &[
-            "/machine/tka/affected-sigs",
-            "/machine/tka/bootstrap",
-            "/machine/tka/disable",
-            "/machine/tka/init/begin",
-            "/machine/tka/init/finish",
-            "/machine/tka/sign",
-            "/machine/tka/sync/offer",
-            "/machine/tka/sync/send",
+            ("/machine/tka/affected-sigs", ChangesNothing),
+            ("/machine/tka/bootstrap", ChangesNothing),
+            ("/machine/tka/disable", Records(&["lock.disable"])),
+            ("/machine/tka/init/begin", Exempt("init/finish is audited")),
+            ("/machine/tka/init/finish", Records(&["lock.init"])),
+            ("/machine/tka/sign", Records(&["node.sign"])),
+            ("/machine/tka/sync/offer", ChangesNothing),
+            ("/machine/tka/sync/send", Records(&["lock.update"])),
         ],
     ),
 ];
@@ -62,7 +71,7 @@ struct Limiters {
 pub(super) fn limit(router: Router, cluster: &Cluster) -> Router {
     let by_path = ENDPOINTS.into_iter().flat_map(|(limits, paths)| {
         let limiter = Arc::new(RequestLimiter::new(limits));
-        paths.iter().map(move |path| (*path, limiter.clone()))
+        paths.iter().map(move |(path, _)| (*path, limiter.clone()))
     });
     let limiters = Limiters { cluster: cluster.clone(), by_path: by_path.collect() };
     router.route_layer(from_fn_with_state(Arc::new(limiters), check))

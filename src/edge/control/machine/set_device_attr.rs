@@ -3,28 +3,19 @@
 
 use super::ClientMachine;
 use super::lookup_limiter::{LookupLimiter, RetryLater};
-use super::node_lookup::now;
+use super::operations::attributes::{AttributeSetter, REQUESTS_PER_MINUTE, SetAttributesError};
 use axum::extract::{DefaultBodyLimit, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::patch;
 use axum::{Extension, Router};
 use bytes::Bytes;
 use http::{StatusCode, header};
-use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_limits::{FailureLimiter, Limits};
 use quorumscale_policy::{AttributeDenied, CompiledPolicies};
-use quorumscale_state::{
-    Actor, Command, Node, Origin, Owner, PostureEdit, PostureName, PostureSetting, PostureUpdate, PostureValue,
-    Refused, State as View,
-};
-use quorumscale_tailcfg::{MachineKey, NodeKey};
-use serde::Deserialize;
-use std::collections::BTreeMap;
+use quorumscale_state::Refused;
 use std::sync::Arc;
 
-/// The rate limit for each machine on one replica, which is also the burst size. Each request can cost a write, an
-/// audit log entry and new packet filters for the node's peers.
-const REQUESTS_PER_MINUTE: u32 = 20;
 /// The maximum size of a request in bytes. It fits the longest names and values of all attributes of a node.
 const MAX_REQUEST: usize = 32 << 10;
 
@@ -42,42 +33,20 @@ pub(super) fn router(cluster: &Cluster, policies: Arc<CompiledPolicies>, limits:
         .with_state(Arc::new(setter))
 }
 
-struct AttributeSetter {
-    cluster: Cluster,
-    policies: Arc<CompiledPolicies>,
-    lookups: LookupLimiter,
-    requests: FailureLimiter<MachineKey>,
-}
-
-/// The fields of `tailcfg.SetDeviceAttributesRequest` that this server uses.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct SetAttributesRequest {
-    node_key: NodeKey,
-    /// A null value deletes the attribute.
-    update: Option<BTreeMap<PostureName, Option<PostureValue>>>,
-}
-
-/// The attributes were not changed.
-#[derive(Debug, thiserror::Error)]
-enum SetAttributesError {
-    #[error("invalid attribute update: {0}")]
-    Invalid(#[from] serde_json::Error),
-    /// The node key is unknown or belongs to another machine.
-    #[error("node not found")]
-    NodeNotFound,
-    #[error("this node has no access to the tailnet, because {0}")]
-    NoAccess(#[from] quorumscale_state::Denied),
-    #[error(transparent)]
-    Denied(#[from] AttributeDenied),
-    #[error("a node can send {REQUESTS_PER_MINUTE} attribute updates per minute: try again in {0} seconds")]
-    TooFrequent(u64),
-    #[error(transparent)]
-    TooManyLookups(#[from] RetryLater),
-    #[error(transparent)]
-    Unavailable(#[from] Unavailable),
-    #[error(transparent)]
-    Write(#[from] WriteError),
+async fn endpoint(
+    State(setter): State<Arc<AttributeSetter>>,
+    Extension(peer): Extension<ClientMachine>,
+    body: Bytes,
+) -> Result<(), SetAttributesError> {
+    setter.lookups.record(&peer)?;
+    setter.requests.try_spend(peer.machine_key).map_err(|wait| {
+        metrics::counter!("quorumscale_limited_total", "what" => "posture attributes").increment(1);
+        SetAttributesError::TooFrequent(wait.as_secs() + 1)
+    })?;
+    let set = setter.set(&peer, serde_json::from_slice(&body)?).await;
+    set.inspect_err(|error| {
+        tracing::info!(machine = ?peer.machine_key, ip = %peer.ip, %error, "rejected posture attributes");
+    })
 }
 
 impl IntoResponse for SetAttributesError {
@@ -103,74 +72,15 @@ impl IntoResponse for SetAttributesError {
     }
 }
 
-async fn endpoint(
-    State(setter): State<Arc<AttributeSetter>>,
-    Extension(peer): Extension<ClientMachine>,
-    body: Bytes,
-) -> Result<(), SetAttributesError> {
-    setter.lookups.record(&peer)?;
-    setter.requests.try_spend(peer.machine_key).map_err(|wait| {
-        metrics::counter!("quorumscale_limited_total", "what" => "posture attributes").increment(1);
-        SetAttributesError::TooFrequent(wait.as_secs() + 1)
-    })?;
-    let set = setter.set(&peer, serde_json::from_slice(&body)?).await;
-    set.inspect_err(|error| {
-        tracing::info!(machine = ?peer.machine_key, ip = %peer.ip, %error, "rejected posture attributes");
-    })
-}
-
-impl AttributeSetter {
-    async fn set(&self, peer: &ClientMachine, request: SetAttributesRequest) -> Result<(), SetAttributesError> {
-        let values = request.update.unwrap_or_default().into_iter();
-        let update: PostureUpdate =
-            values.map(|(name, value)| (name, value.map(|value| PostureSetting { value, expiry: None }))).collect();
-        let view = self.cluster.linearizable().await?;
-        let node = view.node_by_key(&request.node_key).filter(|node| node.machine_key == peer.machine_key);
-        let node = node.ok_or(SetAttributesError::NodeNotFound)?;
-        let node = &view.authorize(node, now(&view))?;
-        self.policies.in_force(&view).check_attribute_update_by_node(&update)?;
-        if is_unchanged(&view, node, &update) {
-            return Ok(());
-        }
-        let decide = |view: &Arc<View>| -> Result<Command, SetAttributesError> {
-            self.policies.in_force(view).check_attribute_update_by_node(&update)?;
-            let edit = PostureEdit {
-                nodes: [(node.id, update.clone())].into(),
-                comment: String::new(),
-                by_node: Some(node.node_key),
-                policy_version: view.policy_version(),
-            };
-            Ok(Command::EditPostureAttributes { edit })
-        };
-        self.cluster.write_optimistic(&origin(peer, node).into(), decide).await??;
-        Ok(())
-    }
-}
-
-/// Returns true if the node has already set these values. An agent that reports periodically then causes no writes.
-fn is_unchanged(view: &View, node: &Node, update: &PostureUpdate) -> bool {
-    update.iter().all(|(name, setting)| match (view.posture_attribute(node.id, name.as_str()), setting) {
-        (Some(stored), Some(setting)) => stored.set_by_node && stored.value == setting.value,
-        (stored, setting) => stored.is_none() && setting.is_none(),
-    })
-}
-
-/// Returns the author for the audit log. The entry counts against the quota of the node's owner, as its logins do.
-pub(super) fn origin(peer: &ClientMachine, node: &Node) -> Origin {
-    let actor = match &node.owner {
-        Owner::User(user) => Actor::Member(*user),
-        Owner::Tags(tags) => Actor::Tagged(tags.first().map(ToString::to_string).unwrap_or_default()),
-    };
-    Origin { actor: Some(actor), ..Origin::new(format!("node {} ({})", node.id, node.given_name), peer.ip.to_string()) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::testing::cluster;
     use axum::body::Body;
+    use quorumscale_state::{Command, Owner, PostureValue};
     use quorumscale_state::{Expiry, NodeId, Registration, SecretHash};
     use quorumscale_tailcfg::{CapVer, Hostinfo};
+    use quorumscale_tailcfg::{MachineKey, NodeKey};
     use serde_json::{Value, json};
     use tower::ServiceExt;
 
@@ -195,7 +105,8 @@ mod tests {
         }
         let text = r#"{"attrConfig": {"custom:a": {"type": "number", "allowSetByNode": true}}}"#.into();
         cluster.write(Command::SetPolicy { text, author: String::new(), expected_version: None }).await.unwrap();
-        let router = router(&cluster, Arc::default(), Limits::default());
+        let router =
+            crate::machine::declared_audit::checked(router(&cluster, Arc::default(), Limits::default()), &cluster);
         (cluster, router)
     }
 

@@ -5,8 +5,7 @@
 //! local state, and wait only briefly for the write.
 
 use super::ClientMachine;
-use super::node_lookup::now;
-use super::set_device_attr::origin;
+use super::operations::recording::{Failure, FailureLog, MAX_NAME, REPORTS_PER_MINUTE, ReportError};
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -17,26 +16,19 @@ use quorumscale_cluster::Cluster;
 use quorumscale_cluster::journal::Journal;
 use quorumscale_limits::FailureLimiter;
 use quorumscale_policy::CompiledPolicies;
-use quorumscale_state::{AdminAction, Command, NodeId, Origin, State as View};
-use quorumscale_tailcfg::{MachineKey, NodeKey, one_line};
+use quorumscale_state::NodeId;
+use quorumscale_tailcfg::{NodeKey, one_line};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
+use serde_json::json;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-/// The rate limit for each machine on one replica, which is also the burst size.
-const REPORTS_PER_MINUTE: u32 = 60;
 /// The maximum size of a notification in bytes. It fits an error for each of 16 recorders.
 const MAX_REQUEST: usize = 16 << 10;
-/// The number of bytes of an account name or a connection ID that an entry keeps.
-const MAX_NAME: usize = 64;
+
 /// The number of bytes of the client's errors that an entry keeps.
 const MAX_REASON: usize = 500;
-/// How long a write may take before its entry goes to the journal.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The length of the journal at which entries are only logged. The rest is reserved for admins' outage sessions.
-const MAX_DEFERRED: usize = 250;
 
 /// Returns a router for both endpoints.
 pub(super) fn router(cluster: &Cluster, policies: Arc<CompiledPolicies>, journal: Journal) -> Router {
@@ -46,13 +38,6 @@ pub(super) fn router(cluster: &Cluster, policies: Arc<CompiledPolicies>, journal
         .route("/machine/ssh/unrecorded/{src}", get(reject))
         .layer(DefaultBodyLimit::max(MAX_REQUEST))
         .with_state(Arc::new(FailureLog { cluster: cluster.clone(), policies, journal, reports }))
-}
-
-struct FailureLog {
-    cluster: Cluster,
-    policies: Arc<CompiledPolicies>,
-    journal: Journal,
-    reports: FailureLimiter<MachineKey>,
 }
 
 /// The fields of `tailcfg.SSHEventNotifyRequest` that this server uses.
@@ -79,29 +64,6 @@ struct Attempt {
 struct RejectQuery {
     #[serde(default)]
     local_user: String,
-}
-
-/// A session that could not be recorded.
-struct Failure {
-    action: &'static str,
-    source: NodeId,
-    /// Selects among the nodes of the reporting machine.
-    node_key: Option<NodeKey>,
-    local_user: String,
-    reason: String,
-}
-
-/// The failure was not added to the audit log.
-#[derive(Debug, thiserror::Error)]
-enum ReportError {
-    #[error("invalid notification: {0}")]
-    Invalid(#[from] serde_json::Error),
-    #[error("invalid EventType {0}: must be 1, 2 or 3")]
-    UnknownEvent(u8),
-    #[error("this machine has no active node whose SSH sessions are recorded")]
-    NotRecorded,
-    #[error("a node can report {REPORTS_PER_MINUTE} recording failures per minute: try again in {0} seconds")]
-    TooFrequent(u64),
 }
 
 impl IntoResponse for ReportError {
@@ -162,49 +124,4 @@ impl Attempt {
         let error = failure_message.rsplit("\": ").next().unwrap_or_default().trim_start_matches("recording: ");
         format!("recorder {}: {error}", recorder.ip())
     }
-}
-
-impl FailureLog {
-    async fn report(self: Arc<Self>, peer: &ClientMachine, failure: Failure) -> Result<(), ReportError> {
-        let (origin, entry) = self.entry(peer, failure)?;
-        self.reports.try_spend(peer.machine_key).map_err(|wait| {
-            metrics::counter!("quorumscale_limited_total", "what" => "recording failures").increment(1);
-            ReportError::TooFrequent(wait.as_secs() + 1)
-        })?;
-        // Losing the quorum closes the connection, which must not cancel the task.
-        let _ = tokio::spawn(async move { self.store(origin, entry).await }).await;
-        Ok(())
-    }
-
-    /// Authorizes the reporting machine, and returns the audit entry.
-    fn entry(&self, peer: &ClientMachine, failure: Failure) -> Result<(Origin, AdminAction), ReportError> {
-        let view = self.cluster.view();
-        let policy = self.policies.in_force(&view);
-        let node = view
-            .nodes_of_machine(&peer.machine_key)
-            .filter(|node| failure.node_key.is_none_or(|key| key == node.node_key))
-            .find(|node| view.authorize(node, now(&view)).is_ok() && policy.records_sessions_to(node.id))
-            .ok_or(ReportError::NotRecorded)?;
-        let entry = AdminAction {
-            action: failure.action.into(),
-            subject: format!("{} to {}", node_name(&view, failure.source), node_name(&view, node.id)),
-            detail: format!("as {:?}: {}", one_line(failure.local_user, MAX_NAME), failure.reason),
-        };
-        Ok((origin(peer, node), entry))
-    }
-
-    async fn store(&self, origin: Origin, entry: AdminAction) {
-        let AdminAction { action, subject, detail } = &entry;
-        tracing::warn!(action, subject, detail, "an SSH session could not be recorded");
-        let write = self.cluster.write_once(origin.clone().into(), Command::Note(entry.clone()));
-        let is_written = matches!(tokio::time::timeout(WRITE_TIMEOUT, write).await, Ok(Ok(_)));
-        // Only the default tailnet's journal is replicated, so a hosted tailnet's entry stays in the server log.
-        if !is_written && self.cluster.tailnet().is_default() && self.journal.backlog().audit.len() < MAX_DEFERRED {
-            self.journal.audit(origin, entry).await;
-        }
-    }
-}
-
-pub(super) fn node_name(view: &View, id: NodeId) -> String {
-    view.node(id).map_or_else(|| format!("node {id}"), |node| format!("node {id} ({})", node.given_name))
 }

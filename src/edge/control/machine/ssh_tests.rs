@@ -1,7 +1,8 @@
-use super::super::testing::{get, machine_router, revocations};
 use super::*;
+use crate::machine::testing::{get, machine_router, revocations};
 use crate::testing::cluster;
 use axum::Router;
+use http::StatusCode;
 use quorumscale_state::{Done, Owner, Registration, SecretHash, UserId};
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use serde_json::{Value, json};

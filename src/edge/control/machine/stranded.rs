@@ -7,8 +7,7 @@ use super::stream_limiter::StreamPermit;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use futures::{StreamExt, stream};
-use quorumscale_state::FeatureEdit;
-use quorumscale_state::restoration::{self, RestorationEdit, StrandedClient};
+use quorumscale_state::restoration::StrandedClient;
 use quorumscale_tailcfg::MapRequest;
 use serde_json::json;
 use std::convert::Infallible;
@@ -29,11 +28,7 @@ pub(super) async fn respond(
     let (hostname, os) =
         request.hostinfo.as_ref().map(|host| (short(&host.hostname), short(&host.os))).unwrap_or_default();
     let client = StrandedClient { machine_key: peer.machine_key, hostname, os, source: peer.ip, since: cluster.now() };
-    if restoration::wants_report(&cluster.view(), &client) {
-        // If this fails, the client's next request reports it.
-        let _ =
-            cluster.edit(Default::default(), FeatureEdit::Restoration(RestorationEdit::ReportStranded(client))).await;
-    }
+    super::operations::stranded::report(cluster, client).await;
     let node = json!({"Key": request.node_key.to_string(), "KeyExpiry": "2000-01-01T00:00:00Z", "Expired": true});
     // A client whose home relay disappears from its map may not reconnect to it after the login.
     let message = json!({"Node": node, "DERPMap": *hub.relay_map(), "Health": [WARNING]}).to_string();

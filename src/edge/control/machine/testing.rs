@@ -45,15 +45,16 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
         limits,
         failed_keys: FailureLimiter::new(limits.failed_keys_per_minute),
         lookups: LookupLimiter::new(cluster, limits, "registrations"),
-        renewals: FailureLimiter::new(super::register::RENEWALS_PER_MINUTE),
+        renewals: FailureLimiter::new(super::operations::register::RENEWALS_PER_MINUTE),
         tailnet_lock: super::tka::LockRegistrar::new(cluster),
         time_limit,
     };
-    registrations(registrar)
+    let routes = registrations(registrar)
         .merge(ssh_actions(sessions))
         .merge(certificates(cluster, Default::default(), Certificates::NameServer.into(), limits))
         .merge(super::stateless_routes())
-        .layer(axum::middleware::map_response(super::error_text::bound))
+        .layer(axum::middleware::map_response(super::error_text::bound));
+    super::declared_audit::checked(routes, cluster)
 }
 
 /// A fully buffered response.

@@ -4,11 +4,11 @@ use super::error::{LockError, RateLimited};
 use super::{Endpoints, SIGN_PATH, spend};
 use crate::connection::ClientMachine;
 use crate::machine::node_lookup::now;
-use crate::machine::set_device_attr::origin;
+use crate::machine::operations::lock;
 use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
 use quorumscale_state::tka::Log;
-use quorumscale_state::{Command, LockEdit, LockRefusal, Node, Refused, State};
+use quorumscale_state::{LockEdit, LockRefusal, Node, Refused, State};
 use quorumscale_tailcfg::tka::Sender;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -91,7 +91,6 @@ impl Caller {
 
     /// Writes an edit, with the node as its author in the audit log.
     pub async fn write(&self, edit: LockEdit) -> Result<(), LockError> {
-        self.endpoints.cluster.write_once(origin(&self.peer, &self.node).into(), Command::EditLock { edit }).await?;
-        Ok(())
+        Ok(lock::edit(&self.endpoints.cluster, &self.peer, &self.node, edit).await?)
     }
 }

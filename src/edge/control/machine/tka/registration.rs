@@ -4,11 +4,12 @@ use super::error::RateLimited;
 use super::spend;
 use super::workers::Workers;
 use crate::connection::ClientMachine;
+use crate::machine::operations::lock;
 use crate::machine::register_error::RegisterError;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{FailureLimiter, SourceNetwork};
 use quorumscale_state::tka::{LockKey, NodeKeySignature};
-use quorumscale_state::{Command, LockCredentials, LockEdit, State};
+use quorumscale_state::{LockCredentials, State};
 use quorumscale_tailcfg::tka::Base64;
 use quorumscale_tailcfg::{MachineKey, NlKey, NodeKey, RegisterRequest, RegisterResponse};
 
@@ -114,8 +115,7 @@ impl LockRegistrar {
         }
         let (cluster, node) = (self.cluster.clone(), node.id);
         tokio::spawn(async move {
-            let edit = LockEdit::Present { node_key, machine_key, credentials };
-            if let Err(error) = cluster.write(Command::EditLock { edit }).await {
+            if let Err(error) = lock::store_key(&cluster, node_key, machine_key, credentials).await {
                 tracing::info!(%node, %error, "failed to store a node's tailnet lock key");
             }
         });

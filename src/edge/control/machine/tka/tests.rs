@@ -79,7 +79,11 @@ impl World {
         };
         cluster.write(key).await.unwrap();
         let registrations = machine_router(&cluster, "http://127.0.0.1:8080", Duration::ZERO);
-        let world = Self { router: registrations.merge(router(&cluster, Default::default())), cluster };
+        let world = Self {
+            router: registrations
+                .merge(crate::machine::declared_audit::checked(router(&cluster, Default::default()), &cluster)),
+            cluster,
+        };
         for n in [1, 2] {
             assert_eq!(world.register(n, n, json!({"Auth": auth()})).await["MachineAuthorized"], true);
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 const MAX_WAIT: Duration = Duration::from_millis(500);
 
 /// Queues the events that are due. A failure doesn't fail the map request, because the next one repeats the warning.
-pub(super) async fn report(cluster: &Cluster, node: &Node, request: &MapRequest) {
+pub async fn report(cluster: &Cluster, node: &Node, request: &MapRequest) {
     if !request.ip_forwarding_off || !*cluster.quorum().borrow() {
         return;
     }

@@ -8,7 +8,7 @@ use quorumscale_state::{FeatureCommand, Node};
 pub struct ViaFormerUrl;
 
 /// `host` is the host and port of the URL that the client logged in with.
-pub(super) async fn record(cluster: &Cluster, server_url: &str, node: &Node, host: &str, via: Option<ViaFormerUrl>) {
+pub async fn record(cluster: &Cluster, server_url: &str, node: &Node, host: &str, via: Option<ViaFormerUrl>) {
     let view = cluster.view();
     let known = view.key_on_former_url(node.id);
     // A client needs a new key to change its URL.
