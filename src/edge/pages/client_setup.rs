@@ -1,21 +1,14 @@
 //! Client setup instructions and configuration profiles for Apple devices.
 
 use super::Options;
-use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use quorumscale_web::error::error_page;
 use quorumscale_web::page::{Page, escape};
 use std::sync::Arc;
 
-/// Returns the routes `/apple`, `/apple/{platform}` and `/windows`.
-pub fn routes() -> Router<Arc<Options>> {
-    Router::new().route("/apple", get(apple)).route("/apple/{platform}", get(profile)).route("/windows", get(windows))
-}
-
-async fn apple(State(options): State<Arc<Options>>) -> Page {
+pub async fn apple(State(options): State<Arc<Options>>) -> Page {
     let url = &options.server_url.get();
     Page::new("Apple", "iPhone, iPad, Mac and Apple TV")
         .section("iPhone and iPad")
@@ -47,7 +40,7 @@ async fn apple(State(options): State<Arc<Options>>) -> Page {
         .command(url)
 }
 
-async fn windows(State(options): State<Arc<Options>>) -> Page {
+pub async fn windows(State(options): State<Arc<Options>>) -> Page {
     Page::new("Windows", "Windows")
         .steps(&[
             "Download Tailscale for Windows from tailscale.com and install it.",
@@ -57,7 +50,7 @@ async fn windows(State(options): State<Arc<Options>>) -> Page {
 }
 
 /// Serves a configuration profile that points the Tailscale app at this server.
-async fn profile(State(options): State<Arc<Options>>, Path(platform): Path<String>) -> Response {
+pub async fn profile(State(options): State<Arc<Options>>, Path(platform): Path<String>) -> Response {
     // The preference domains of Tailscale's apps.
     let domain = match platform.as_str() {
         "ios" => "io.tailscale.ipn.ios",

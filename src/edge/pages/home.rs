@@ -2,27 +2,15 @@
 
 use super::Options;
 use super::login::program;
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
 use quorumscale_web::page::Page;
 use std::sync::Arc;
 
 /// The console's list of pending approvals.
 pub const APPROVALS: &str = "/console/#/approve";
 
-/// Returns the routes `/` and `/admin`.
-pub fn routes() -> Router<Arc<Options>> {
-    Router::new()
-        .route("/", get(home))
-        .route("/admin", get(admin))
-        .route("/admin/", get(admin))
-        // Clients append `/admin` to the URL that their user typed, which may end with a slash.
-        .route("//admin", get(admin))
-}
-
-async fn home(State(options): State<Arc<Options>>) -> Page {
+pub async fn home(State(options): State<Arc<Options>>) -> Page {
     let page = Page::new("Connect", "Connect to this network")
         .text("This is a control server for Tailscale clients. To add a machine, install Tailscale on it and log in.")
         .section("Linux and BSD")
@@ -37,7 +25,7 @@ async fn home(State(options): State<Arc<Options>>) -> Page {
 }
 
 /// Serves the URL that `tailscale up` prints while its node waits for device approval.
-async fn admin(State(options): State<Arc<Options>>) -> Response {
+pub async fn admin(State(options): State<Arc<Options>>) -> Response {
     if options.has_console {
         // Browsers cache permanent redirects, and the console can be turned off later.
         return Redirect::temporary(APPROVALS).into_response();

@@ -10,6 +10,9 @@
 //! | `/`, `/apple`, `/apple/{platform}`, `/windows` | Client setup |
 //! | `/health`, `/livez`, `/readyz`, `/version` | Monitoring |
 //! | `/favicon.ico`, `/robots.txt` | Static responses for browsers and crawlers |
+//!
+//! `routes` declares each page with its limits and audit entries. Changes go through [`Oidc`] and
+//! [`quorumscale_operations`].
 
 #![forbid(unsafe_code)]
 
@@ -21,22 +24,20 @@ mod login;
 mod oidc;
 mod page_limiter;
 mod registered;
+mod routes;
 mod ssh_check;
 mod tailnet;
 #[cfg(test)]
 mod tests;
 
-pub use health::probes;
+pub use routes::{probes, router};
 pub use tailnet::HostedPages;
 
-use axum::Router;
-use axum::middleware::from_fn_with_state;
-use axum::routing::get;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::Limits;
 use quorumscale_oidc::Oidc;
 use quorumscale_util::live::Live;
-use quorumscale_web::{KnownHosts, error, hosts, no_foreign_origin};
+use quorumscale_web::KnownHosts;
 use std::sync::Arc;
 
 /// The dependencies and settings of the pages.
@@ -54,31 +55,4 @@ pub struct Options {
     pub has_console: bool,
     /// The OIDC login flow. If `None`, an administrator must approve each login.
     pub oidc: Live<Option<Arc<Oidc>>>,
-}
-
-/// Returns the router for all pages. It has a fallback that serves a 404 page, so only merge it with routers that have
-/// no fallback.
-pub fn router(options: Options) -> Router {
-    let options = Arc::new(options);
-    let select = from_fn_with_state(options.clone(), tailnet::select);
-    let mut pages = home::routes()
-        .route("/favicon.ico", get(icon::icon))
-        .merge(page_limiter::limited(
-            login::routes().route_layer(select.clone()),
-            options.cluster.clone(),
-            options.limits,
-        ))
-        .merge(page_limiter::limited(
-            oidc::routes().route_layer(select.clone()),
-            options.cluster.clone(),
-            options.limits,
-        ))
-        .merge(client_setup::routes());
-    if options.has_console {
-        pages = pages.merge(oidc::console_routes().route_layer(select));
-    }
-    let pages = no_foreign_origin(pages, options.hosts.clone());
-    let pages = pages.layer(from_fn_with_state(options.hosts.clone(), hosts::only_ours));
-    let probes = probes(options.cluster.clone());
-    pages.merge(health::routes()).fallback(error::not_found).with_state(options).merge(probes)
 }

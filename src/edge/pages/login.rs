@@ -3,13 +3,10 @@
 //! Any replica can serve them. If an OpenID provider is configured, they redirect to it. Otherwise they are read-only,
 //! and an administrator or a user with a built-in account approves the login, so the link itself grants no access.
 
-use super::Options;
-use super::{oidc, registered, ssh_check, tailnet};
-use axum::Router;
+use super::{Options, oidc, registered, ssh_check, tailnet};
 use axum::extract::{Extension, Path, RawQuery};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_oidc::LoginPurpose;
 use quorumscale_state::people::accounts;
@@ -18,16 +15,8 @@ use quorumscale_web::error::error_page;
 use quorumscale_web::page::{Page, escape};
 use std::sync::{Arc, LazyLock};
 
-/// Returns the routes `/register/{auth_id}` and `/auth/{auth_id}`.
-pub fn routes() -> Router<Arc<Options>> {
-    Router::new()
-        .route("/register/{auth_id}", get(register))
-        .route("/auth/{auth_id}", get(check))
-        .route("/register/tailnet/{auth_id}", post(tailnet::choose))
-}
-
 /// Serves the page for a pending node registration.
-async fn register(
+pub async fn register(
     Extension(options): Extension<Arc<Options>>,
     Path(auth_id): Path<String>,
     RawQuery(query): RawQuery,
@@ -36,7 +25,7 @@ async fn register(
 }
 
 /// Serves the page for a pending SSH check or login approval.
-async fn check(
+pub async fn check(
     Extension(options): Extension<Arc<Options>>,
     Path(auth_id): Path<String>,
     RawQuery(query): RawQuery,

@@ -6,14 +6,12 @@
 
 use super::login::{expiry_text, node_details, now, show_decided};
 use super::{Options, registered};
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Extension, Path, RawQuery};
 use axum::http::header::{CACHE_CONTROL, COOKIE, HOST, LOCATION, SET_COOKIE};
 use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use quorumscale_oidc::{
     AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, LoginRedirect,
     RegisteredMachine,
@@ -30,19 +28,6 @@ const MAX_FORM: usize = 8 << 10;
 const TOKEN: &str = "headscale_register_confirm";
 /// The field's name in forms served by replicas that run 0.1.0.
 const OLDER_TOKEN: &str = "token";
-
-/// Returns the callback and confirmation routes, which respond with 404 if no provider is configured.
-pub fn routes() -> Router<Arc<Options>> {
-    Router::new()
-        .route("/oidc/callback", get(callback))
-        .route("/oidc/callback/{tailnet}", get(callback))
-        .route("/register/confirm/{auth_id}", post(confirm))
-}
-
-/// Returns the console's sign-in route. If no provider is configured, it explains the other ways to sign in.
-pub fn console_routes() -> Router<Arc<Options>> {
-    Router::new().route("/console/login", get(sign_in)).route("/console/login/test", get(test_login))
-}
 
 /// Redirects to the provider, or shows a choice if there are several. Returns `None` if no provider is configured or
 /// none has been discovered yet.
@@ -76,7 +61,7 @@ fn choose(redirects: &[LoginRedirect], has_several: bool, built_in: Option<Strin
     Some(response)
 }
 
-async fn test_login(Extension(options): Extension<Arc<Options>>) -> Response {
+pub async fn test_login(Extension(options): Extension<Arc<Options>>) -> Response {
     const UNAVAILABLE: &str =
         "No identity provider can be reached. Check oidc.issuer and the server's log, then reload.";
     let response = options.oidc.get().and_then(|oidc| choose(&oidc.begin_test(), oidc.has_several_providers(), None));
@@ -105,7 +90,7 @@ fn redirect_to(location: &str) -> Option<Response> {
 const REDIRECTED: &str = "here";
 
 /// Starts a console sign-in. With `?approve=AUTH_ID`, the user lands on the approval page for that login.
-async fn sign_in(
+pub async fn sign_in(
     Extension(options): Extension<Arc<Options>>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
@@ -144,7 +129,7 @@ fn is_server_host(server_url: &str, headers: &HeaderMap) -> bool {
     requested.is_none_or(|requested| own.is_some_and(|own| own.eq_ignore_ascii_case(requested.host())))
 }
 
-async fn callback(
+pub async fn callback(
     Extension(options): Extension<Arc<Options>>,
     ClientIp(ip): ClientIp,
     RawQuery(query): RawQuery,
@@ -202,7 +187,7 @@ async fn callback(
     }
 }
 
-async fn confirm(
+pub async fn confirm(
     Extension(options): Extension<Arc<Options>>,
     ClientIp(ip): ClientIp,
     Path(auth_id): Path<String>,

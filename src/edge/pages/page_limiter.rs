@@ -39,7 +39,7 @@ async fn count(State(pages): State<Arc<PageLimiter>>, request: Request, next: Ne
     let ip = request.extensions().get::<ClientIp>().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |client| client.0);
     let source = SourceNetwork::of(ip);
     if let Some(wait) = budget.wait(source) {
-        return rate_limited(wait);
+        return rate_limited("login links", wait);
     }
     budget.spend(source);
     next.run(request).await
@@ -63,10 +63,10 @@ impl PageLimiter {
     }
 }
 
-fn rate_limited(wait: Duration) -> Response {
+pub fn rate_limited(subject: &str, wait: Duration) -> Response {
     metrics::counter!("quorumscale_limited_total", "what" => "login pages").increment(1);
     let seconds = wait.as_secs() + 1;
-    let reason = format!("Too many login links were opened from your address. Reload this page in {seconds} seconds.");
+    let reason = format!("Too many {subject} were opened from your address. Reload this page in {seconds} seconds.");
     let mut response = error_page(StatusCode::TOO_MANY_REQUESTS, &reason);
     response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(seconds));
     response

@@ -103,7 +103,7 @@ pub async fn choose(Extension(options): Extension<Arc<Options>>, Path(id): Path<
         );
     };
     let cluster = tailnets.open(chosen);
-    match cluster.adopt_login(&id).await {
+    match quorumscale_operations::login::adopt(&cluster, &id).await {
         // A redirect could lead to the identity provider, which browsers block after a form.
         Ok(_) => Page::new("Node registration", &format!("Join {}", cluster.view().tailnet_name()))
             .action(&format!("{link}?tailnet={}", cluster.view().tailnet_name()), "Continue")

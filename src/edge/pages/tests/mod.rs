@@ -1,6 +1,7 @@
 //! Tests the pages and health endpoints through the router.
 
 mod approval;
+mod declared_audit;
 mod home;
 mod oidc;
 
@@ -474,4 +475,18 @@ async fn unknown_links_have_separate_rate_limit() {
     world.decide(&waiting, false).await;
     assert_eq!(world.get(&format!("/register/{waiting}")).await.status, 200, "decided logins are not rate-limited");
     assert_eq!(world.get("/apple").await.status, 200);
+}
+
+#[tokio::test]
+async fn pages_are_limited_per_address_but_probes_are_not() {
+    let mut world = World::new();
+    let limits = quorumscale_limits::RequestLimits { per_minute: 2, concurrent: 1 };
+    world.site = common(crate::routes::router_with(options(&world.cluster), limits), TrustedProxies::default());
+    for (path, status) in [("/", 200), ("/windows", 200), ("/apple", 429), ("/version", 200)] {
+        let response = world.get(path).await;
+        assert_eq!((response.status, response.headers.contains_key("retry-after")), (status, status == 429), "{path}");
+    }
+    for path in ["/health", "/livez", "/readyz"].repeat(5) {
+        assert_ne!(world.get(path).await.status, 429, "{path}");
+    }
 }

@@ -155,7 +155,8 @@ impl World {
                 has_console: true,
                 oidc: Some(oidc).into(),
             };
-            sites.push(quorumscale_web::common(crate::router(options), quorumscale_web::TrustedProxies::default()));
+            let pages = super::declared_audit::checked(crate::router(options), &cluster);
+            sites.push(quorumscale_web::common(pages, quorumscale_web::TrustedProxies::default()));
         }
         Self { cluster, fake, sites, oidc: first.unwrap(), tasks: Some(stop.drop_guard()) }
     }
