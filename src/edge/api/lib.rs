@@ -47,6 +47,7 @@
 //! - **Keys** without an `expiration` expire after [`preauthkeys::DEFAULT_LIFETIME`] or [`apikeys::DEFAULT_LIFETIME`].
 
 #![forbid(unsafe_code)]
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod audit;
 mod auth;

@@ -25,6 +25,7 @@
 //! | Unsent output per Noise connection | Reading pauses at 96 KiB |
 
 #![forbid(unsafe_code)]
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod admission;
 mod client_ip;

@@ -33,6 +33,7 @@ impl Health {
 }
 
 /// Keeps this replica's report up to date.
+#[allow(clippy::disallowed_methods, reason = "this is the replica's own change, which no request causes")]
 pub async fn publish(env: &Environment, health: &Health) {
     let (cluster, replica) = (&env.cluster, env.cluster.id());
     let mut parts = health.0.subscribe();

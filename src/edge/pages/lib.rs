@@ -15,6 +15,7 @@
 //! [`quorumscale_operations`].
 
 #![forbid(unsafe_code)]
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod client_setup;
 mod health;

@@ -68,6 +68,7 @@ fn pending_login(status: &Status) -> Option<AuthId> {
 }
 
 /// Makes a pending login this replica's ingress node. Returns false if the cluster is unavailable.
+#[allow(clippy::disallowed_methods, reason = "this is the replica's own change, which no request causes")]
 async fn approve(cluster: &Cluster, login: AuthId) -> Result<bool, DaemonError> {
     let replica = cluster.id();
     let edit = FunnelEdit::Join { replica, login, seed: rand::random() };
