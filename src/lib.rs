@@ -1,9 +1,9 @@
 //! Quorumscale: a highly available control server for Tailscale clients.
 //!
-//! An edge ([`control`] for clients, [`api`] for admins) parses a request into a [`state::Command`]. [`cluster`]
-//! replicates the command with Raft and applies it to [`state`] on every replica. The resulting [`state::Change`]s go to
-//! [`netmap`], which updates the clients that are connected to this replica. Nothing else writes to the state or to a
-//! client's stream.
+//! An edge ([`control`] for clients, [`api`] for admins) parses a request and calls an operation, which applies the
+//! rules and writes a [`state::Command`]. [`cluster`] replicates the command with Raft and applies it to [`state`] on
+//! every replica. The resulting [`state::Change`]s go to [`netmap`], which updates the clients that are connected to
+//! this replica. Nothing else writes to the state or to a client's stream.
 //!
 //! A cluster can host further tailnets. Each has a complete state of its own, and the edges get a handle for only one.
 //!
@@ -28,7 +28,7 @@
 //! | | [`dns`] | The clients' DNS configuration, and the tailnet's name server |
 //! | [`config`] | | Loads and validates the configuration, including the sections in `cluster/types` |
 //! | [`cluster`] | | Raft, storage, peers and backups; the only user of openraft and RocksDB |
-//! | `features` | `operations` | Logins, sessions and secrets, for every entry point |
+//! | `features` | `operations` | Logins, sessions, secrets and audit declarations, for every edge |
 //! | | [`netmap`] | Renders network maps and streams them to clients |
 //! | | [`settings`] | Tailnet-wide settings that the cluster stores |
 //! | | [`oidc`] | Login through identity providers |
@@ -57,6 +57,7 @@
 //! | Question | Start at |
 //! |---|---|
 //! | What may a role do? | `src/edge/api/auth/permission.rs` |
+//! | Which rules apply to a change? | `src/edge/api/operations`, `src/edge/control/machine/operations` |
 //! | Where does device approval block access? | `src/tailnet/state/node_access.rs` |
 //! | How do an identity provider's groups reach the policy? | `src/features/oidc/lib.rs` |
 //! | How does a request find its tailnet? | `src/edge/api/gateway.rs`, `src/edge/control/machine/dispatch.rs` |

@@ -4,7 +4,7 @@
 //! `admission`) and proves its machine key in a Noise handshake (`noise`). It then sends HTTP/2 requests over that
 //! connection (`connection`) to register and to receive its network map (`machine`).
 //!
-//! This crate parses and authenticates requests. Changes go to [`Cluster`] as commands, and maps come from [`Hub`].
+//! This crate parses and authenticates requests. Changes go through `machine::operations`, and maps come from [`Hub`].
 //!
 //! # Limits
 //!
