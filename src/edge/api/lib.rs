@@ -8,8 +8,9 @@
 //! |---|---|
 //! | `auth` | authentication, the permission table, and rate limits for invalid credentials |
 //! | [`gateway`] | the choice of a request's tailnet |
+//! | `operations` | every change: its rules and its write, for both API versions |
 //! | `routing` | the routers, which serve only declared routes |
-//! | `rest` | operation declarations, request extractors and validation, and error responses |
+//! | `rest` | route declarations, request extractors and validation, and error responses |
 //! | `openapi` | the OpenAPI document, generated from the operations |
 //! | [`types`] | the JSON objects that the server and the CLI share |
 //! | `users` | users and their roles |
@@ -31,8 +32,8 @@
 //! | `v2` | Tailscale's API |
 //!
 //! Each topic lists its endpoints in an `operations` function. The router, the permission checks, the limits and
-//! the OpenAPI document are built from those lists. `routing` declares the event stream and the sign-in, token and SCIM
-//! endpoints.
+//! the OpenAPI document are built from those lists, which also name each endpoint's audit entries. `routing` declares
+//! the event stream and the endpoints that need no permission.
 //!
 //! - **Reads** are linearizable. With `?stale=true` or the header `X-Quorumscale-Stale: true`, they return this
 //!   replica's local state, which also works without a quorum.
@@ -46,6 +47,7 @@
 //! - **Keys** without an `expiration` expire after [`preauthkeys::DEFAULT_LIFETIME`] or [`apikeys::DEFAULT_LIFETIME`].
 
 #![forbid(unsafe_code)]
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod audit;
 mod auth;
@@ -61,6 +63,7 @@ mod keys;
 mod lock;
 mod nodes;
 mod openapi;
+mod operations;
 pub mod people;
 mod policy;
 mod relays;
@@ -88,7 +91,9 @@ use openapi::Version;
 use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
-use rest::operation::{Operation, Reach, group, within};
+#[cfg(test)]
+use rest::operation::Operation;
+use rest::operation::{Permitted, Reach, group, within};
 pub use rest::request::{SocketUser, parse_timestamp};
 pub use routing::{authenticated, router};
 use std::sync::{Arc, OnceLock};
@@ -146,7 +151,7 @@ static VERSION: Version = Version {
 static VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
 
 /// Returns the operations under [`ROOT`], with the default permissions of each group.
-fn operations() -> Vec<Operation> {
+fn operations() -> Permitted {
     use Permission::*;
     let admin = |operations| group(operations, ReadTailnet, Administer);
     let groups = [
@@ -194,5 +199,5 @@ fn operations() -> Vec<Operation> {
         group(within(Reach::Default(funnel::ONLY_DEFAULT), funnel::operations()), ReadFunnel, ManageFunnel),
         group(settings::operations(), ReadSettings, Administer),
     ];
-    groups.into_iter().flatten().collect()
+    groups.into_iter().collect()
 }

@@ -2,16 +2,16 @@
 
 use crate::Options;
 use crate::nodes::listing::scan;
+use crate::operations::trash::edit;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use axum::Json;
 use axum::extract::State;
 #[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::trash::{self, TrashEdit, TrashItem};
-use quorumscale_state::{Done, FeatureEdit};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -22,12 +22,15 @@ pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/trash", "listTrash", "Lists the deletions that can be undone, newest first", list),
         Operation::post("/trash/restore", "restoreTrash", "Restores deleted nodes, users or services", restore)
+            .audits(&["trash.restore"])
             .description("A name must be unambiguous. If any item has a conflict, nothing is restored.")
             .errors(&[404, 409]),
         Operation::post("/trash/purge", "purgeTrash", "Permanently erases items in the trash", purge)
+            .audits(&["trash.purge"])
             .description("A name selects all items that had it.")
             .errors(&[404, 409]),
-        Operation::delete("/trash", "emptyTrash", "Permanently erases everything in the trash", empty),
+        Operation::delete("/trash", "emptyTrash", "Permanently erases everything in the trash", empty)
+            .audits(&["trash.purge"]),
     ]
 }
 
@@ -125,7 +128,7 @@ async fn restore(
     ctx: WriteContext,
     Body(body): Body<TrashTargets>,
 ) -> Result<Json<TrashResult>, ApiError> {
-    write(&options, ctx, "restoring", TrashEdit::Restore(body.checked()?)).await
+    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Restore(body.checked()?)).await? }))
 }
 
 async fn purge(
@@ -133,21 +136,9 @@ async fn purge(
     ctx: WriteContext,
     Body(body): Body<TrashTargets>,
 ) -> Result<Json<TrashResult>, ApiError> {
-    write(&options, ctx, "purging", TrashEdit::Purge(body.checked()?)).await
+    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Purge(body.checked()?)).await? }))
 }
 
 async fn empty(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<TrashResult>, ApiError> {
-    write(&options, ctx, "purging", TrashEdit::Empty).await
-}
-
-async fn write(
-    options: &Options,
-    ctx: WriteContext,
-    action: &str,
-    edit: TrashEdit,
-) -> Result<Json<TrashResult>, ApiError> {
-    match options.cluster.edit(ctx.0, FeatureEdit::Trash(edit)).await.map_err(|error| ApiError::write(action, error))? {
-        Done::Changes(items) => Ok(Json(TrashResult { items })),
-        other => Err(unexpected(action, &other)),
-    }
+    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Empty).await? }))
 }

@@ -1,14 +1,13 @@
 //! The issuer and signing key of nodes' ID tokens.
 
 use crate::Options;
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::id_tokens;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
-use quorumscale_state::{Command, State as View};
+use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::sync::Arc;
@@ -18,6 +17,7 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/id-tokens", "getIdTokenIssuer", "Shows the issuer and signing key of ID tokens", show),
         Operation::post("/id-tokens/rotate-key", "rotateIdTokenKey", "Replaces the key that signs ID tokens", rotate)
+            .audits(&["idtoken.rotate"])
             .description("The previous key is removed from the published key set immediately."),
     ]
 }
@@ -46,12 +46,7 @@ async fn show(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
 }
 
 async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<IdTokenIssuer>, ApiError> {
-    const ACTION: &str = "rotating the signing key";
-    let key = quorumscale_operations::id_token::generate_key(&options.cluster, options.server_url.get()).await;
-    let key = key.map_err(|error| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, ACTION).because(error))?;
-    let written = options.cluster.write_once(ctx.0, Command::PutIdTokenKey { key, replace: true }).await;
-    written.map_err(|error| ApiError::write(ACTION, error))?;
-    revoked_everywhere(&options).await;
+    id_tokens::rotate_key(&options, ctx).await?;
     Ok(Json(describe(&options, &options.cluster.view())))
 }
 

@@ -4,18 +4,17 @@ pub mod roles;
 mod search;
 
 use crate::auth::{Permission, Principal};
-use crate::keys::apikeys::revoked_everywhere;
+use crate::operations::users::{self, NewUser};
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::{formats, render};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::{Command, Done, UserId};
+use quorumscale_state::{User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -28,18 +27,22 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/user/search", "searchUsers", "Searches users", search::search)
             .description("Returns one page of users, sorted by name, with their roles and numbers of nodes.")
             .needs(Permission::ReadTailnet),
-        Operation::post("/user", "createUser", "Creates a user", create),
-        Operation::post("/user/{oldId}/rename/{newName}", "renameUser", "Renames a user", rename),
+        Operation::post("/user", "createUser", "Creates a user", create).audits(&["user.create"]),
+        Operation::post("/user/{oldId}/rename/{newName}", "renameUser", "Renames a user", rename)
+            .audits(&["user.rename"]),
         Operation::post("/user/{id}/disable", "disableUser", "Disables a user", disable)
+            .audits(&["user.disable"])
             .description(
                 "The user's untagged nodes, auth keys and console sessions lose access, as do the API keys that they \
              own or created in the console.",
             )
             .needs(Permission::ManageUsers),
         Operation::post("/user/{id}/enable", "enableUser", "Enables a user", enable)
+            .audits(&["user.enable"])
             .description("Also enables a user who was disabled by the identity provider.")
             .needs(Permission::ManageUsers),
         Operation::delete("/user/{id}", "deleteUser", "Deletes a user", destroy)
+            .audits(&["user.delete"])
             .description("The user must have no nodes, unless `withNodes` is true. Their keys are also deleted.")
             .needs(Permission::ManageUsers),
     ]
@@ -48,6 +51,12 @@ pub fn operations() -> Vec<Operation> {
 #[derive(JsonSchema, Serialize)]
 struct UserAnswer {
     user: types::User,
+}
+
+impl UserAnswer {
+    fn of(user: User) -> Json<Self> {
+        Json(Self { user: render::user(&user) })
+    }
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -93,13 +102,8 @@ async fn create(
     ctx: WriteContext,
     Body(body): Body<CreateUser>,
 ) -> Result<Json<UserAnswer>, ApiError> {
-    let command = Command::CreateUser {
-        name: body.name,
-        display_name: body.display_name,
-        email: body.email,
-        profile_pic_url: body.picture_url,
-    };
-    write(&options, ctx, "creating user", command).await
+    let CreateUser { name, display_name, email, picture_url: profile_pic_url } = body;
+    users::create(&options, ctx, NewUser { name, display_name, email, profile_pic_url }).await.map(UserAnswer::of)
 }
 
 async fn rename(
@@ -108,7 +112,7 @@ async fn rename(
     Path((user, name)): Path<(String, String)>,
 ) -> Result<Json<UserAnswer>, ApiError> {
     let user: UserId = id("invalid user id", &user)?;
-    write(&options, ctx, "renaming user", Command::RenameUser { id: user, name }).await
+    users::rename(&options, ctx, user, name).await.map(UserAnswer::of)
 }
 
 async fn disable(
@@ -118,20 +122,7 @@ async fn disable(
     Path(user): Path<String>,
 ) -> Result<Json<UserAnswer>, ApiError> {
     let user: UserId = id("invalid user id", &user)?;
-    refuse_self(&principal, user, "disable")?;
-    let response = write(&options, ctx, "disabling user", Command::SetUserDisabled { user, disabled: true }).await?;
-    revoked_everywhere(&options).await;
-    Ok(response)
-}
-
-/// Prevents admins from locking themselves out. `verb` completes "you cannot … yourself".
-pub fn refuse_self(principal: &Principal, user: UserId, verb: &str) -> Result<(), ApiError> {
-    match principal {
-        Principal::Operator(operator) if operator.user == Some(user) => {
-            Err(ApiError::conflict(format!("you cannot {verb} yourself: ask another admin")))
-        }
-        _ => Ok(()),
-    }
+    users::disable(&options, &principal, ctx, ("disable", "disabling user"), user).await.map(UserAnswer::of)
 }
 
 async fn enable(
@@ -140,33 +131,17 @@ async fn enable(
     Path(user): Path<String>,
 ) -> Result<Json<UserAnswer>, ApiError> {
     let user: UserId = id("invalid user id", &user)?;
-    write(&options, ctx, "enabling user", Command::SetUserDisabled { user, disabled: false }).await
-}
-
-async fn write(
-    options: &Options,
-    ctx: WriteContext,
-    action: &str,
-    command: Command,
-) -> Result<Json<UserAnswer>, ApiError> {
-    match options.cluster.write_once(ctx.0, command).await {
-        Ok(Done::User(user)) => Ok(Json(UserAnswer { user: render::user(&user) })),
-        Ok(other) => Err(crate::rest::problem::unexpected(action, &other)),
-        Err(error) => Err(ApiError::write(action, error)),
-    }
+    users::enable(&options, ctx, "enabling user", user).await.map(UserAnswer::of)
 }
 
 async fn destroy(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     ctx: WriteContext,
     Path(user): Path<String>,
     Query(query): Query<DeleteOptions>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    let id: UserId = id("invalid user id", &user)?;
-    let command = if query.with_nodes { Command::DeleteUserWithNodes { id } } else { Command::DeleteUser { id } };
-    let written = options.cluster.write_once(ctx.0, command).await;
-    written.map_err(|error| ApiError::write("deleting user", error))?;
-    revoked_everywhere(&options).await;
+    users::delete(&options, &principal, ctx, id("invalid user id", &user)?, query.with_nodes).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -181,13 +156,13 @@ async fn list(
         "" => None,
         text => Some(id::<UserId>("invalid id", text)?).filter(|id| id.0 != 0),
     };
-    let wanted = |user: &quorumscale_state::User| match (name, email, by_id) {
+    let wanted = |user: &User| match (name, email, by_id) {
         ("", "", None) => true,
         ("", "", Some(id)) => user.id == id,
         ("", email, _) => user.email.eq_ignore_ascii_case(email),
         (name, ..) => user.name == name,
     };
-    let is_shown = |user: &quorumscale_state::User| principal.member().is_none_or(|member| user.id == member);
+    let is_shown = |user: &User| principal.member().is_none_or(|member| user.id == member);
     let users = view.users().filter(|user| is_shown(user) && wanted(user)).map(|user| render::user(user)).collect();
     Ok(Json(UsersAnswer { users }))
 }

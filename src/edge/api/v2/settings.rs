@@ -1,5 +1,7 @@
 //! The tailnet's settings in Tailscale's format.
 
+use crate::auth::Principal;
+use crate::operations::settings;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -13,7 +15,8 @@ use quorumscale_settings::{ChangeError, Changes};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
+use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +25,7 @@ pub fn operations() -> Vec<Operation> {
     const PATH: &str = "/tailnet/{tailnet}/settings";
     vec![
         Operation::get(PATH, "getTailnetSettings", "Shows the tailnet's settings", show),
-        Operation::patch(PATH, "updateTailnetSettings", "Changes the tailnet's settings", change).description(
+        Operation::patch(PATH, "updateTailnetSettings", "Changes the tailnet's settings", change).audits(&["settings.set"]).description(
             "The change is atomic, and a field that is absent or null keeps its value. A field that cannot be changed \
              is accepted only with its current value.",
         ),
@@ -156,13 +159,14 @@ impl NewSettings {
 async fn change(
     State(options): State<Arc<Options>>,
     local: Option<Extension<LocalSettings>>,
+    principal: Principal,
     ctx: WriteContext,
     Body(body): Body<NewSettings>,
 ) -> Result<Json<Settings>, ApiError> {
     let view = options.cluster.linearizable().await?;
     body.check_fixed(&Settings::of(&options, local.as_deref(), &view), options.policy_mode)?;
     let changes = body.into_changes().map_err(refusal)?;
-    options.settings.change(&ctx.0, &changes).await.map_err(refusal)?;
+    settings::change(&options, &principal, ctx, &changes).await?.map_err(refusal)?;
     Ok(Json(Settings::of(&options, local.as_deref(), &options.cluster.view())))
 }
 

@@ -3,7 +3,7 @@
 use super::list_body::ListBody;
 use crate::Options;
 use crate::auth::Principal;
-use crate::people::invites::{self, InviteRequest};
+use crate::operations::invites::{self, InviteRequest};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
@@ -18,10 +18,13 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/tailnet/{tailnet}/user-invites", "listUserInvites", "Lists open invitations", list),
         Operation::post("/tailnet/{tailnet}/user-invites", "createUserInvites", "Invites users", create)
+            .audits(&["user.invite"])
             .description("Each user is created immediately, and named after their email address."),
         Operation::get("/user-invites/{inviteId}", "getUserInvite", "Shows an invitation", show),
-        Operation::delete("/user-invites/{inviteId}", "deleteUserInvite", "Revokes an invitation", delete),
+        Operation::delete("/user-invites/{inviteId}", "deleteUserInvite", "Revokes an invitation", delete)
+            .audits(&["user.uninvite"]),
         Operation::post("/user-invites/{inviteId}/resend", "resendUserInvite", "Emails an invitation again", resend)
+            .not_audited("it only sends an existing link to the same address")
             .errors(&[409, 502]),
     ]
 }
@@ -98,7 +101,8 @@ async fn delete(
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, ApiError> {
-    invites::revoke(&options, ctx, id).await
+    invites::revoke(&options, ctx, id).await?;
+    Ok(Json(Empty {}))
 }
 
 async fn resend(State(options): State<Arc<Options>>, Path(id): Path<String>) -> Result<Json<Empty>, ApiError> {
