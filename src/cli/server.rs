@@ -28,7 +28,10 @@ pub(super) fn serve(context: &mut Context<'_>, args: &ServeArgs, serve: Serve) -
         let line = if loaded.config.log.json { json_line(note) } else { scrub(&note.to_string()) };
         context.eprintln(&line);
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .on_thread_park(quorumscale_util::idle_threads::before_park)
+        .enable_all()
+        .build();
     let runtime = runtime.map_err(|error| Error::message(format!("cannot start the async runtime: {error}")))?;
     let served = runtime.block_on(async {
         let mut server = serve(loaded.config);

@@ -15,6 +15,7 @@ mod log;
 mod metrics_listener;
 mod name_server;
 mod policy_file;
+mod public_routes;
 mod region;
 mod relay;
 mod relay_maps;
@@ -243,7 +244,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_cancellable(&stop, quorumscale_log_stream::run(cluster.clone(), outbound.clone()));
     spawn_cancellable(&stop, quorumscale_webhooks::run(cluster.clone(), outbound.clone(), routers::server_url(&live)));
     spawn_cancellable(&stop, event_recorder::run(cluster.clone(), journal));
-    tokio::spawn(supervised(quorumscale_diagnostics::allocator::give_back_after_startup()));
+    spawn_cancellable(&stop, quorumscale_diagnostics::allocator::give_back_regularly());
     let stop_access = stop.child_token();
     let access = quorumscale_client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
     let access = tokio::spawn(supervised_until(stop_access.clone(), access));

@@ -87,35 +87,35 @@ impl Components<'_> {
             has_console: config.console.enabled,
             oidc,
         };
-        let mut public = quorumscale_pages::router(pages)
-            .layer(hosted_pages)
-            .merge(quorumscale_control::router_with(
-                quorumscale_control::Options {
-                    cluster: cluster.clone(),
-                    hub: hub.clone(),
-                    policies: policies.clone(),
-                    server_url: server_url.clone(),
-                    limits: config.limits,
-                    by_provider: has_provider,
-                    journal,
-                    stop: stop.clone(),
-                },
-                id_token_subject(settings.clone(), cluster.clone()),
-                Some(sites.opener(|site| ready(site.machine()))),
-            ))
-            .merge(id_token::hosted_router(sites.opener(|site| ready(site.issuer.clone()))))
-            .merge(quorumscale_derp::verify_router(quorumscale_derp::verify_against(cluster)))
-            .merge(quorumscale_web::no_foreign_origin(
-                quorumscale_api::limited(quorumscale_api::authenticated(api.clone()), cluster.clone(), config.limits)
-                    .layer((Extension(local.clone()), hosted_apis.clone())),
-                hosts.clone(),
-            ));
+        let mut others = quorumscale_control::router_with(
+            quorumscale_control::Options {
+                cluster: cluster.clone(),
+                hub: hub.clone(),
+                policies: policies.clone(),
+                server_url: server_url.clone(),
+                limits: config.limits,
+                by_provider: has_provider,
+                journal,
+                stop: stop.clone(),
+            },
+            id_token_subject(settings.clone(), cluster.clone()),
+            Some(sites.opener(|site| ready(site.machine()))),
+        )
+        .merge(id_token::hosted_router(sites.opener(|site| ready(site.issuer.clone()))))
+        .merge(quorumscale_derp::verify_router(quorumscale_derp::verify_against(cluster)));
         if config.console.enabled {
-            public = public.merge(quorumscale_web::inside(console().layer(Extension(cluster.clone())), hosts.clone()));
+            others = others.merge(quorumscale_web::inside(console().layer(Extension(cluster.clone())), hosts.clone()));
         }
         if let Some(parts) = relay.filter(|parts| parts.listener.is_none()) {
-            public = public.merge(parts.router());
+            others = others.merge(parts.router());
         }
+        let network_api =
+            quorumscale_api::limited(quorumscale_api::authenticated(api.clone()), cluster.clone(), config.limits)
+                .layer((Extension(local.clone()), hosted_apis.clone()));
+        let public = quorumscale_pages::router(pages)
+            .layer(hosted_pages)
+            .merge(quorumscale_web::no_foreign_origin(network_api, hosts.clone()))
+            .merge(super::public_routes::declared(others));
         let debug_context = debug::DebugContext {
             cluster: cluster.clone(),
             policies: policies.clone(),

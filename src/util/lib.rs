@@ -6,6 +6,7 @@ pub mod certificate_verifier;
 pub mod clock;
 pub mod http_client;
 pub mod id_map;
+pub mod idle_threads;
 pub mod live;
 pub mod opaque;
 pub mod outbound;

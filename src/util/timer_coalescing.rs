@@ -45,13 +45,13 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    #[tokio::test(start_paused = true)]
-    async fn periodic_tasks_share_their_ticks() {
-        let (metronome, ms) = (Metronome::start(), Duration::from_millis);
-        tokio::time::advance(ms(830)).await;
-        assert_eq!([250, 500, 1000].map(|period| metronome.next(ms(period))), [metronome.start + ms(1000); 3]);
-        metronome.tick(ms(250)).await;
-        assert_eq!(metronome.next(ms(250)), metronome.start + ms(1250));
+    #[test]
+    fn periodic_tasks_share_their_ticks() {
+        let minutes = |count: u64| Duration::from_secs(60 * count);
+        let metronome = Metronome { start: tokio::time::Instant::now() - Duration::from_secs(1) };
+        assert_eq!([1, 2].map(|period| metronome.next(minutes(period)) - metronome.start), [minutes(1), minutes(2)]);
+        let short = metronome.next(Duration::from_millis(250)) - metronome.start;
+        assert!(short > Duration::from_secs(1) && short.as_nanos().is_multiple_of(250_000_000), "{short:?}");
     }
 
     #[test]

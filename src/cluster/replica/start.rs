@@ -61,6 +61,7 @@ async fn join_and_start(
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(THREADS)
         .thread_name("raft")
+        .on_thread_park(quorumscale_util::idle_threads::before_park)
         .enable_all()
         .build()
         .map_err(system("creating the Raft runtime"))?;

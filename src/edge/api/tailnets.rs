@@ -11,9 +11,9 @@ use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_cluster::tailnets::is_operator;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_cluster::tailnets::is_operator;
 use quorumscale_state::tailnets::{PackedTailnet, Quotas};
 use quorumscale_state::{State as View, TailnetId};
 use quorumscale_util::sensitive::Sensitive;

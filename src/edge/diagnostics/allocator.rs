@@ -4,6 +4,7 @@
 
 use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
+use std::time::Duration;
 
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;
@@ -43,12 +44,27 @@ unsafe impl GlobalAlloc for Allocator {
 pub fn give_back() {
     // SAFETY: `mi_collect` has no preconditions, and only touches memory that is not allocated.
     unsafe { libmimalloc_sys::mi_collect(true) };
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    {
+        unsafe extern "C" {
+            safe fn malloc_trim(pad: usize) -> i32;
+        }
+        malloc_trim(0);
+    }
 }
 
-/// Returns the memory that startup has freed. An idle replica would keep it, because mimalloc only purges while it
-/// allocates.
-pub async fn give_back_after_startup() {
+/// Keeps returning the memory that startup and bursts of work have freed. An idle replica would keep it, because
+/// allocators only purge while they allocate. Never returns.
+pub async fn give_back_regularly() {
     // By then, a healthy cluster has a leader.
-    tokio::time::sleep(std::time::Duration::from_secs(10)).await;
-    give_back();
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    quorumscale_util::idle_threads::set_cleanup(|| {
+        // SAFETY: as in `give_back`. Only a heap's own thread can release the pages that other threads have emptied.
+        unsafe { libmimalloc_sys::mi_collect(false) }
+    });
+    loop {
+        quorumscale_util::idle_threads::request_cleanup().await;
+        let _ = tokio::task::spawn_blocking(give_back).await;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+    }
 }

@@ -55,7 +55,12 @@ pub fn declared() -> Vec<Declaration> {
         ("/register/tailnet/{auth_id}", Login, MOVE, post(tailnet::choose)),
         ("/oidc/callback", Provider, CALLBACK, get(oidc::callback)),
         ("/oidc/callback/{tailnet}", Provider, CALLBACK, get(oidc::callback)),
-        ("/register/confirm/{auth_id}", Provider, Audit::Records(&["login.approve", "ssh.approve"]), post(oidc::confirm)),
+        (
+            "/register/confirm/{auth_id}",
+            Provider,
+            Audit::Records(&["login.approve", "ssh.approve"]),
+            post(oidc::confirm),
+        ),
         ("/console/login", Console, READS, get(oidc::sign_in)),
         ("/console/login/test", Console, READS, get(oidc::test_login)),
         ("/version", AnyHost, READS, get(async || Json(VersionInfo::for_programs()))),

@@ -292,6 +292,7 @@ impl Hub {
             (changes.dns, changes.rules) = (true, true)
         })));
         tasks.spawn(supervised(end_without_quorum(inner.clone())));
+        tasks.spawn(supervised(trim_caches(inner.clone())));
         Self { inner: Opaque::new(inner), _tasks: Arc::new(tasks) }
     }
 
@@ -379,6 +380,17 @@ fn add_to_all(inner: &Inner, add: fn(&mut PendingChanges)) {
         mailbox.add(nodes, add);
     }
     inner.updates.request_round(Priority::Routine);
+}
+
+/// Frees cached renderings a while after each change.
+async fn trim_caches(inner: Arc<Inner>) {
+    const DELAY: Duration = Duration::from_secs(20);
+    let mut applied = inner.cluster.applied();
+    while applied.changed().await.is_ok() {
+        tokio::time::sleep(DELAY).await;
+        inner.renderer.trim(&inner.cluster.view());
+        inner.registry.shrink();
+    }
 }
 
 /// Closes all streams when quorum is lost. This replica's state may then be stale, so clients must reconnect to

@@ -97,6 +97,12 @@ pub(super) struct RegisteredStream {
 }
 
 impl StreamRegistry {
+    /// Frees the space of streams that have ended.
+    pub fn shrink(&self) {
+        let nodes = &mut lock(&self.table).nodes;
+        nodes.shrink_to(2 * nodes.len());
+    }
+
     /// Creates an empty registry.
     pub fn new(cluster: Cluster, updates: Arc<UpdateScheduler>) -> Self {
         // A hosted tailnet gets a new registry after it was idle, and its session IDs must not repeat.

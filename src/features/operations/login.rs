@@ -3,8 +3,8 @@
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_policy::{CompiledPolicies, PolicyView};
 use quorumscale_state::{
-    AuthId, FEATURE_FORMAT, FeatureCommand, Node, Owner, PendingLogin, Refused, Role, State, Tag, TakeoverPermit,
-    UserId,
+    AuthId, Command, FEATURE_FORMAT, FeatureCommand, Node, Owner, PendingLogin, Refused, RegisterMethod, Role, State,
+    Tag, TakeoverPermit, Time, UserId,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,6 +35,25 @@ pub async fn permit_takeover(
         cluster.write_feature(FeatureCommand::PermitTakeover { node: node.id, permit }).await?;
     }
     Ok(())
+}
+
+/// The approval of a pending login, by its user or by an admin.
+pub struct Approval {
+    pub user: UserId,
+    pub method: RegisterMethod,
+    /// Selects the node's addresses. A retry must use the same one.
+    pub seed: u64,
+    pub provider_expiry: Option<Time>,
+}
+
+impl Approval {
+    /// Returns the command, which is valid only with the policy of `view`.
+    pub fn command(self, policies: &CompiledPolicies, view: &State, login: &PendingLogin) -> Result<Command, Refused> {
+        let (Self { user, method, seed, provider_expiry }, policy) = (self, policies.in_force(view));
+        let owner = owner_of_login(&policy, view, user, login)?;
+        let (auth_id, v4_pools, policy_version) = (login.id.clone(), policy.ip_pools(&owner), view.policy_version());
+        Ok(Command::ApproveLogin { auth_id, user, v4_pools, owner, method, policy_version, seed, provider_expiry })
+    }
 }
 
 /// Returns the owner of a new node: the tags that it requested, or else the user. The user must own every requested

@@ -8,7 +8,7 @@ use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::request::{RequestAuthor, WriteContext};
 use ipnet::IpNet;
 use quorumscale_cluster::WriteError;
-use quorumscale_operations::login::{adopt, owner_of_login, permit_takeover};
+use quorumscale_operations::login::{Approval, adopt, permit_takeover};
 use quorumscale_state::people::accounts;
 use quorumscale_state::{
     AuthId, Command, Done, LoginDecision, NodeId, Owner, PendingLogin, Refused, RegisterMethod, SshCheck,
@@ -53,21 +53,10 @@ pub async fn register(
         if principal.member().is_some() && !has_account && !login.hostinfo.request_tags.is_empty() {
             return Err(members::tags_refused());
         }
-        let policy = options.policies.in_force(view);
-        let owner =
-            owner_of_login(&policy, view, user, login).map_err(|refused| ApiError::refused(ACTION, &refused))?;
         let method =
             if principal.member().is_some() && !has_account { RegisterMethod::Oidc } else { RegisterMethod::Cli };
-        Ok::<_, ApiError>(Command::ApproveLogin {
-            auth_id: auth_id.clone(),
-            user,
-            v4_pools: policy.ip_pools(&owner),
-            provider_expiry: None,
-            owner,
-            method,
-            policy_version: view.policy_version(),
-            seed,
-        })
+        let approval = Approval { user, method, seed, provider_expiry: None };
+        approval.command(&options.policies, view, login).map_err(|refused| ApiError::refused(ACTION, &refused))
     };
     match options.cluster.write_optimistic(&ctx.0, decide).await? {
         Ok(Done::Node(id)) => Ok(id),

@@ -53,6 +53,25 @@ async fn route_that_is_not_declared_is_not_served() {
 }
 
 #[tokio::test]
+async fn member_cannot_write_a_feature_edit_about_another_user() {
+    use quorumscale_state::people::{PeopleEdit, access::AccessEdit};
+    let world = World::new();
+    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    world.session_of(alice).await.unwrap();
+    let session = world.cluster.view().console_sessions().next().unwrap().id.clone();
+    let credential = quorumscale_state::Credential::Session(session, quorumscale_state::Role::Member);
+    for edit in [
+        PeopleEdit::Merge { from: bob, into: alice },
+        PeopleEdit::Access(AccessEdit::SetEndDate { user: bob, end: None }),
+    ] {
+        let write =
+            async { world.cluster.edit(Default::default(), quorumscale_state::FeatureEdit::People(edit)).await };
+        let refusal = quorumscale_cluster::with_credential(credential.clone(), write).await.unwrap_err().to_string();
+        assert!(refusal.contains("members can only change their own"), "{refusal}");
+    }
+}
+
+#[tokio::test]
 async fn member_cannot_expire_a_node_that_was_tagged_during_the_request() {
     let world = World::new();
     let alice = world.user("alice").await;

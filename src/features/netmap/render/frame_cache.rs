@@ -115,6 +115,11 @@ struct CachedFrame {
 }
 
 impl FrameCache {
+    /// Drops the recent frames.
+    pub fn clear(&self) {
+        lock(&self.recent).clear();
+    }
+
     /// Returns the framed message as a sequence of chunks.
     pub fn frame(&self, draft: MessageDraft, zstd: bool) -> Vec<Bytes> {
         let MessageDraft { json, shared, is_common } = draft;

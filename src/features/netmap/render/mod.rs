@@ -166,6 +166,20 @@ impl Renderer {
         Some(MessageDraft::of_change(&message::Message { node: Some(node), ..Default::default() }))
     }
 
+    /// Frees the caches that only serve a burst of messages, and the others too if the tailnet has shrunk a lot. Caches
+    /// otherwise evict entries only when they are used.
+    pub fn trim(&self, state: &State) {
+        self.frames.clear();
+        *lock(&self.hosts) = HostCache::default();
+        if self.nodes().is_oversized(state) {
+            *lock(&self.sparse_blocks) = SparseBlockCache::default();
+            *lock(&self.peer_lists) = PeerListCache::default();
+            *lock(&self.nodes) = NodeCache::default();
+            *lock(&self.blocks) = PeerBlockCache::default();
+            *lock(&self.catalogs) = CatalogCache::default();
+        }
+    }
+
     /// Frames a message as a sequence of chunks.
     pub fn frame(&self, draft: MessageDraft, zstd: bool) -> Vec<Bytes> {
         self.frames.frame(draft, zstd)

@@ -72,6 +72,11 @@ impl NodeCache {
         &patches[at].1
     }
 
+    /// Returns true if the cache has grown for several times as many nodes as `state` has.
+    pub fn is_oversized(&self, state: &State) -> bool {
+        self.entries.capacity() > 4 * (state.node_count() + SPARE)
+    }
+
     fn entry(&mut self, state: &State, node: &Arc<Node>) -> &mut Entry {
         if self.entries.len() > 2 * state.node_count() + SPARE {
             self.entries.retain(|id, _| state.node(*id).is_some());

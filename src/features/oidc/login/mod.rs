@@ -47,7 +47,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
 use quorumscale_config::Pkce;
 use quorumscale_limits::SourceNetwork;
-use quorumscale_operations::login::owner_of_login;
+use quorumscale_operations::login::Approval;
 use quorumscale_state::{
     AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, ProviderUser, RefreshToken, Refused,
     RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId,
@@ -562,18 +562,8 @@ impl Oidc {
                 user => user.id,
             };
             let login = self.login(view, &confirmation.id)?;
-            let policy = self.environment.policies.in_force(view);
-            let owner = owner_of_login(&policy, view, user, &login)?;
-            Ok::<_, LoginError>(Command::ApproveLogin {
-                auth_id: confirmation.id.clone(),
-                user,
-                v4_pools: policy.ip_pools(&owner),
-                owner,
-                method: RegisterMethod::Oidc,
-                policy_version: view.policy_version(),
-                seed,
-                provider_expiry: confirmation.expiry,
-            })
+            let approval = Approval { user, method: RegisterMethod::Oidc, seed, provider_expiry: confirmation.expiry };
+            Ok::<_, LoginError>(approval.command(&self.environment.policies, view, &login)?)
         };
         match cluster.write_optimistic(&origin(&confirmation.provider_id, ip), decide).await? {
             Ok(Done::Node(node)) => Ok((node, before.node(node).is_some())),

@@ -3,6 +3,9 @@
 
 use super::super::*;
 use super::transaction::Transaction;
+use crate::people::PeopleEdit;
+use crate::people::access::AccessEdit;
+use crate::people::accounts::AccountEdit;
 
 /// Rejects a command that `member` may not write. Commands are refused unless they are listed.
 pub(super) fn check(txn: &Transaction, member: UserId, command: &Command) -> Result<(), Refused> {
@@ -22,6 +25,31 @@ pub(super) fn check(txn: &Transaction, member: UserId, command: &Command) -> Res
         }
         _ => false,
     };
+    require(is_allowed)
+}
+
+/// Like [`check`], for a feature's edit.
+pub(super) fn check_edit(txn: &Transaction, member: UserId, edit: &FeatureEdit) -> Result<(), Refused> {
+    let (FeatureEdit::People(edit) | FeatureEdit::Salted { edit, .. }) = edit else {
+        // A note records something that has already happened.
+        return require(matches!(edit, FeatureEdit::NodeNote { .. }));
+    };
+    require(match edit {
+        PeopleEdit::CountAttempt(_) => true,
+        PeopleEdit::Access(AccessEdit::Request { user, .. }) => *user == member,
+        PeopleEdit::Access(AccessEdit::Close { id, .. }) => {
+            people::access::request(txn, *id).ok().is_none_or(|(user, _)| user.id == member)
+        }
+        PeopleEdit::Account(edit) => match &**edit {
+            AccountEdit::Change { user, .. } => *user == member,
+            AccountEdit::Link { from, into, .. } => [*from, *into].contains(&member),
+            AccountEdit::Create { .. } | AccountEdit::SignIn { .. } => false,
+        },
+        _ => false,
+    })
+}
+
+fn require(is_allowed: bool) -> Result<(), Refused> {
     if is_allowed {
         return Ok(());
     }

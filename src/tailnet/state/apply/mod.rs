@@ -122,6 +122,9 @@ fn run_request<C>(
 }
 
 fn run_edit(txn: &mut Transaction, header: &Proposal<()>, edit: &FeatureEdit) -> Outcome {
+    if let Some(member) = txn.credential.as_ref().and_then(|credential| credential.member(txn)) {
+        member_rules::check_edit(txn, member, edit)?;
+    }
     let Edited { done, audit, resource } = edit.apply(txn)?;
     let origin = header.origin.clone().filter(|_| audit.is_some());
     let note = audit.unwrap_or(AdminAction { action: String::new(), subject: String::new(), detail: String::new() });

@@ -3,14 +3,19 @@
 
 use super::*;
 use crate::VERSIONS;
+use quorumscale_dns::DnsSettings;
+use quorumscale_netmap::{Environment, Hub, StreamOptions};
 use quorumscale_operations::audit::Audit;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
+use tokio::sync::watch;
 
-/// These would end the test's own access, or act on the cluster as a whole.
-const SKIPPED: [&str; 4] = ["deleteOwnTailnet", "expireApiKey", "deleteApiKey", "deleteApiKeyById"];
+/// This operation ends a tailnet's activity, so it is not part of the rounds.
+const DELETE_TAILNET: &str = "deleteOwnTailnet";
+/// These can revoke the caller's own key, which the tailnet then replaces.
+const REVOKE_KEY: [&str; 3] = ["expireApiKey", "deleteApiKey", "deleteApiKeyById"];
 
 struct Call {
     id: &'static str,
@@ -31,7 +36,7 @@ impl Generator {
     fn round(&mut self) -> Vec<Call> {
         let mut calls = Vec::new();
         for version in VERSIONS {
-            let is_included = |op: &crate::Operation| op.reach == crate::Reach::Any && !SKIPPED.contains(&op.id);
+            let is_included = |op: &crate::Operation| op.reach == crate::Reach::Any && op.id != DELETE_TAILNET;
             for operation in (version.operations)().into_iter().filter(is_included) {
                 let (document, template) = (version.document(), format!("{}{}", version.root, operation.path));
                 let declared = &document["paths"][&template][operation.method.as_str().to_lowercase()];
@@ -126,42 +131,85 @@ fn masked(text: &str) -> String {
     words.join(" ")
 }
 
+/// Sends a request, and replaces the admin's key if the request may have revoked it.
+async fn perform(tenant: &mut Tenant, Call { id, method, path, body, .. }: Call) -> TestResponse {
+    let response = tenant.call(&method, &path, body).await;
+    if response.status.is_success() && REVOKE_KEY.contains(&id) {
+        tenant.admin = tenant.world.api_key(json!({})).await;
+    }
+    response
+}
+
+fn start_hub(tenant: &Tenant) -> Hub {
+    Hub::start(Environment {
+        cluster: tenant.world.cluster.clone(),
+        policies: tenant.world.options.policies.clone(),
+        derp_map: watch::channel(Arc::default()).1,
+        dns: watch::channel(Arc::new(DnsSettings { magic_dns: true, ..DnsSettings::default() })).1,
+        domain: "hs.example.net".into(),
+        taildrop: true,
+        logtail: false,
+        auto_update: false,
+        messages: Default::default(),
+        offline_grace: std::time::Duration::from_secs(15),
+    })
+}
+
+/// Returns the full map of each node, including its DNS configuration, as its client would receive it.
+fn maps(hub: &Hub, tenant: &Tenant) -> Vec<String> {
+    let options =
+        StreamOptions { cap_ver: quorumscale_tailcfg::CapVer(142), zstd: false, keep_alive: false, omit_peers: false };
+    let frames =
+        tenant.world.cluster.view().nodes().filter_map(|node| hub.snapshot(node.id, options)).collect::<Vec<_>>();
+    frames.iter().map(|frame| format!("map: {}", masked(&String::from_utf8_lossy(&frame[4..])))).collect()
+}
+
 /// Returns what tailnet A observes during its own seeded requests, and the operations that succeeded elsewhere.
 async fn observe(seed: u64, has_activity: bool) -> (Vec<String>, BTreeSet<&'static str>) {
     let host = Host::new();
-    let (a, b) = (host.create("a").await, host.create("b").await);
-    let others = [b, host.tenant(host.root.clone()).await];
+    let (mut a, b) = (host.create("a").await, host.create("b").await);
+    let mut others = [b, host.tenant(host.root.clone()).await];
     populate(&a).await;
-    let base = |tenant: &Tenant| tenant.world.cluster.tailnet().id_base();
+    let (hub, base) = (start_hub(&a), |tenant: &Tenant| tenant.world.cluster.tailnet().id_base());
     // Each tailnet also tries the IDs of the others.
     let generator =
         |seed, own, other| Generator { random: StdRng::seed_from_u64(seed), bases: vec![own, own, own, other] };
-    let (mut observed, mut succeeded, mut activity) = (Vec::new(), BTreeSet::new(), Vec::new());
-    for (tenant, seed) in others.iter().zip(seed + 1..).filter(|_| has_activity) {
-        populate(tenant).await;
-        activity.push((tenant, generator(seed, base(tenant), base(&a))));
-    }
     let mut own = generator(seed, base(&a), base(&others[0]));
+    let (mut observed, mut succeeded, mut activity) = (maps(&hub, &a), BTreeSet::new(), Vec::new());
+    assert_eq!(observed.len(), 3);
+    for (tenant, seed) in others.iter_mut().zip(seed + 1..).filter(|_| has_activity) {
+        populate(tenant).await;
+        let generator = generator(seed, base(tenant), base(&a));
+        activity.push((tenant, generator));
+    }
     for _ in 0..2 {
-        let mut pending: Vec<_> = activity.iter_mut().map(|(tenant, generator)| (*tenant, generator.round())).collect();
+        let mut pending: Vec<_> = activity.iter_mut().map(|(tenant, generator)| (tenant, generator.round())).collect();
         for call in own.round() {
-            let response = a.call(&call.method, &call.path, call.body).await;
-            observed.push(format!("{} {}: {}", call.id, response.status, masked(&response.text)));
+            let (id, response) = (call.id, perform(&mut a, call).await);
+            observed.push(format!("{id} {}: {}", response.status, masked(&response.text)));
             // Let the request's background write finish.
             tokio::task::yield_now().await;
             let (before, mut changes) = (a.world.cluster.view(), a.world.cluster.changes());
             for (tenant, calls) in &mut pending {
-                let Call { id, method, path, body, .. } = calls.pop().unwrap();
-                succeeded.extend(tenant.call(&method, &path, body).await.status.is_success().then_some(id));
-                // Maps and DNS responses follow from the state, and events from its changes.
+                let call = calls.pop().unwrap();
+                let id = call.id;
+                succeeded.extend(perform(tenant, call).await.status.is_success().then_some(id));
+                // The name server's responses follow from the state, and events from its changes.
                 let after = a.world.cluster.view();
                 let is_own_use =
                     !before.api_keys().map(|key| key.last_used).eq(after.api_keys().map(|key| key.last_used));
                 assert!(Arc::ptr_eq(&before, &after) || is_own_use, "{id} changed another tailnet");
                 assert!(changes.recv().now_or_never().is_none(), "{id} notified another tailnet");
             }
+            observed.extend(maps(&hub, &a));
         }
     }
+    let delete = async |tenant: &Tenant| tenant.call("DELETE", "/api/v2/tailnet/-", Value::Null).await.status;
+    if has_activity {
+        assert!(delete(&others[0]).await.is_success() && !delete(&others[1]).await.is_success());
+    }
+    observed.extend(maps(&hub, &a));
+    observed.push(delete(&a).await.to_string());
     (observed, succeeded)
 }
 
@@ -170,6 +218,7 @@ async fn activity_elsewhere_is_invisible() {
     let mut succeeded = BTreeSet::new();
     for seed in [10, 20, 30] {
         let ((quiet, _), (busy, operations)) = (observe(seed, false).await, observe(seed, true).await);
+        assert_eq!(quiet.len(), busy.len(), "seed {seed}");
         let differences: Vec<_> = quiet.iter().zip(&busy).filter(|(quiet, busy)| quiet != busy).collect();
         assert!(differences.is_empty(), "seed {seed}: {differences:#?}");
         succeeded.extend(operations);
@@ -186,14 +235,14 @@ async fn every_change_is_audited() {
     let (mut mismatches, mut audited) = (BTreeSet::new(), BTreeSet::new());
     for seed in 0..6 {
         let host = Host::new();
-        let tenant = host.create("a").await;
+        let mut tenant = host.create("a").await;
         populate(&tenant).await;
-        let (cluster, base) = (&tenant.world.cluster, tenant.world.cluster.tailnet().id_base());
+        let (cluster, base) = (tenant.world.cluster.clone(), tenant.world.cluster.tailnet().id_base());
         for Call { id, method, path, body, audit } in
             (Generator { random: StdRng::seed_from_u64(seed), bases: vec![base] }).round()
         {
             let before = cluster.view();
-            tenant.call(&method, &path, body).await;
+            let is_success = tenant.call(&method, &path, body).await.status.is_success();
             let after = cluster.view();
             mismatches.extend(audit.undeclared(&before, &after).iter().map(|action| format!("{id} recorded {action}")));
             let mut changed = before.state_hash().differences(after.state_hash()).into_iter();
@@ -203,6 +252,9 @@ async fn every_change_is_audited() {
                 && !matches!(audit, Audit::Exempt(_))
             {
                 mismatches.insert(format!("{id} changed {kind}"));
+            }
+            if is_success && REVOKE_KEY.contains(&id) {
+                tenant.admin = tenant.world.api_key(json!({})).await;
             }
         }
     }
