@@ -292,8 +292,8 @@ node:
   routes:
     ha:
       # How often redundant subnet routers are probed. A router that does not respond loses its
-      # routes to another. 0 disables probing.
-      probe_interval: 3s
+      # routes to another. 0 disables probing. Default: 3s, or 10s if the timeout is 3s or more.
+      # probe_interval: 3s
       # How long a subnet router has to respond to a probe.
       probe_timeout: 2s
     # Sends each client's subnet traffic through a healthy router in its home relay region, if there

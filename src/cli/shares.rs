@@ -101,7 +101,8 @@ fn shares(list: &ShareList) -> Table {
     for share in &list.sent {
         let expires = match share.is_open {
             true => relative_time::short(Some(&share.expires_at), Timestamp::now()),
-            false => "closed".into(),
+            false if share.recipients.is_empty() || share.is_multi_use => "expired".into(),
+            false => "used".into(),
         };
         let users = Cell::list(&share.recipients);
         table.row(vec![share.id.as_str().into(), "sent".into(), share.node.as_str().into(), users, expires.into()]);

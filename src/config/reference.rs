@@ -98,8 +98,9 @@ fn tailnet_wide() -> String {
 
 /// Returns true if Headscale does not have this key.
 fn is_own(path: &str) -> bool {
-    const OWN: [&str; 13] = [
+    const OWN: [&str; 14] = [
         "derp.map",
+        "node.routes.regional",
         "data_dir",
         "offline_grace",
         "trusted_hosts",

@@ -157,7 +157,7 @@ async fn share_survives_a_wrong_clock_and_a_lost_quorum() {
     let lost = [leader, survivor % 3 + 1];
     lost.into_iter().for_each(|replica| cluster.kill(replica));
     eventually("the quorum is lost", TIMEOUT, || cluster.log(survivor).contains("no quorum")).await;
-    cluster.refuses(survivor, "--tailnet lab users create bob", "quorum");
+    cluster.refuses(survivor, "--tailnet lab users create bob", "majority");
     reaches(&three.laptop, "db.prod.internal", three.port).await;
 
     lost.into_iter().for_each(|replica| cluster.start_replica(replica));

@@ -26,7 +26,7 @@ fn encryption_key() -> EncryptionKey {
 /// Returns the hashes of the records that a restored cluster must have unchanged.
 fn hashes(contents: &backup::Contents) -> Vec<(String, String)> {
     let own = ["clock", "server_keys", "replicas", "incarnations", "outcomes", "sessions"];
-    let changed_by_restore = ["counters", "requests", "audit", "clock_history", "restoration"];
+    let changed_by_restore = ["counters", "requests", "audit", "audit_details", "clock_history", "restoration"];
     let kinds =
         contents.kinds.iter().filter(|kind| !own.iter().chain(&changed_by_restore).any(|name| *name == kind.name));
     kinds.map(|kind| (kind.name.clone(), kind.hash.clone())).collect()
@@ -310,6 +310,8 @@ async fn autopilot_follows_its_settings() {
     eventually("the dead learner is removed", || cluster.peer_addresses().len() == 1).await;
 
     cluster.set_autopilot(rules);
+    // The removal must be committed before the next change of members.
+    create(&cluster, "alice").await;
     cluster.add_silent(ReplicaId(3));
     tokio::time::sleep(Duration::from_secs(4)).await;
     assert_eq!(cluster.peer_addresses().len(), 2);

@@ -226,11 +226,10 @@ pub(crate) fn node(reader: &mut Reader) -> NodeRules {
 pub(super) fn probing(reader: &mut Reader) -> Option<RouterProbing> {
     const INTERVAL: &str = "node.routes.ha.probe_interval";
     const TIMEOUT: &str = "node.routes.ha.probe_timeout";
-    /// Headscale's default, for configurations that set only a timeout that is too long for ours.
-    const SLOW_INTERVAL: Duration = Duration::from_secs(10);
     let timeout = reader.duration_or_default(TIMEOUT);
-    let default = duration::go(default_of(INTERVAL)).ok().filter(|interval| timeout < *interval);
-    let interval = reader.duration(INTERVAL).or(default).unwrap_or(SLOW_INTERVAL);
+    // Configurations that set only a long timeout rely on Headscale's interval.
+    let default = Duration::from_secs(if timeout < Duration::from_secs(3) { 3 } else { 10 });
+    let interval = reader.duration(INTERVAL).unwrap_or(default);
     if interval.is_zero() {
         return None;
     }

@@ -63,6 +63,8 @@ pub const SECTIONS: &[Section] = &[
         Setting::new("node.ephemeral.inactivity_timeout", Duration, Value("2m"),
             "How long an ephemeral node can be offline before it is deleted.")
             .replaces("ephemeral_node_inactivity_timeout"),
+        Setting::new("node.routes.regional", Boolean, Value("false"),
+            "Sends each client's subnet traffic through a healthy router in its home relay region, if there is one."),
         Setting::new("devices.messages", Boolean, Value("true"),
             "Shows warnings in clients: approval pending, no access, unapproved routes and key expiry."),
         Setting::new("devices.latest_version", Text, Unset,
@@ -86,13 +88,11 @@ pub const SECTIONS: &[Section] = &[
             "The range of IPv6 addresses for new nodes. Existing nodes keep their addresses."),
         Setting::new("prefixes.allocation", Choice(&["sequential", "random"]), Value("sequential"),
             "The order in which addresses are assigned."),
-        Setting::new("node.routes.ha.probe_interval", Duration, Value("3s"),
+        Setting::new("node.routes.ha.probe_interval", Duration, Derived("3s, or 10s if the timeout is 3s or more"),
             "How often redundant subnet routers are probed. A router that does not respond loses its routes to \
              another. 0 disables probing."),
         Setting::new("node.routes.ha.probe_timeout", Duration, Value("2s"),
             "How long a subnet router has to respond to a probe."),
-        Setting::new("node.routes.regional", Boolean, Value("false"),
-            "Sends each client's subnet traffic through a healthy router in its home relay region, if there is one."),
     ] },
     Section { title: "Identity provider", access: Access::Admin, settings: &[
         Setting::new("oidc.issuer", Text, Unset,

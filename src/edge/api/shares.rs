@@ -65,7 +65,7 @@ pub struct SentShare {
     pub url: Option<String>,
     /// The login names of the users who have accepted.
     pub recipients: Vec<String>,
-    /// Why no node can use the share although it was accepted.
+    /// The reason that no node can use the share, although it was accepted.
     pub problem: Option<String>,
 }
 
@@ -76,7 +76,7 @@ pub struct ReceivedShare {
     pub node: String,
     /// The user whose nodes can reach it.
     pub user: String,
-    /// Why no node can use the share. Only lists have this field.
+    /// The reason that no node can use the share. It is `null` except in list responses.
     pub problem: Option<String>,
 }
 
@@ -167,25 +167,30 @@ pub(crate) fn not_found(id: &str) -> ApiError {
     ApiError::not_found(format!("share {id:?} not found: see \"quorumscale shares list\""))
 }
 
-const LOCKED: &str = "this tailnet uses tailnet lock";
+/// Returns why none of a tailnet's shares work.
+fn why_all_inactive(view: &View) -> Option<&'static str> {
+    let suspended = (!view.is_active()).then_some("this tailnet is suspended");
+    suspended.or(view.lock_log().map(|_| "this tailnet uses tailnet lock"))
+}
 
 /// Explains an inactive share from this tailnet's own state, so that nothing about the recipients' is revealed.
-fn why_unused(view: &View, share: &Share) -> String {
-    match view.node(share.terms.node).map(|node| view.authorize_applied(node)) {
-        _ if view.lock_log().is_some() => LOCKED.into(),
-        Some(Err(denied)) => format!("the node has no access: {denied}"),
-        _ => "no rule for autogroup:shared covers the node, or the recipients have no nodes with access".into(),
-    }
+fn why_unused(view: &View, share: &Share) -> &'static str {
+    why_all_inactive(view).unwrap_or(match view.authorized(share.terms.node) {
+        None => "the node is expired, unapproved or belongs to a disabled user",
+        Some(_) => "it is still being set up, the recipients have no active nodes, or your autogroup:shared rules omit the node",
+    })
 }
 
 fn why_unreachable(view: &View, received: &sharing::ReceivedShare, is_active: bool) -> Option<&'static str> {
-    if view.lock_log().is_some() {
-        Some(LOCKED)
-    } else if !view.nodes_of_user(received.user).any(|node| view.authorize_applied(node).is_ok()) {
-        Some("the user has no untagged node with access")
-    } else {
-        (!is_active).then_some("the other tailnet currently gives no access to the node: ask its admin")
-    }
+    why_all_inactive(view).or_else(|| {
+        if view.user(received.user).is_some_and(|user| user.is_disabled()) {
+            Some("the user is disabled")
+        } else if !view.nodes_of_user(received.user).any(|node| view.authorized(node.id).is_some()) {
+            Some("the user has no untagged node with access")
+        } else {
+            (!is_active).then_some("the other tailnet currently gives no access to the node: ask its admin")
+        }
+    })
 }
 
 async fn list(
@@ -211,7 +216,7 @@ async fn list(
     }
     guests.values_mut().flat_map(|guest| [&mut guest.reaches, &mut guest.reached_by]).for_each(|names| names.sort());
     let sent = |share: &Share| SentShare {
-        problem: (!share.recipients.is_empty() && !active.contains(&share.id)).then(|| why_unused(&view, share)),
+        problem: (!share.recipients.is_empty() && !active.contains(&share.id)).then(|| why_unused(&view, share).into()),
         ..SentShare::of(&options, &principal, &view, share)
     };
     let received = |received: &sharing::ReceivedShare| ReceivedShare {

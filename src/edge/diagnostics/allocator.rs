@@ -53,7 +53,7 @@ pub fn give_back() {
     }
 }
 
-/// Keeps returning the memory that startup and bursts of work have freed. An idle replica would keep it, because
+/// Periodically returns freed memory to the operating system. An idle replica would keep it, because
 /// allocators only purge while they allocate. Never returns.
 pub async fn give_back_regularly() {
     // By then, a healthy cluster has a leader.

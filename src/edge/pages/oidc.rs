@@ -203,7 +203,7 @@ fn confirmation_page(options: &Options, request: &PendingRequest, user: &User, t
             .html(&ssh_check::details(&view, check))
             .text(&format!("You are logged in as {user}. If you just started this session, approve it."))
             .form(&format!("/register/confirm/{}", check.id), (TOKEN, token), "Approve this session")
-            .note("If someone else sent you this link, close this page. They may have access to your machine."),
+            .note("If you didn't start it, close this page and contact your admin. Someone may be using your machine."),
     }
 }
 

@@ -1,8 +1,8 @@
 //! Selects the subnet routers that serve their own regions (`node.routes.regional`).
 //!
-//! Every replica observes the same changes in the routers' health, so nothing is stored. A router that fails loses its
-//! region's clients at once, and gets them back only after it has stayed healthy for [`PROBATION`]. Otherwise a
-//! flapping router would keep breaking their connections.
+//! A router that fails loses its region's clients immediately, and gets them back only after it has stayed healthy for
+//! [`PROBATION`]. Otherwise a flapping router would keep breaking their connections. Each replica derives this from the
+//! changes that it applies and stores nothing, so a restarted replica can end a probation early.
 
 use quorumscale_cluster::Cluster;
 use quorumscale_netmap::Hub;
@@ -29,7 +29,7 @@ pub async fn run(cluster: Cluster, settings: TailnetSettings, hub: Hub) {
         }
         let (now, routers) = (Instant::now(), if is_enabled { view.redundant_routers() } else { [].into() });
         history.observe(routers.into_iter().map(|id| (id, is_healthy(&view, id))), now);
-        let serving = history.serving(now).filter_map(|id| view.node(id)).map(AsRef::as_ref);
+        let serving = history.serving(now).filter_map(|id| view.authorized(id));
         hub.set_regional_routers(serving.collect::<RegionalRouters>());
         drop(view);
         if is_enabled {
@@ -45,7 +45,7 @@ pub async fn run(cluster: Cluster, settings: TailnetSettings, hub: Hub) {
 }
 
 fn is_healthy(view: &State, id: NodeId) -> bool {
-    view.is_reached(id) && view.node(id).is_some_and(|node| view.authorize_applied(node).is_ok())
+    view.is_reached(id) && view.authorized(id).is_some()
 }
 
 /// The routers that have been healthy at some point.

@@ -159,10 +159,9 @@ impl LogEvent {
         };
         let kind = EventKind::of(record, resource.is_some());
         let target = LogTarget::new(kind, resource, &record.subject);
-        let (old, new) = match facts {
-            Some(facts) => values(record, facts).unwrap_or_default(),
-            None => from_text::values(record, &target),
-        };
+        // The changes of old entries are dropped to save space.
+        let typed = facts.and_then(|facts| values(record, facts));
+        let (old, new) = typed.unwrap_or_else(|| from_text::values(record, &target));
         let (origin, actor_type, actor_id) = source(record, facts.and_then(|facts| facts.credential.as_ref()));
         Self {
             r#type: "CONFIG",

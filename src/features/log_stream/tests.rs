@@ -167,7 +167,7 @@ async fn failures_keep_the_position() {
         fixture.send().await;
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    assert_eq!(fixture.progress().entries_sent, 3);
+    assert_eq!(fixture.progress().entries_sent, 4);
 }
 
 #[tokio::test]

@@ -63,12 +63,8 @@ impl DnsSettings {
         if let Some(service) = state.service_by_label(label) {
             return service.addresses().collect();
         }
-        state
-            .node_by_name(label)
-            .into_iter()
-            .filter(|node| state.authorize_applied(node).is_ok())
-            .flat_map(|node| node.addresses())
-            .collect()
+        let target = state.node_by_name(label).and_then(|node| state.authorize_applied(node).ok());
+        target.map(|node| node.addresses().collect()).unwrap_or_default()
     }
 }
 

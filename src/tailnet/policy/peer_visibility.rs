@@ -10,7 +10,7 @@ use super::ranges::{INTERNET, Range};
 use super::regional::RegionalRouters;
 use super::view::PolicyView;
 use ipnet::IpNet;
-use quorumscale_state::{Denied, Masquerade, Node, NodeId, Owner, State, Tag};
+use quorumscale_state::{Authorized, Denied, Masquerade, Node, NodeId, Owner, State, Tag};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
@@ -65,18 +65,15 @@ impl PolicyView {
         }
         let routes = state.effective_routes(peer);
         // An app connector can have tens of thousands of routes, so each router's are listed only once.
-        let direct = RefCell::new(HashMap::new());
-        let is_usable = |router: &Node, route: IpNet, tags: Option<&[Tag]>| match tags {
-            _ if !self.reach_each_other(viewer, router.id) || state.authorize_applied(router).is_err() => false,
-            Some(tags) => has_any_tag(router, tags),
-            None => {
-                let mut direct = direct.borrow_mut();
-                let routes = direct.entry(router.id).or_insert_with(|| self.direct_routes(state, viewer, router));
-                routes.binary_search(&route).is_ok()
-            }
+        let permitted = RefCell::new(HashMap::new());
+        let is_usable = |router: &Authorized, route: IpNet| {
+            let mut permitted = permitted.borrow_mut();
+            let routes = permitted.entry(router.id).or_insert_with(|| self.permitted_routes(state, viewer, *router));
+            routes.binary_search(&route).is_ok()
         };
         let is_chosen_router = |route: IpNet, tags: Option<&[Tag]>| {
-            let near = regional.near(state, viewer, route).into_iter().find(|router| is_usable(router, route, tags));
+            // The nearby router doesn't depend on `tags`, so that several grants agree on it.
+            let near = regional.near(state, viewer, route).into_iter().find(|router| is_usable(router, route));
             let usual = || tags.map_or_else(|| state.primary_router(route), |tags| first_router(state, route, tags));
             near.map(|router| router.id).or_else(usual) == Some(peer.id)
         };
@@ -139,14 +136,18 @@ impl PolicyView {
         visible.map(|(route, _)| *route).partition(is_exit)
     }
 
-    /// Returns the routes of a router that the viewer may use without `via`, sorted.
-    fn direct_routes(&self, state: &State, viewer: NodeId, router: &Node) -> Vec<IpNet> {
-        let routes = state.effective_routes(router);
+    /// Returns the routes that the policy lets the viewer use through a router, sorted.
+    fn permitted_routes(&self, state: &State, viewer: NodeId, router: Authorized) -> Vec<IpNet> {
+        if !self.reach_each_other(viewer, router.id) {
+            return Vec::new();
+        }
+        let routes = state.effective_routes(&router);
         if self.is_open() {
             return routes;
         }
         let access = self.route_access(viewer, router.id, &routes);
-        routes.into_iter().zip(access.iter()).filter(|(_, access)| access.direct).map(|(route, _)| route).collect()
+        let permitted = routes.into_iter().zip(access.iter()).filter(|(_, it)| it.direct || !it.via.is_empty());
+        permitted.map(|(route, _)| route).collect()
     }
 
     fn has_peer_attributes(&self, node: NodeId) -> bool {
@@ -228,16 +229,12 @@ fn is_exit(route: &IpNet) -> bool {
     route.prefix_len() == 0
 }
 
-fn has_any_tag(node: &Node, tags: &[Tag]) -> bool {
-    matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)))
-}
-
 /// Selects the router for a route among those with one of `tags`. Prefers online routers, then the primary router, then
 /// the lowest ID. An expired router is the last choice, so that the route's traffic doesn't leave the tailnet.
 fn first_router(state: &State, route: IpNet, tags: &[Tag]) -> Option<NodeId> {
+    let has_tag = |node: &Node| matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)));
     let may_route = |node: &Node| matches!(state.authorize_applied(node), Ok(_) | Err(Denied::Expired));
-    let routers =
-        state.routers(route).filter_map(|id| state.node(id)).filter(|node| has_any_tag(node, tags) && may_route(node));
+    let routers = state.routers(route).filter_map(|id| state.node(id)).filter(|node| has_tag(node) && may_route(node));
     let primary = state.primary_router(route);
     let rank = |node: &Arc<Node>| (node.expired, !state.is_shown_online(node), primary != Some(node.id), node.id);
     routers.min_by_key(|node| rank(node)).map(|node| node.id)

@@ -2,6 +2,7 @@
 
 use super::dns::ClaimKind;
 use super::{Denied, DnsName, Node, Service, ServiceName, State, StoredValue, Time, names};
+use crate::Authorized;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -93,8 +94,11 @@ impl State {
     /// A node keeps its name even if the name is later reserved or used by a DNS record. It must not get a certificate
     /// for that name, because it could then impersonate the host that other nodes expect.
     pub fn check_certificate_access(&self, node: &Node, now: Time) -> Result<(), CertificateDenied> {
-        self.check_access_for_certificate(node, now)?;
-        if names::is_reserved(&node.given_name) || self.has_record_for(&self.domain_name(node).unwrap_or_default()) {
+        self.check_certificate_name(self.authorize_for_certificate(node, now)?)
+    }
+
+    fn check_certificate_name(&self, node: Authorized) -> Result<(), CertificateDenied> {
+        if names::is_reserved(&node.given_name) || self.has_record_for(&self.domain_name(&node).unwrap_or_default()) {
             return Err(CertificateDenied::Name(node.given_name.clone()));
         }
         Ok(())
@@ -108,7 +112,10 @@ impl State {
         node: &Node,
         now: Time,
     ) -> Result<(), CertificateDenied> {
-        self.check_access_for_certificate(node, now)?;
+        self.check_service_name(service, self.authorize_for_certificate(node, now)?)
+    }
+
+    fn check_service_name(&self, service: &Service, node: Authorized) -> Result<(), CertificateDenied> {
         if !self.is_service_host(&service.name, node.id) {
             return Err(CertificateDenied::NotHost(service.name.clone()));
         }
@@ -134,14 +141,11 @@ impl State {
         challenges
     }
 
-    fn check_access_for_certificate(&self, node: &Node, now: Time) -> Result<(), CertificateDenied> {
-        match self.authorize_write(node, now) {
-            Ok(_) => Ok(()),
-            Err(Denied::Expired) => Err(CertificateDenied::Expired),
-            Err(Denied::AwaitingApproval | Denied::UserDisabled | Denied::LockedOut) => {
-                Err(CertificateDenied::NoAccess)
-            }
-        }
+    fn authorize_for_certificate<'n>(&self, node: &'n Node, now: Time) -> Result<Authorized<'n>, CertificateDenied> {
+        self.authorize_write(node, now).map_err(|denied| match denied {
+            Denied::Expired => CertificateDenied::Expired,
+            Denied::AwaitingApproval | Denied::UserDisabled | Denied::LockedOut => CertificateDenied::NoAccess,
+        })
     }
 
     /// Returns the host names in the replicas' `server_url`.

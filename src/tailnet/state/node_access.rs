@@ -11,17 +11,17 @@
 //! | gets a map without peers, packet filter, SSH rules or DNS settings | `netmap/render/mod.rs` |
 //! | is reported to its client as not authorized | `control/machine/identity.rs`, `netmap/render/node.rs` |
 //! | cannot use the built-in relay, if the relay verifies clients | `derp/authorize.rs` |
-//! | cannot pass an SSH check | `control/machine/ssh.rs`, `state/apply/ssh.rs` |
+//! | cannot pass an SSH check | `control/machine/operations/ssh.rs`, `state/apply/ssh.rs` |
 //! | is not chosen as the primary router of a subnet | `state/apply/routes.rs` |
 //! | is not a host of any service | `state/service/host.rs` |
 //! | is not resolved as the target of a CNAME record | `dns/managed.rs` |
 //! | cannot get a TLS certificate | `state/acme_challenge.rs` |
 //!
-//! Code that grants a node anything else, or selects it for a role, calls [`State::authorize`], which also applies
+//! Code that grants a node anything else, or selects it for a role, takes an [`Authorized`], which also applies
 //! tailnet lock. An unsigned node only keeps its map, its relay and the lock's own endpoints, which it needs to get
-//! signed.
+//! signed. An expired router or app connector stays the last choice, so that its traffic doesn't leave the tailnet.
 
-use super::{Node, Owner, State, Time};
+use super::{Node, NodeId, Owner, State, Time};
 
 /// Whether a node has access to the tailnet and, if not, why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -45,6 +45,13 @@ impl NodeAccess {
 /// A node that has access to the tailnet and is not locked out. Only [`State::authorize`] creates one.
 #[derive(Clone, Copy, Debug)]
 pub struct Authorized<'n>(&'n Node);
+
+impl<'n> Authorized<'n> {
+    /// Returns the node, for a borrow that outlives this value.
+    pub fn node(self) -> &'n Node {
+        self.0
+    }
+}
 
 impl std::ops::Deref for Authorized<'_> {
     type Target = Node;
@@ -84,6 +91,12 @@ impl State {
     #[doc(hidden)]
     pub fn authorize_applied<'n>(&self, node: &'n Node) -> Result<Authorized<'n>, Denied> {
         self.authorize(node, Time(i64::MIN))
+    }
+
+    /// Looks up a node that passes [`Self::authorize_applied`].
+    #[doc(hidden)]
+    pub fn authorized(&self, id: NodeId) -> Option<Authorized<'_>> {
+        self.authorize_applied(self.node(id)?).ok()
     }
 
     /// Like [`Self::authorize`], for the commands that ignored tailnet lock before format 11.

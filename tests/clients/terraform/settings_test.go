@@ -34,6 +34,7 @@ func TestTailnetSettings(t *testing.T) {
 		t.Cleanup(func() { apply(t, create, read, original) })
 		want := original
 		want.DevicesApprovalOn, want.DevicesAutoUpdatesOn, want.DevicesKeyDurationDays = true, true, 5
+		want.RegionalRoutingOn, want.RouteSelection = true, tailscale.RouteSelectionRegionalRouting
 		apply(t, create, read, want)
 
 		// An update sends only the changes.

@@ -63,10 +63,11 @@ impl PrincipalLimiter {
     }
 }
 
-/// Waits until a hosted tailnet may have a large body parsed, which takes CPU time that the other tailnets share.
+/// Rate-limits a hosted tailnet's large bodies, because parsing them uses shared CPU time.
 pub async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Result<(), ApiError> {
-    /// Smaller bodies are covered by the limit on requests, so a tailnet can always revoke access.
-    const SMALL: usize = 16 << 10;
+    /// Only the limit on requests covers smaller bodies, so a tailnet can always revoke access, and unauthenticated
+    /// callers cannot use up its budget.
+    const SMALL: usize = 32 << 10;
     const MAX_WAIT: Duration = Duration::from_secs(5);
     static PARSED: LazyLock<Pacer<TailnetId>> = LazyLock::new(|| Pacer::new(Duration::from_secs(30)));
     let Some(tailnet) = tailnet.filter(|id| !id.is_default() && bytes > SMALL && !is_operator()) else { return Ok(()) };

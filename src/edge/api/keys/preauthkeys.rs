@@ -109,7 +109,10 @@ async fn create(
         None => Some(id::<UserId>("invalid user id", &user)?).filter(|user| user.0 != 0),
     };
     let tags = acl_tags.iter().map(|text| text.parse::<Tag>()).collect::<Result<_, _>>();
-    let tags = tags.map_err(|error| ApiError::bad_request("invalid tag").because(error))?;
+    let tags = tags.map_err(|error| match principal.member() {
+        Some(_) => members::tags_refused(),
+        None => ApiError::bad_request("invalid tag").because(error),
+    })?;
     let (user, expiry) = (KeyUser::Named(user), KeyExpiry::At(expiration));
     let new = NewAuthKey { user, tags, reusable, ephemeral, preapproved, description, expiry };
     let (key, created) = auth_keys::create(&options, &principal, ctx, "creating pre-auth key", new).await?;

@@ -1,4 +1,4 @@
-//! Changes the cluster's members and secret, and hands out its backups and recordings.
+//! Changes the cluster's members and secret, and audits downloads of backups and recordings.
 
 use super::audit::{AdminActions, admin_action};
 use super::write;

@@ -1,4 +1,4 @@
-//! Changes and deletes nodes, and decides about their routes.
+//! Changes and deletes nodes, and approves or rejects their routes.
 
 use crate::Options;
 use crate::auth::{self, Principal};

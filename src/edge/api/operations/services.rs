@@ -1,4 +1,4 @@
-//! Changes services, and decides about their hosts.
+//! Changes services, and approves or rejects their hosts.
 
 use super::write;
 use crate::Options;

@@ -103,7 +103,7 @@ pub async fn sign_in(
     Ok(SignedIn { cookie: COOKIE, text: key.text(), lifetime: SESSION_LIFETIME, session })
 }
 
-/// Ends the caller's session. It also ends their outage session, `fallback`, or the browser would continue with that.
+/// Revokes the caller's session and their outage session, `fallback`, so that the browser cannot fall back to it.
 pub async fn sign_out(
     options: &Options,
     ctx: WriteContext,

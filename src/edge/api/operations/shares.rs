@@ -14,7 +14,7 @@ use quorumscale_state::sharing::{self, Share, ShareEdit, Terms};
 use quorumscale_state::{Done, FeatureEdit, State as View, TailnetId, UserId};
 use std::sync::{Arc, LazyLock};
 
-/// Creates invitations, and returns them with the state that has them.
+/// Creates invitations, and returns them with a view that contains them.
 pub async fn invite(
     options: &Options,
     ctx: WriteContext,

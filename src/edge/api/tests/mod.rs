@@ -29,6 +29,7 @@ mod offboarding;
 mod openapi;
 mod policy;
 mod request_ids;
+mod requests;
 mod revocation;
 mod services;
 mod setting_rules;

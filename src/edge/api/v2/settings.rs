@@ -37,6 +37,10 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const MANAGED_EXTERNALLY: &str = "policy.managed_externally";
 const EXTERNAL_LINK: &str = "policy.external_link";
 const AUTO_UPDATE: &str = "auto_update.enabled";
+const REGIONAL: &str = "node.routes.regional";
+
+/// The values of `routeSelection` without and with regional routing.
+const ROUTE_SELECTIONS: [&str; 2] = ["active-passive-failover", "regional-routing"];
 
 /// The settings, using Tailscale's names. Unsupported features are reported as disabled.
 #[derive(Default, JsonSchema, Serialize)]
@@ -72,7 +76,8 @@ impl Settings {
             devices_auto_updates_on: value(AUTO_UPDATE) == true,
             devices_key_duration_days: expiry.as_secs().div_ceil(DAY.as_secs()),
             users_role_allowed_to_join_external_tailnets: "none",
-            route_selection: "active-passive-failover",
+            regional_routing_on: value(REGIONAL) == true,
+            route_selection: ROUTE_SELECTIONS[usize::from(value(REGIONAL) == true)],
             https_enabled: publishes_challenges && !view.base_domain().is_empty(),
             ..Self::default()
         }
@@ -107,9 +112,9 @@ struct NewSettings {
     users_role_allowed_to_join_external_tailnets: Option<String>,
     /// Cannot be changed.
     network_flow_logging_on: Option<bool>,
-    /// Cannot be changed.
+    /// Sets `node.routes.regional`.
     regional_routing_on: Option<bool>,
-    /// Cannot be changed.
+    /// Sets `node.routes.regional`: `regional-routing` or `active-passive-failover`.
     route_selection: Option<String>,
     /// Cannot be changed.
     posture_identity_collection_on: Option<bool>,
@@ -118,11 +123,9 @@ struct NewSettings {
 }
 
 /// The fields that cannot be changed, and the reasons.
-const FIXED: [(&str, &str); 6] = [
+const FIXED: [(&str, &str); 4] = [
     ("usersRoleAllowedToJoinExternalTailnets", "users cannot join other tailnets"),
     ("networkFlowLoggingOn", "flow logs are not supported"),
-    ("regionalRoutingOn", "regional routing is not supported"),
-    ("routeSelection", "each subnet has one primary router"),
     ("postureIdentityCollectionOn", "serial numbers are not collected"),
     ("httpsEnabled", "certificates depend on dns.authoritative.listen_addr, dns.rfc2136 or dns.challenge_command"),
 ];
@@ -143,8 +146,20 @@ impl NewSettings {
         }))
     }
 
-    fn into_changes(self) -> Result<Changes, ChangeError> {
-        let values: [(&str, Option<Value>); 6] = [
+    /// Returns the new value of regional routing. A caller that writes back what it read changes only one of the fields.
+    fn regional_routing(&self, current: &Settings) -> Result<Option<bool>, ApiError> {
+        let [off, on] = ROUTE_SELECTIONS;
+        if let Some(other) = self.route_selection.as_deref().filter(|value| ![off, on].contains(value)) {
+            let message = format!("routeSelection must be {off:?} or {on:?}, not {other:?}");
+            return Err(ApiError::conflict("changing settings").at("body.routeSelection", message, other.into()));
+        }
+        let wanted = [self.regional_routing_on, self.route_selection.as_ref().map(|value| value == on)];
+        Ok(wanted.into_iter().flatten().find(|wanted| *wanted != current.regional_routing_on))
+    }
+
+    fn into_changes(self, regional_routing: Option<bool>) -> Result<Changes, ChangeError> {
+        let values: [(&str, Option<Value>); 7] = [
+            (REGIONAL, regional_routing.map(Value::from)),
             ("users.approval", self.users_approval_on.map(Value::from)),
             (MANAGED_EXTERNALLY, self.acls_externally_managed_on.map(Value::from)),
             (EXTERNAL_LINK, self.acls_external_link.map(Value::from)),
@@ -164,8 +179,10 @@ async fn change(
     Body(body): Body<NewSettings>,
 ) -> Result<Json<Settings>, ApiError> {
     let view = options.cluster.linearizable().await?;
-    body.check_fixed(&Settings::of(&options, local.as_deref(), &view), options.policy_mode)?;
-    let changes = body.into_changes().map_err(refusal)?;
+    let current = Settings::of(&options, local.as_deref(), &view);
+    body.check_fixed(&current, options.policy_mode)?;
+    let regional_routing = body.regional_routing(&current)?;
+    let changes = body.into_changes(regional_routing).map_err(refusal)?;
     settings::change(&options, &principal, ctx, &changes).await?.map_err(refusal)?;
     Ok(Json(Settings::of(&options, local.as_deref(), &options.cluster.view())))
 }

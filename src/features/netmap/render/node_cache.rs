@@ -72,7 +72,7 @@ impl NodeCache {
         &patches[at].1
     }
 
-    /// Returns true if the cache has grown for several times as many nodes as `state` has.
+    /// Returns true if the cache's capacity far exceeds the node count.
     pub fn is_oversized(&self, state: &State) -> bool {
         self.entries.capacity() > 4 * (state.node_count() + SPARE)
     }

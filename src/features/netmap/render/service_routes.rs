@@ -13,7 +13,7 @@ use quorumscale_policy::PeerVisibility;
 use quorumscale_state::{Node, NodeId, ServiceClient};
 use std::sync::Arc;
 
-/// A host of this many services is rendered and compressed once for each class of clients.
+/// A host with more than this many services is rendered and compressed once per class of clients.
 const MANY_SERVICES: usize = 32;
 /// The limit for those renderings. 500 services on three hosts need about 7 MiB.
 const MAX_HOST_BYTES: usize = 16 << 20;
@@ -44,8 +44,8 @@ pub enum RenderedPeer {
     Shared(Arc<PeerBlock>),
 }
 
-/// The renderings of the hosts of many services, by the ID of the choices. Each is valid while the host's rendering
-/// without services, which is stored with it, stays the same.
+/// Caches the hosts with many services, by the ID of the choices and the host. An entry is valid until the host's
+/// rendering without services changes.
 #[derive(Debug, Default)]
 pub struct HostCache {
     blocks: HashMap<(u64, NodeId), (Json, Arc<PeerBlock>)>,

@@ -84,7 +84,7 @@ async fn client_prefers_a_permitted_router_in_its_region() {
     let (tailnet, _streams) = with_via_routers().await;
     let serve = |ids: &[NodeId]| {
         let view = tailnet.cluster.view();
-        tailnet.hub.set_regional_routers(ids.iter().map(|id| &**view.node(*id).unwrap()).collect());
+        tailnet.hub.set_regional_routers(ids.iter().map(|id| view.authorized(*id).unwrap()).collect());
     };
     for (id, region) in [(LAPTOP, 1), (PRIMARY, 1), (FIRST, 2), (SECOND, 3)] {
         move_to_region(&tailnet, id, region).await;

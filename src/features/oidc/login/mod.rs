@@ -284,6 +284,10 @@ impl Oidc {
             LoginPurpose::Registration(id) => {
                 self.show_confirmation(&attempt, self.confirmation_token(idp, id, false, &user, &claims)).await
             }
+            // A replica of an earlier release would reject the confirmation, and approves checks without one anyway.
+            LoginPurpose::SshSession(id) if !self.environment.cluster.supports(quorumscale_state::FEATURE_FORMAT) => {
+                self.approve_ssh_check(&id, user.id, &user.provider_id, params.ip).await
+            }
             LoginPurpose::SshSession(id) => {
                 self.show_confirmation(&attempt, self.confirmation_token(idp, id, true, &user, &claims)).await
             }
@@ -593,15 +597,25 @@ impl Oidc {
         ip: IpAddr,
     ) -> Result<CallbackOutcome, LoginError> {
         let (_, confirmation) = self.open_confirmation(id, token, cookies)?;
+        self.approve_ssh_check(id, confirmation.user, &confirmation.provider_id, ip).await
+    }
+
+    async fn approve_ssh_check(
+        &self,
+        id: &AuthId,
+        user: UserId,
+        provider_id: &str,
+        ip: IpAddr,
+    ) -> Result<CallbackOutcome, LoginError> {
         let cluster = &self.environment.cluster;
         let view = cluster.linearizable().await?;
-        let check = self.own_ssh_check(&view, id, confirmation.user)?;
+        let check = self.own_ssh_check(&view, id, user)?;
         if check.verdict != SshVerdict::Waiting {
             return Ok(CallbackOutcome::Decided(id.clone()));
         }
-        let by = format!("oidc {}", confirmation.provider_id);
+        let by = format!("oidc {provider_id}");
         let command = Command::DecideSshCheck { auth_id: id.clone(), approve: true, by };
-        cluster.write_once(origin(&confirmation.provider_id, ip), command).await?;
+        cluster.write_once(origin(provider_id, ip), command).await?;
         Ok(CallbackOutcome::SessionApproved)
     }
 

@@ -4,7 +4,7 @@ use super::{Link, Permit};
 use quorumscale_state::sharing::{GuestAddresses, login_name};
 #[allow(clippy::disallowed_types, reason = "connects tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::{Node, NodeId, Owner, State, TailnetId, UserId};
+use quorumscale_state::{Authorized, Node, NodeId, Owner, State, TailnetId, UserId};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ impl Guests {
                 if is_inbound { (link.destination, link.source) } else { (link.source, link.destination) };
             let guest = by_viewer.entry(viewer).or_default().entry(id).or_insert_with(|| {
                 let other = root.of_tailnet(TailnetId::of_node(id))?;
-                let peer = peers.entry(id).or_insert_with(|| GuestNode::new(other, id)).clone()?;
+                let peer = peers.entry(id).or_insert_with(|| GuestNode::new(other, with_access(other, id)?)).clone()?;
                 Guest::new(own, with_access(own, viewer)?, other, peer)
             });
             if let Some(guest) = guest {
@@ -82,13 +82,13 @@ impl Guests {
 }
 
 /// A client under tailnet lock would drop the unsigned nodes of another tailnet.
-fn with_access(state: &State, id: NodeId) -> Option<&Arc<Node>> {
-    state.node(id).filter(|node| state.lock_log().is_none() && state.authorize_applied(node).is_ok())
+fn with_access(state: &State, id: NodeId) -> Option<Authorized<'_>> {
+    state.authorized(id).filter(|_| state.lock_log().is_none())
 }
 
 impl GuestNode {
-    fn new(state: &State, id: NodeId) -> Option<Arc<Self>> {
-        let node = with_access(state, id)?;
+    fn new(state: &State, guest: Authorized) -> Option<Arc<Self>> {
+        let (id, node) = (guest.id, state.node(guest.id)?);
         let name = state.domain_name(node).unwrap_or_else(|| format!("{}.{}", node.given_name, state.tailnet_name()));
         let (user, login_name) = match node.owner {
             Owner::User(user) => (user, format!("{} ({})", login_name(state.user(user)?), state.tailnet_name())),
@@ -104,7 +104,7 @@ impl GuestNode {
 
 impl Guest {
     /// Returns `None` until both nodes have addresses of one family in both tailnets.
-    fn new(own: &State, viewer: &Node, other: &State, peer: Arc<GuestNode>) -> Option<Self> {
+    fn new(own: &State, viewer: Authorized, other: &State, peer: Arc<GuestNode>) -> Option<Self> {
         let (addresses, masquerade) = (own.guest_addresses(peer.node.id)?, other.guest_addresses(viewer.id)?);
         let has_v4 = [viewer.ipv4, peer.node.ipv4, addresses.ipv4, masquerade.ipv4].iter().all(Option::is_some);
         let has_v6 = [viewer.ipv6, peer.node.ipv6, addresses.ipv6, masquerade.ipv6].iter().all(Option::is_some);

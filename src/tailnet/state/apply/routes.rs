@@ -132,14 +132,17 @@ pub(super) fn elect(txn: &mut Transaction) {
 }
 
 fn choose(txn: &Transaction, route: IpNet, old: Option<NodeId>) -> Option<NodeId> {
-    let routers: Vec<NodeId> = members(&txn.indexes.router, route).collect();
-    let old = old.filter(|old| routers.contains(old));
-    let is_valid = |id: &NodeId| txn.node(*id).is_some_and(|node| txn.authorize(node, txn.now()).is_ok());
-    let serves = |id: &NodeId| txn.is_reached(*id) && is_valid(id);
+    let old = old.filter(|old| members(&txn.indexes.router, route).any(|router| router == *old));
+    let routers = members(&txn.indexes.router, route).filter_map(|id| txn.authorize(txn.node(id)?, txn.now()).ok());
+    best_router(txn, routers, old).or(old)
+}
+
+fn best_router<'n>(
+    state: &State,
+    routers: impl Iterator<Item = Authorized<'n>>,
+    old: Option<NodeId>,
+) -> Option<NodeId> {
     // The online status of a plain WireGuard peer is unknown.
-    let is_wireguard = |id: &NodeId| txn.node(*id).is_some_and(|node| node.wireguard.is_some());
-    let may_serve = |id: &NodeId| (txn.is_online(*id) || is_wireguard(id)) && is_valid(id);
-    let first = |predicate: &dyn Fn(&NodeId) -> bool| routers.iter().copied().find(predicate);
-    let old_may_serve = old.filter(may_serve);
-    old.filter(serves).or_else(|| first(&serves)).or(old_may_serve).or_else(|| first(&may_serve)).or(old)
+    let usable = routers.filter(|router| state.is_online(router.id) || router.wireguard.is_some());
+    usable.map(|router| router.id).min_by_key(|id| (!state.is_reached(*id), Some(*id) != old, *id))
 }

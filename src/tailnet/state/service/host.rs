@@ -109,9 +109,11 @@ impl State {
         if !self.host_approval(&service.name, node).is_some_and(HostApproval::is_approved) {
             return HostHealth::NotApproved;
         }
-        if self.node(node).is_none_or(|node| self.authorize_applied(node).is_err()) {
-            return HostHealth::NoAccess;
-        }
+        self.authorized(node).map_or(HostHealth::NoAccess, |host| self.health_of_approved(service, host))
+    }
+
+    fn health_of_approved(&self, service: &Service, host: crate::Authorized) -> HostHealth {
+        let node = host.id;
         match self.advertised_service(node, &service.name) {
             None => HostHealth::NotAdvertised,
             Some(advertised) if !advertised.active => HostHealth::Draining,

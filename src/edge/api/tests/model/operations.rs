@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::tests::access::example;
+use crate::tests::requests::{Call, Generator};
 use quorumscale_state::Role::{Admin, Auditor, Member, NetworkAdmin};
 
 /// The lowest role that may call each group of operations, and the scopes that allow it.
@@ -147,4 +148,48 @@ async fn every_operation_matches_the_model() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// Unlike the malformed requests above, these would take effect if a check were missing.
+#[tokio::test]
+async fn refused_or_revoked_callers_change_nothing() {
+    let mut wrong = Vec::new();
+    let callers = [Member, Auditor, NetworkAdmin, Admin].map(Rights::Role).into_iter();
+    for (seed, rights) in (0..).zip(callers.chain(["all:read", "dns", "webhooks", "all"].map(Rights::Scope))) {
+        let world = World::new();
+        let (secret, api) = (credential(&world, rights).await, world.network());
+        let mut generator = Generator { random: StdRng::seed_from_u64(seed), bases: vec![0] };
+        let mut check = async |status: u16, is_checked: &dyn Fn(&Call) -> bool| {
+            for Call { id, method, path, body, .. } in generator.round(|_| true).into_iter().filter(is_checked) {
+                let before = world.cluster.view();
+                let response = secret.call(&api, &method, &path, body).await;
+                let changed = before.state_hash().differences(world.cluster.view().state_hash());
+                // A key's last use is recorded in the background.
+                let is_use = |kind: &str| {
+                    ["clock", "request", "apikey"]
+                        .iter()
+                        .any(|word| kind.to_lowercase().replace(['_', ' '], "").contains(word))
+                };
+                let has_new_entries = world.cluster.view().audit().count() != before.audit().count();
+                if response.status != status || has_new_entries || !changed.iter().all(|kind| is_use(kind)) {
+                    wrong.push(format!("{id} as {rights:?}: {} and changed {changed:?}", response.status));
+                }
+            }
+        };
+        check(403, &|call| !allows(rights, call.path.starts_with(crate::v2::ROOT), call.id)).await;
+        revoke_everything(&world).await;
+        check(401, &|_| true).await;
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+async fn revoke_everything(world: &World) {
+    let view = world.cluster.view();
+    let keys = view.api_keys().map(|key| format!("/api/v1/apikey/{}", key.prefix));
+    let sessions = view.console_sessions().map(|session| format!("/api/v1/console/sessions/{}", session.id));
+    let clients = view.oauth_clients().map(|client| format!("{KEYS}/{}", client.id));
+    for path in clients.chain(sessions).chain(keys).collect::<Vec<_>>() {
+        let response = send(&world.api, Request::delete(&path).body(Body::empty()).unwrap()).await;
+        assert!(response.status.is_success(), "{path}: {}", response.text);
+    }
 }

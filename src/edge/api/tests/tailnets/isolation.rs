@@ -1,14 +1,12 @@
-//! Non-interference: a tailnet's observations don't depend on what other tailnets do. Requests are generated from the
-//! OpenAPI documents, so a new operation is covered as soon as it is declared.
+//! Non-interference: a tailnet's observations don't depend on what other tailnets do.
 
 use super::*;
-use crate::VERSIONS;
+use crate::tests::requests::{Call, Generator};
 use quorumscale_dns::DnsSettings;
 use quorumscale_netmap::{Environment, Hub, StreamOptions};
 use quorumscale_operations::audit::Audit;
+use rand::SeedableRng;
 use rand::rngs::StdRng;
-use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use tokio::sync::watch;
 
@@ -17,96 +15,8 @@ const DELETE_TAILNET: &str = "deleteOwnTailnet";
 /// These can revoke the caller's own key, which the tailnet then replaces.
 const REVOKE_KEY: [&str; 3] = ["expireApiKey", "deleteApiKey", "deleteApiKeyById"];
 
-struct Call {
-    id: &'static str,
-    method: String,
-    path: String,
-    body: Value,
-    audit: Audit,
-}
-
-struct Generator {
-    random: StdRng,
-    /// The numbers after which the IDs in requests start.
-    bases: Vec<u64>,
-}
-
-impl Generator {
-    /// Returns one request for each operation that works in every tailnet.
-    fn round(&mut self) -> Vec<Call> {
-        let mut calls = Vec::new();
-        for version in VERSIONS {
-            let is_included = |op: &crate::Operation| op.reach == crate::Reach::Any && op.id != DELETE_TAILNET;
-            for operation in (version.operations)().into_iter().filter(is_included) {
-                let (document, template) = (version.document(), format!("{}{}", version.root, operation.path));
-                let declared = &document["paths"][&template][operation.method.as_str().to_lowercase()];
-                let fill = |part: &str| part.strip_prefix('{').map_or(part.into(), |name| self.text(name));
-                let path = template.split('/').map(fill).collect::<Vec<_>>().join("/");
-                let body = self.value(document, &declared["requestBody"]["content"]["application/json"]["schema"], "");
-                calls.push(Call {
-                    id: operation.id,
-                    method: operation.method.to_string(),
-                    path,
-                    body,
-                    audit: operation.audit,
-                });
-            }
-        }
-        calls.shuffle(&mut self.random);
-        calls
-    }
-
-    fn text(&mut self, field: &str) -> String {
-        let field = field.trim_end_matches('}').to_lowercase();
-        let choices: &[&str] = match field.as_str() {
-            "tailnet" => &["-"],
-            "policy" => {
-                &[r#"{"tagOwners": {"tag:server": ["alice@"]}, "acls": []}"#, r#"{"tagOwners": {"tag:server": []}}"#]
-            }
-            "servicename" => &["svc:web"],
-            _ if field.contains("url") || field.contains("issuer") => &["https://127.0.0.1:9/"],
-            _ if field.ends_with("id") => {
-                return (self.bases.choose(&mut self.random).unwrap() + self.random.random_range(1..=3)).to_string();
-            }
-            _ => &["alice", "bob", "laptop", "web"],
-        };
-        choices.choose(&mut self.random).unwrap().to_string()
-    }
-
-    fn value(&mut self, document: &Value, schema: &Value, field: &str) -> Value {
-        if let Some(target) = schema["$ref"].as_str() {
-            return self.value(document, document.pointer(&target[1..]).unwrap(), field);
-        }
-        let choices = schema["enum"].as_array().or(schema["examples"].as_array());
-        match schema["type"].as_str().or(schema["type"][0].as_str()) {
-            _ if schema["format"] == "uint64" => self.text("id").into(),
-            // Like a tailnet's name, the ID of a login is unique in the cluster.
-            _ if field == "key" && schema["pattern"].is_string() => {
-                format!("hskey-authreq-{:024x}", self.bases[0]).into()
-            }
-            _ if field == "authId" => {
-                format!("hskey-authreq-{:024x}", self.bases.choose(&mut self.random).unwrap()).into()
-            }
-            _ if choices.is_some() && !field.ends_with("ame") => {
-                choices.unwrap().choose(&mut self.random).unwrap().clone()
-            }
-            Some("object") => {
-                let mut object = serde_json::Map::new();
-                for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-                    let is_required = schema["required"].as_array().is_some_and(|all| all.contains(&json!(name)));
-                    if is_required || self.random.random_bool(0.5) {
-                        object.insert(name.clone(), self.value(document, property, name));
-                    }
-                }
-                object.into()
-            }
-            Some("array") => json!([self.value(document, &schema["items"], field)]),
-            Some("boolean") => self.random.random::<bool>().into(),
-            Some("integer" | "number") => 1.into(),
-            Some("string") => self.text(field).into(),
-            _ => Value::Null,
-        }
-    }
+fn is_in_rounds(operation: &crate::Operation) -> bool {
+    operation.reach == crate::Reach::Any && operation.id != DELETE_TAILNET
 }
 
 async fn populate(tenant: &Tenant) {
@@ -183,8 +93,9 @@ async fn observe(seed: u64, has_activity: bool) -> (Vec<String>, BTreeSet<&'stat
         activity.push((tenant, generator));
     }
     for _ in 0..2 {
-        let mut pending: Vec<_> = activity.iter_mut().map(|(tenant, generator)| (tenant, generator.round())).collect();
-        for call in own.round() {
+        let mut pending: Vec<_> =
+            activity.iter_mut().map(|(tenant, generator)| (tenant, generator.round(is_in_rounds))).collect();
+        for call in own.round(is_in_rounds) {
             let (id, response) = (call.id, perform(&mut a, call).await);
             observed.push(format!("{id} {}: {}", response.status, masked(&response.text)));
             // Let the request's background write finish.
@@ -239,7 +150,7 @@ async fn every_change_is_audited() {
         populate(&tenant).await;
         let (cluster, base) = (tenant.world.cluster.clone(), tenant.world.cluster.tailnet().id_base());
         for Call { id, method, path, body, audit } in
-            (Generator { random: StdRng::seed_from_u64(seed), bases: vec![base] }).round()
+            (Generator { random: StdRng::seed_from_u64(seed), bases: vec![base] }).round(is_in_rounds)
         {
             let before = cluster.view();
             let is_success = tenant.call(&method, &path, body).await.status.is_success();

@@ -14,6 +14,7 @@ async fn settings_read_back_as_written() {
     changed["devicesApprovalOn"] = true.into();
     changed["devicesAutoUpdatesOn"] = true.into();
     changed["devicesKeyDurationDays"] = 90.into();
+    (changed["regionalRoutingOn"], changed["routeSelection"]) = (true.into(), "regional-routing".into());
     for settings in [changed, initial] {
         assert_eq!(client.ok("PATCH", SETTINGS, settings.clone()).await, settings);
         client.ok("PATCH", SETTINGS, json!({"aclsExternallyManagedOn": null, "aclsExternalLink": null})).await;
@@ -29,7 +30,6 @@ async fn rejected_field_changes_nothing() {
     for (name, value, status, text) in [
         ("usersRoleAllowedToJoinExternalTailnets", json!("admin"), 409, "must be \"none\""),
         ("networkFlowLoggingOn", json!(true), 409, "flow logs"),
-        ("regionalRoutingOn", json!(true), 409, "regional routing"),
         ("routeSelection", json!("magicroute"), 409, "active-passive-failover"),
         ("postureIdentityCollectionOn", json!(true), 409, "serial numbers"),
         ("httpsEnabled", json!(true), 409, "dns.authoritative.listen_addr"),

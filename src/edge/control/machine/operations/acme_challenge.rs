@@ -27,7 +27,7 @@ const MAX_UPDATES: usize = 5;
 /// The label prepended to a name for its challenge records.
 const CHALLENGE_PREFIX: &str = "_acme-challenge.";
 
-/// The state of the operation.
+/// Publishes ACME challenges.
 pub struct Publisher {
     pub cluster: Cluster,
     pub policies: Arc<quorumscale_policy::CompiledPolicies>,

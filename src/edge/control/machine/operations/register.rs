@@ -35,7 +35,7 @@ pub const FOLLOWUP_TIMEOUT: Duration = Duration::from_secs(75);
 /// How many logins, logouts and expiry changes a registered machine can send to one replica.
 pub const RENEWALS_PER_MINUTE: u32 = 30;
 
-/// The state of the operation.
+/// Handles registrations.
 pub struct Registrar {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,

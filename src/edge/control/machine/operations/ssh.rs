@@ -9,11 +9,13 @@ use quorumscale_policy::{
     CompiledPolicies, NO_RECORDER_MESSAGE, NO_RECORDER_URL, RecorderAction, SessionRecording, SshAnswer,
 };
 use quorumscale_state::people::accounts;
-use quorumscale_state::{AuthId, Command, NodeId, Owner, Refused, SshCheck, SshVerdict, State, Time};
+use quorumscale_state::{AuthId, Authorized, Command, NodeId, Owner, Refused, SshCheck, SshVerdict, State, Time};
 use quorumscale_util::live::Live;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
+
+const NOT_ALLOWED: &str = "The policy does not allow this session.";
 
 /// How long a check remains pending. Matches the default lifetime of a login.
 const LIFETIME: Duration = Duration::from_secs(15 * 60);
@@ -21,7 +23,7 @@ const LIFETIME: Duration = Duration::from_secs(15 * 60);
 /// proxy timeouts.
 pub const TIMEOUT: Duration = Duration::from_secs(75);
 
-/// The state of the operation.
+/// Handles SSH action requests.
 pub struct SshSessions {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
@@ -95,26 +97,28 @@ impl SshSessions {
             return Err(SshActionError::MachineMismatch);
         }
         let session = SshSession { source, destination, local_user: &query.local_user };
-        if let Some(refusal) = session.refuse_without_access(&view) {
-            return Ok(refusal);
-        }
+        let ends = match session.authorize(&view) {
+            Ok(ends) => ends,
+            Err(reason) => return Ok(refuse(&reason)),
+        };
         if let Some(id) = self.matching_check(&view, &session, &query.auth_id) {
             session.log(&id, "SSH action follow-up");
             let view = self.logins.ssh_decided(&self.cluster, &id, self.time_limit).await;
-            if let Some(refusal) = session.refuse_without_access(&view) {
-                return Ok(refusal);
-            }
+            let ends = match session.authorize(&view) {
+                Ok(ends) => ends,
+                Err(reason) => return Ok(refuse(&reason)),
+            };
             return match view.ssh_check(&id).map(|check| check.verdict) {
                 Some(SshVerdict::Waiting) => {
                     Ok(SshAction { hold_and_delegate: session.url(&id), ..SshAction::default() })
                 }
                 Some(SshVerdict::Rejected) => Ok(refuse("This session was rejected by an administrator.")),
                 // The policy may have changed while the request waited.
-                Some(SshVerdict::Approved) => self.decide(&view, &session, true).await,
-                None => self.decide(&view, &session, false).await,
+                Some(SshVerdict::Approved) => self.decide(&view, &session, ends, true).await,
+                None => self.decide(&view, &session, ends, false).await,
             };
         }
-        self.decide(&view, &session, false).await
+        self.decide(&view, &session, ends, false).await
     }
 
     /// Returns the ID of the check named in the request, if the check belongs to this session.
@@ -132,10 +136,11 @@ impl SshSessions {
         &self,
         view: &State,
         session: &SshSession<'_>,
+        [source, destination]: [Authorized<'_>; 2],
         approved: bool,
     ) -> Result<SshAction, SshActionError> {
         let policy = self.policies.in_force(view);
-        let recording = match policy.ssh_recording(session.source, session.destination, session.local_user) {
+        let recording = match policy.ssh_recording(source.id, destination.id, session.local_user) {
             SessionRecording::Off => None,
             SessionRecording::To(recording) => Some(recording),
             SessionRecording::Impossible => {
@@ -143,8 +148,8 @@ impl SshSessions {
                 return Ok(SshAction { message, hold_and_delegate, ..SshAction::default() });
             }
         };
-        match policy.ssh_answer(session.source, session.destination, session.local_user) {
-            SshAnswer::Denied => Ok(refuse("The policy does not allow this session.")),
+        match policy.ssh_answer(source.id, destination.id, session.local_user) {
+            SshAnswer::Denied => Ok(refuse(NOT_ALLOWED)),
             SshAnswer::Accepted => Ok(accept(recording)),
             SshAnswer::Checked(_) if approved => Ok(accept(recording)),
             SshAnswer::Checked(period) if session.is_approved(view, period) => Ok(accept(recording)),
@@ -219,12 +224,13 @@ impl SshSession<'_> {
         format!("https://unused/machine/ssh/action/{source}/to/{destination}?local_user={local_user}&auth_id={id}")
     }
 
-    /// Returns a rejection if either end has no access, regardless of the policy and of earlier approvals.
-    fn refuse_without_access(&self, view: &State) -> Option<SshAction> {
-        let lacks_access = |id| view.node(id).is_some_and(|node| view.authorize(node, now(view)).is_err());
-        let ends = [("source", self.source), ("destination", self.destination)];
-        let (end, _) = ends.into_iter().find(|(_, id)| lacks_access(*id))?;
-        Some(refuse(&format!("The {end} node has no access to the tailnet.")))
+    /// Returns the source and the destination, or the reason for a rejection that no rule or approval overrides.
+    fn authorize<'v>(&self, view: &'v State) -> Result<[Authorized<'v>; 2], String> {
+        let end = |name, id| {
+            let node = view.node(id).ok_or(NOT_ALLOWED)?;
+            view.authorize(node, now(view)).map_err(|_| format!("The {name} node has no access to the tailnet."))
+        };
+        Ok([end("source", self.source)?, end("destination", self.destination)?])
     }
 
     /// Returns true if an earlier approval is still valid under the rule's current check period.
