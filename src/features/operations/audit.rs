@@ -3,7 +3,7 @@
 use quorumscale_cluster::{Cluster, RequestContext, WriteError};
 use quorumscale_state::{AdminAction, Command, FEATURE_FORMAT, FeatureCommand, FeatureEdit, NodeId, State};
 
-/// What a route adds to the audit log. Every edge declares this for each of its routes.
+/// A route's effect on the audit log. Every edge declares it for each of its routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audit {
     /// The route's entries have these actions. A request that changes nothing may have no entry.
