@@ -21,8 +21,14 @@ CORES = len(os.sched_getaffinity(0))
 # Waiting tests can all become busy at once, and must still meet their deadlines.
 MAX_JOBS = min(4 * CORES, 32)
 MIN_IDLE_SHARE = 0.15
-# These start 1,000 clients at once, whose requests time out if other tests share the processors.
-RUN_ALONE = {"registrations::registrations_survive_leader_kill", "registrations::single_use_key_admits_one_of_1000"}
+# These handle thousands of nodes at once, and time out if other tests share the processors.
+RUN_ALONE = {
+    "import_large::imports_10k_nodes_atomically",
+    "registrations::registrations_survive_leader_kill",
+    "registrations::single_use_key_admits_one_of_1000",
+    "streams::graceful_stop_drains_1000_streams",
+    "streams::stopping_all_replicas_is_fast",
+}
 ADJUST_INTERVAL_SECONDS = 0.25
 TIMEOUT_SECONDS = 900
 

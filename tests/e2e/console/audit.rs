@@ -18,7 +18,10 @@ fn collect_actions(path: &Path, actions: &mut BTreeSet<String>) {
         collect_actions(&entry.expect("an entry").path(), actions);
     }
     let source = std::fs::read_to_string(path).unwrap_or_default();
-    if ["AuditEvent", "AdminAction", "admin_action(", "audited(", "Records(&["].iter().any(|marker| source.contains(marker)) {
+    if ["AuditEvent", "AdminAction", "admin_action(", "audited(", "Records(&["]
+        .iter()
+        .any(|marker| source.contains(marker))
+    {
         let is_word = |word: &str| !word.is_empty() && word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
         let is_action = |text: &&str| text.contains('.') && text.split('.').all(is_word) && !text.ends_with(".json");
         actions.extend(source.split('"').filter(is_action).map(String::from));

@@ -1,6 +1,6 @@
 //! Derives the resource and the values from the text of entries that have no typed form: those that 0.3.0 and earlier
-//! wrote, or that were written while such a replica was a member. Their wording is frozen, so new actions need no code
-//! here.
+//! wrote, or that were written while such a replica was a member. Entries whose changes were dropped to save space also
+//! get their values here. The wording is frozen, so new actions need no code here.
 
 use super::principal::CLIENTS;
 use super::{LogTarget, LogValue};

@@ -99,12 +99,13 @@ fn typed_details_take_precedence_over_the_text() {
 }
 
 #[test]
-fn text_of_a_typed_entry_is_not_parsed() {
+fn typed_facts_take_precedence_over_the_text() {
     let record = record("node.rename", "node 7 (web-1)", "now web-2");
     let resource = Some(AuditResource { target: AuditTarget::Node(NodeId(8)), name: Some("db".into()) });
     for (facts, expected) in [
         (AuditFacts { resource, unchanged: Some("db".into()), ..Default::default() }, json!(["8", "db", "db", "db"])),
-        (AuditFacts::default(), json!(["", "node 7 (web-1)", null, null])),
+        // An entry whose changes were dropped to save space has its values only in the text.
+        (AuditFacts::default(), json!(["", "node 7 (web-1)", "node 7 (web-1)", "web-2"])),
     ] {
         let LogEvent { target, old, new, .. } = LogEvent::of(&record, Some(&facts));
         assert_eq!(json!([target.id, target.name, old, new]), expected);
