@@ -248,7 +248,8 @@ async fn minio_outage_and_crash_lose_nothing() {
 #[ignore = "needs MinIO: tests/e2e/run-minio"]
 async fn minio_recordings_are_served_by_every_replica() {
     const ID: &str = "20260102T150405Z-web-1a2b3c4d";
-    let (cluster, minio) = (Cluster::start(3).await, Minio::start([127, 0, 0, 1].into()).await);
+    let cluster = Cluster::start(3).await;
+    let minio = Minio::start(cluster.address_of(40)).await;
     let cast = format!("{{\"version\":2,\"srcNodeUser\":\"alice\"}}\n{}", "[1,\"o\",\"hello\"]\n".repeat(50_000));
     minio.put(&format!("ssh/2026-01-02/{ID}.cast"), cast.as_bytes()).await;
     let settings = format!(
