@@ -115,7 +115,12 @@ function byShare(all) {
   for (const { id, node, user, problem } of all) {
     const known = shares.get(id);
     // The share is active if any of its users can reach the machine.
-    shares.set(id, { id, node, users: [...(known?.users ?? []), user], problem: known ? known.problem && problem : problem });
+    shares.set(id, {
+      id,
+      node,
+      users: [...(known?.users ?? []), user],
+      problem: known ? known.problem && problem : problem,
+    });
   }
   return [...shares.values()];
 }
