@@ -1,7 +1,7 @@
 //! Selects the subnet routers that serve their own regions (`node.routes.regional`).
 //!
 //! A router that fails loses its region's clients immediately, and gets them back only after it has stayed healthy for
-//! [`PROBATION`]. Otherwise a flapping router would keep breaking their connections. Each replica derives this from the
+//! two minutes. Otherwise a flapping router would keep breaking their connections. Each replica derives this from the
 //! changes that it applies and stores nothing, so a restarted replica can end a probation early.
 
 use quorumscale_cluster::Cluster;
