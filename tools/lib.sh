@@ -106,8 +106,9 @@ wait_for_exit() {
   local stat tries
   for ((tries = 0; tries < 500; tries++)); do
     stat=$(cat "/proc/$1/stat" 2>/dev/null) || return 0
-    # A zombie has no open files. A process with a command line has reused the PID.
-    [[ ${stat##*) } == Z* || -n $({ tr -d '\0' <"/proc/$1/cmdline"; } 2>/dev/null) ]] && return 0
+    # A zombie's files stay open until its last thread has exited. A process with a command line has reused the PID.
+    [[ ${stat##*) } == Z* ]] && grep -qsx $'Threads:\t1' "/proc/$1/status" && return 0
+    [ -z "$({ tr -d '\0' <"/proc/$1/cmdline"; } 2>/dev/null)" ] || return 0
     sleep 0.01
   done
 }
