@@ -26,7 +26,7 @@ impl Subscription {
     pub async fn recv(&mut self) -> Option<FeedEvent> {
         match self.0.recv().await {
             Ok(event) => Some(event),
-            Err(RecvError::Lagged(_)) => Some(FeedEvent::Resync),
+            Err(RecvError::Lagged(_)) => Some(self.skip_backlog()),
             Err(RecvError::Closed) => None,
         }
     }
@@ -35,9 +35,16 @@ impl Subscription {
     pub fn try_recv(&mut self) -> Option<FeedEvent> {
         match self.0.try_recv() {
             Ok(event) => Some(event),
-            Err(TryRecvError::Lagged(_)) => Some(FeedEvent::Resync),
+            Err(TryRecvError::Lagged(_)) => Some(self.skip_backlog()),
             Err(TryRecvError::Empty | TryRecvError::Closed) => None,
         }
+    }
+
+    /// Drops the waiting events, which the view already contains. A receiver that resumed at the oldest one would lag
+    /// again with the next write, and so resync for as long as writes continue.
+    fn skip_backlog(&mut self) -> FeedEvent {
+        self.0 = self.0.resubscribe();
+        FeedEvent::Resync
     }
 }
 
@@ -100,12 +107,14 @@ mod tests {
     }
 
     #[test]
-    fn slow_subscriber_gets_a_resync() {
+    fn slow_subscriber_gets_a_single_resync() {
         let subscribers = Subscribers::new();
         let mut subscription = subscribers.subscribe();
         (0..=BATCHES_KEPT as u64).for_each(|index| subscribers.send_batch(batch(index)));
         assert!(matches!(subscription.try_recv(), Some(FeedEvent::Resync)));
-        assert!(matches!(subscription.try_recv(), Some(FeedEvent::Batch(batch)) if batch.index == 1));
+        // These arrive while the subscriber rereads the view.
+        (2000..2010).for_each(|index| subscribers.send_batch(batch(index)));
+        assert!(matches!(subscription.try_recv(), Some(FeedEvent::Batch(batch)) if batch.index == 2000));
     }
 
     #[test]

@@ -39,7 +39,10 @@ fn in_hosted_tailnets(relay: Relay, tailnets: Tailnets) -> impl Future<Output = 
                         |old: &State, (id, change)| Some(old.hosted(id)?.node(may_lose_access(change)?)?.node_key);
                     old.filter(|_| !is_wide).map_or_else(all, |old| changed.filter_map(|it| key(&old, it)).collect())
                 }
-                _ => all(),
+                _ => {
+                    events = events.resubscribe();
+                    all()
+                }
             };
             let current = tailnets.root().view();
             keys.iter().filter(|key| !is_client(&current, key)).for_each(|key| registry.disconnect(key));

@@ -19,6 +19,10 @@ use std::sync::Arc;
 /// The number of mailboxes to fill before yielding to other tasks.
 const MAILBOXES_PER_YIELD: usize = 256;
 
+/// A backlog of more change sets than this is distributed as a single one. Every stream then has to check all its peers,
+/// but the subscription would soon overflow, which costs every client a full map.
+const MAX_BACKLOG: usize = 128;
+
 /// The latest state whose changes have been distributed, with its policy.
 pub(super) struct Distributed {
     pub view: Arc<State>,
@@ -50,29 +54,36 @@ pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription) {
     }
 }
 
-/// Collects a batch and, during a reconnect storm, the batches that follow it until the next round. Returns `None` if
-/// any were lost.
+/// Collects a batch, those that are waiting and, during a reconnect storm, those that follow until the next round.
+/// Returns `None` if any were lost.
 async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -> Option<Vec<ChangeSet>> {
     let mut collected = vec![ChangeSet::new(first)];
+    take_waiting(batches, &mut collected)?;
     // Don't delay other changes. They may be urgent, and applying the policy to a state gets more expensive as the
     // state gets older.
     while collected.iter().all(|changes| can_be_merged(&changes.batch)) && inner.updates.collect().await {
-        loop {
-            match (batches.try_recv(), collected.last_mut()) {
-                (Some(FeedEvent::Batch(next)), Some(last)) if can_be_merged(&last.batch) && can_be_merged(&next) => {
-                    last.add(next)
-                }
-                (Some(FeedEvent::Batch(next)), _) => collected.push(ChangeSet::new(next)),
-                (Some(FeedEvent::Resync), _) => return None,
-                // If the channel is closed, the next `recv` reports it.
-                (None, _) => break,
-            }
-        }
+        take_waiting(batches, &mut collected)?;
         if !inner.updates.is_pausing() {
             break;
         }
     }
+    if collected.len() > MAX_BACKLOG {
+        collected = collected.into_iter().reduce(ChangeSet::skip_to).into_iter().collect();
+    }
     Some(collected)
+}
+
+/// Adds the batches that are waiting. Returns `None` if any were lost.
+fn take_waiting(batches: &mut Subscription, collected: &mut Vec<ChangeSet>) -> Option<()> {
+    // If the channel is closed, the next `recv` reports it.
+    while let Some(event) = batches.try_recv() {
+        let FeedEvent::Batch(next) = event else { return None };
+        match collected.last_mut() {
+            Some(last) if can_be_merged(&last.batch) && can_be_merged(&next) => last.add(next),
+            _ => collected.push(ChangeSet::new(next)),
+        }
+    }
+    Some(())
 }
 
 /// Returns true if a batch contains only client-reported data and online status. Those don't affect peer visibility, so
@@ -103,7 +114,7 @@ async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distribu
     let (batch, timer) = (changes.batch.clone(), PropagationTimer::start());
     let after = Distributed::of(&inner.policies, batch.view.clone());
     changes.nodes.iter().filter(|(_, (what, _))| what.disco_key).for_each(|(node, _)| inner.watch_displaced(*node));
-    let priority = Priority::of(&batch.changes, &before, &after);
+    let priority = if changes.skips_states { Priority::Urgent } else { Priority::of(&batch.changes, &before, &after) };
     if let Some(fan_out) = FanOut::new(&mut changes, before, &after) {
         let (diff, nodes) = (&fan_out.diff, batch.view.node_count());
         let add = |viewer: NodeId, mailbox: &Arc<Mailbox>| {
@@ -174,6 +185,8 @@ pub(super) struct ChangeSet {
     tailnet_lock: bool,
     everything: bool,
     funnel: bool,
+    /// Whether visibility may have changed between the batches. A stream may have rendered any of those states.
+    skips_states: bool,
     removed: Vec<NodeId>,
     /// The sessions that the cluster closed, on any replica.
     closed: Vec<SessionId>,
@@ -192,6 +205,7 @@ impl ChangeSet {
             tailnet_lock: false,
             everything: false,
             funnel: false,
+            skips_states: false,
             removed,
             closed,
         };
@@ -229,6 +243,39 @@ impl ChangeSet {
         self.batch = batch;
     }
 
+    /// Adds the next changes, even if they cannot be merged without losing track of visibility.
+    fn skip_to(mut self, next: Self) -> Self {
+        let Self {
+            batch,
+            nodes,
+            users,
+            services,
+            replicas,
+            dns,
+            tailnet_lock,
+            everything,
+            funnel,
+            removed,
+            closed,
+            ..
+        } = next;
+        nodes.into_iter().for_each(|(node, (change, index))| self.add_node(node, change, index));
+        self.users.extend(users);
+        self.services.extend(services);
+        self.removed.extend(removed);
+        self.closed.extend(closed);
+        Self {
+            batch,
+            replicas: self.replicas || replicas,
+            dns: self.dns || dns,
+            tailnet_lock: self.tailnet_lock || tailnet_lock,
+            everything: self.everything || everything,
+            funnel: self.funnel || funnel,
+            skips_states: true,
+            ..self
+        }
+    }
+
     fn add_node(&mut self, node: NodeId, change: NodeChange, index: u64) {
         let (known, last) = self.nodes.entry(node).or_default();
         (*known, *last) = (union(*known, change), index);
@@ -236,7 +283,7 @@ impl ChangeSet {
 
     /// Returns true if every client may be affected.
     fn affects_all_clients(&self) -> bool {
-        !self.users.is_empty() || self.replicas || self.dns || self.tailnet_lock || self.everything
+        !self.users.is_empty() || self.replicas || self.dns || self.tailnet_lock || self.everything || self.skips_states
     }
 }
 
@@ -254,7 +301,8 @@ impl<'a> FanOut<'a> {
         // A profile change visits every mailbox, so skip it where possible. A new user's profile is sent with their
         // first node, and profiles don't include roles or groups.
         changes.users.retain(|user| {
-            profile(&before.view, *user).zip(profile(&after.view, *user)).is_some_and(|(old, new)| old != new)
+            changes.skips_states
+                || profile(&before.view, *user).zip(profile(&after.view, *user)).is_some_and(|(old, new)| old != new)
         });
         changes.tailnet_lock &= tailnet_lock::head(&before.view) != tailnet_lock::head(&after.view);
         let services = ServiceAudience::new(&changes.services, &before.view, &after.view, after.policy.clone());
@@ -300,6 +348,7 @@ impl<'a> FanOut<'a> {
         pending.users.extend(&changes.users);
         pending.rules |= plan.rules;
         pending.policy |= diff.is_other_policy();
+        pending.visibility |= changes.skips_states;
         pending.replicas |= changes.replicas;
         pending.dns |= changes.dns;
         pending.tailnet_lock |= changes.tailnet_lock;

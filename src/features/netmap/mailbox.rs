@@ -30,6 +30,8 @@ pub(super) struct PendingChanges {
     /// The policy is unchanged, but its rules may expand differently for this client, because addresses in them changed
     /// or the client moved to another class.
     pub rules: bool,
+    /// Any peer may have become visible or invisible, not only those in `nodes`.
+    pub visibility: bool,
     /// A service that this client may use was edited, or its choice of hosts changed.
     pub services: bool,
     /// The client's peers in other tailnets changed.

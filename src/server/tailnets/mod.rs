@@ -96,7 +96,10 @@ impl Sites {
                         let is_due = |id, changes| root.hosted(id).is_some_and(|state| needs_leader(state, changes));
                         tailnets.iter().filter(|(id, changes)| is_due(**id, changes)).map(|(id, _)| *id).collect()
                     }
-                    Ok(HostedEvent::Replaced) | Err(RecvError::Lagged(_)) => unfinished(&root.view()),
+                    Ok(HostedEvent::Replaced) | Err(RecvError::Lagged(_)) => {
+                        changes = changes.resubscribe();
+                        unfinished(&root.view())
+                    }
                     Err(RecvError::Closed) => return,
                 },
                 Ok(()) = leadership.changed() => unfinished(&root.view()),

@@ -46,7 +46,7 @@ impl Renderer {
         if policy {
             sent.options = context.policy.options().clone();
         }
-        let may_differ = policy || changes.rules || changes.nodes.contains_key(&viewer);
+        let may_differ = policy || changes.rules || changes.visibility || changes.nodes.contains_key(&viewer);
         let routes = match may_differ || changes.services {
             true => self.update_service_routes(&context, sent),
             false => RouteChanges::default(),
@@ -60,7 +60,7 @@ impl Renderer {
             sent,
             &mut message,
         );
-        if is_ahead {
+        if is_ahead || changes.visibility {
             self.add_visible_peers(&context, sent, &mut message);
         }
         self.add_ingresses(&context, sent, &mut message);

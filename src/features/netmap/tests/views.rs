@@ -194,6 +194,44 @@ proptest! {
 }
 
 #[tokio::test]
+async fn backlog_is_distributed_without_full_maps() {
+    let tailnet = Tailnet::new(LONG).await;
+    tailnet.write(Command::SetPolicy { text: policy(2), author: String::new(), expected_version: None }).await;
+    let (viewer, renamed) = (tailnet.node("viewer").await, tailnet.node_of(Owner::Tags(tags(0)), "web").await);
+    let database = async || tailnet.node_of(Owner::Tags(tags(1)), "db").await;
+    let (shown_briefly, shown_at_last) = (database().await, database().await);
+    let (mut early, first) = tailnet.join(viewer).await;
+    let mut known = ClientView::default();
+    known.apply(&first);
+
+    // No other task runs during these writes, so the hub finds them all waiting.
+    let policy_version = tailnet.cluster.view().policy_version();
+    let retag = |id, n| tailnet.cluster.write_now(Command::SetTags { id, tags: tags(n), policy_version }).unwrap();
+    retag(shown_briefly, 0);
+    let options = StreamOptions { cap_ver: CapVer(142), zstd: false, keep_alive: true, omit_peers: false };
+    let inner = &tailnet.hub.inner;
+    let (_, mut sent) = inner.renderer.full_map(&tailnet.cluster.view(), viewer, options).unwrap();
+    assert!(sent.peers.contains(shown_briefly.0));
+    retag(shown_briefly, 1);
+    retag(shown_at_last, 0);
+    for n in 0..500 {
+        tailnet.cluster.write_now(Command::RenameNode { id: renamed, given_name: format!("name-{n}") }).unwrap();
+    }
+
+    let message = early.next().await;
+    assert!(message.get("Peers").is_none(), "{message}");
+    known.apply(&message);
+    assert_eq!(known.peers.keys().copied().collect::<Vec<_>>(), [renamed.0, shown_at_last.0]);
+    assert_eq!(known, fresh_view(&tailnet, viewer));
+    early.assert_no_pending_message(&tailnet).await;
+
+    // A stream that rendered a skipped state loses the peer that no comparison of the other states would show.
+    let changes = crate::mailbox::PendingChanges { visibility: true, ..Default::default() };
+    inner.renderer.delta(&tailnet.cluster.view(), options, &changes, &mut sent);
+    assert!(sent.peers.iter().eq([renamed.0, shown_at_last.0]));
+}
+
+#[tokio::test]
 async fn shared_sparse_block_tracks_peer_changes() {
     let tailnet = Tailnet::new(LONG).await;
     let bob = tailnet.user("bob").await;
