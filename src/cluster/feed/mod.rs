@@ -85,6 +85,10 @@ impl Feed {
         self.history.at(index)
     }
 
+    pub fn forget_hashes_before(&self, index: u64) {
+        self.history.forget_before(index);
+    }
+
     /// Returns the latest view.
     pub fn view(&self) -> Arc<State> {
         self.view.load_full()

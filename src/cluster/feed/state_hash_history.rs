@@ -5,7 +5,7 @@ use quorumscale_state::StateHash;
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
-/// The number of entries kept, at a few hundred bytes each. It covers the entries that a busy cluster applies while a
+/// The number of entries kept, at up to a few kilobytes each. It covers the entries that a busy cluster applies while a
 /// message is in transit.
 const KEPT: usize = 2048;
 
@@ -32,6 +32,13 @@ impl StateHashHistory {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         kept.clear();
         kept.push_back((index, state_hash));
+    }
+
+    /// Removes the hashes before an index.
+    pub fn forget_before(&self, index: u64) {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.retain(|(at, _)| *at >= index);
+        kept.shrink_to_fit();
     }
 
     /// Returns the hash at exactly this index, or `None` if the index was removed, skipped, or not

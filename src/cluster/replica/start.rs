@@ -15,7 +15,7 @@ use crate::replica::bootstrap::StartRole;
 use crate::replica::runtime::OwnRuntime;
 use crate::replica::{Replica, ShutdownHandles};
 use crate::stateful_set::{self, Member, PodService};
-use crate::store::{StateMachine, Store};
+use crate::store::{IdleTrim, StateMachine, Store};
 use crate::{Options, StartError};
 use futures::future::BoxFuture;
 use openraft::{Config, SnapshotPolicy};
@@ -102,6 +102,7 @@ async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> 
 
     let links = Arc::new(PeerConnections::new(id, tls.clone(), options.secret_path.clone(), feed.clone()));
     let replica = build(options, (secrets, tls), links, (&store, machine, feed)).await?;
+    replica.spawn(IdleTrim::new(&store, replica.node.feed()).run(replica.node.metronome()));
     replica.own(ShutdownHandles { runtime, store });
     let set = replica.node.options().stateful_set.as_ref();
     let pod = set.map(|set| Member::new(&replica, set)).transpose().inspect_err(|_| replica.abandon())?.map(Arc::new);

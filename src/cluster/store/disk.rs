@@ -14,6 +14,7 @@ use rocksdb::{
 };
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The size of the write-ahead log in bytes at which RocksDB flushes the column families that still
@@ -220,6 +221,20 @@ impl Disk {
             Engine::RocksDb(db) => Batch::RocksDb(db, WriteBatch::default()),
             #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(disk) => Batch::Simulated(disk, Vec::new()),
+        }
+    }
+
+    /// Writes the memtables to table files, which frees their memory and the write-ahead log.
+    pub async fn flush_memtables(self: &Arc<Self>) {
+        let disk = self.clone();
+        let flush = move || match &disk.engine {
+            Engine::RocksDb(db) => ColumnFamily::ALL.iter().try_for_each(|family| db.flush_cf(&handle(db, *family))),
+            #[cfg(any(test, feature = "testing"))]
+            Engine::Simulated(_) => Ok(()),
+        };
+        // Nothing is lost, and the next write reports a failing disk.
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(flush).await {
+            tracing::warn!(%error, "cannot flush the store's memtables");
         }
     }
 

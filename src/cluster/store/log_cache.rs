@@ -41,6 +41,11 @@ impl LogCache {
         }
     }
 
+    /// Removes all entries, which are then read from the disk.
+    pub fn clear(&self) {
+        *self.lock() = Entries::default();
+    }
+
     /// Removes the entries at and after `index`, which were truncated from the log.
     pub fn truncate(&self, index: u64) {
         let mut kept = self.lock();

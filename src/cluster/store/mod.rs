@@ -12,6 +12,7 @@ mod corruption_record;
 mod disk;
 mod flusher;
 mod identity;
+mod idle_trim;
 pub mod install;
 mod log;
 mod log_cache;
@@ -33,6 +34,7 @@ pub use disk::Disk;
 #[cfg(any(test, feature = "testing"))]
 pub use disk::{ColumnFamily, Pair};
 pub use identity::StoredReplica;
+pub use idle_trim::IdleTrim;
 pub use install::SnapshotReceiver;
 pub use offline::{InitialContents, OfflineStore, StoreContents};
 pub use quorumscale_cluster_types::REPLACE;
