@@ -121,7 +121,7 @@ impl Writer<'_> {
         while !*self.archiver.backups.archive.is_stopping.borrow() {
             if !self.is_responsible() {
                 self.update(|it| *it = Destination { report: std::mem::take(&mut it.report), ..Default::default() });
-                sleep(RETRY_DELAY).await;
+                self.archiver.node.metronome().tick(RETRY_DELAY).await;
                 continue;
             }
             match self.write_chain().await {

@@ -223,7 +223,7 @@ impl MembershipChanges {
             if members.get(&self.node.id()).is_some_and(|(known, _)| *known != self.node.options().advertise_addr) {
                 self.announce(&members).await;
             }
-            tokio::time::sleep(ANNOUNCE_INTERVAL).await;
+            self.node.metronome().tick(ANNOUNCE_INTERVAL).await;
         }
     }
 

@@ -29,7 +29,7 @@ pub async fn run(cluster: Cluster, stop: CancellationToken) {
         members(&status);
         client_access(&status);
         tokio::select! {
-            () = tokio::time::sleep(UPDATE_INTERVAL) => {}
+            () = cluster.metronome().tick(UPDATE_INTERVAL) => {}
             () = stop.cancelled() => return,
         }
     }

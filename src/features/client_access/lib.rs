@@ -72,7 +72,7 @@ pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, stop: Cance
             probes::run(&cluster, &file, &config),
             successor::watch(&cluster, &config),
             assigner::run(&cluster, &liveness),
-            resolver::run(config.clone(), resolved),
+            resolver::run(cluster.metronome(), config.clone(), resolved),
             report::keep_record(&cluster, &config, readiness),
             report::keep_status(&cluster, &config, &liveness, resolution),
         )

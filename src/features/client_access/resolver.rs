@@ -2,12 +2,13 @@
 
 use super::IDLE_INTERVAL;
 use quorumscale_config::LiveConfig;
+use quorumscale_util::timer_coalescing::Metronome;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 const INTERVAL: Duration = Duration::from_secs(30);
 
@@ -19,7 +20,7 @@ pub(super) struct Resolution {
 }
 
 /// Runs until the future is dropped. A failed lookup leaves the last result in place.
-pub(super) async fn run(config: LiveConfig, resolved: watch::Sender<Option<Resolution>>) {
+pub(super) async fn run(beat: Metronome, config: LiveConfig, resolved: watch::Sender<Option<Resolution>>) {
     let current_name = || {
         let config = config.borrow();
         let is_needed = config.server_url.ip().is_none() && !config.cluster.client_access.load_balancer;
@@ -35,7 +36,7 @@ pub(super) async fn run(config: LiveConfig, resolved: watch::Sender<Option<Resol
         }
         let next = Instant::now() + INTERVAL;
         while Instant::now() < next && current_name() == name {
-            sleep(IDLE_INTERVAL).await;
+            beat.tick(IDLE_INTERVAL).await;
         }
     }
 }

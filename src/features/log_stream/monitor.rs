@@ -29,7 +29,7 @@ pub async fn run(cluster: &Cluster) {
         let stream = view.log_stream().filter(|_| cluster.is_leader());
         cluster.set_note("log stream", stream.and_then(|stream| warning(&stream.progress, cluster.now())));
         drop(view);
-        tokio::time::sleep(UPDATE_INTERVAL).await;
+        cluster.metronome().tick(UPDATE_INTERVAL).await;
     }
 }
 

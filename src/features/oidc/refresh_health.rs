@@ -97,7 +97,7 @@ impl Oidc {
                 "oidc refresh",
                 (cluster.is_leader() && !warnings.is_empty()).then(|| warnings.join(". Also, ")),
             );
-            tokio::time::sleep(REPORT_INTERVAL).await;
+            cluster.metronome().tick(REPORT_INTERVAL).await;
         }
     }
 }

@@ -31,7 +31,7 @@ pub fn watch_conditions(cluster: Cluster, certificate_end: Live<Option<Time>>) -
     let mut groups: Vec<_> = shared.chain([own]).map(|group| (group, BTreeSet::new())).collect();
     Box::pin(async move {
         loop {
-            tokio::time::sleep(ROUND).await;
+            cluster.metronome().tick(ROUND).await;
             for (group, seen) in &mut groups {
                 let (view, now) = (cluster.view(), cluster.now());
                 let current = match group.replica {

@@ -6,21 +6,27 @@ use crate::Relay;
 use crate::registry::Presence;
 use crate::session::FRAMES_PER_YIELD;
 use quorumscale_tailcfg::NodeKey;
+use quorumscale_util::timer_coalescing::Metronome;
 use std::convert::Infallible;
 use std::io;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::time::timeout;
+use tokio::time::timeout_at;
 
-pub async fn serve(relay: Relay, stream: impl AsyncRead + AsyncWrite, has_access: impl Fn(&NodeKey) -> bool) {
+pub async fn serve(
+    relay: Relay,
+    stream: impl AsyncRead + AsyncWrite,
+    beat: Metronome,
+    has_access: impl Fn(&NodeKey) -> bool,
+) {
     let (reader, writer) = tokio::io::split(stream);
     let Err(error) = tokio::select! {
-        error = announce_keys(&relay, writer) => error,
+        error = announce_keys(&relay, beat, writer) => error,
         error = deliver_packets(&relay, reader, has_access) => error,
     };
     tracing::debug!(%error, "relay: a link from another relay closed");
 }
 
-async fn announce_keys(relay: &Relay, mut writer: impl AsyncWrite + Unpin) -> io::Result<Infallible> {
+async fn announce_keys(relay: &Relay, beat: Metronome, mut writer: impl AsyncWrite + Unpin) -> io::Result<Infallible> {
     let (keys, mut changes) = relay.inner.registry.watch();
     for chunk in keys.chunks(wire::MAX_KEYS) {
         writer.write_all(&wire::keys(wire::PRESENT, chunk)).await?;
@@ -28,7 +34,7 @@ async fn announce_keys(relay: &Relay, mut writer: impl AsyncWrite + Unpin) -> io
     drop(keys);
     loop {
         writer.flush().await?;
-        let message = match timeout(HEARTBEAT, changes.recv()).await {
+        let message = match timeout_at(beat.next(HEARTBEAT), changes.recv()).await {
             Ok(Ok(Presence::Connected(key))) => wire::keys(wire::PRESENT, &[key]),
             Ok(Ok(Presence::Gone(key))) => wire::keys(wire::GONE, &[key]),
             // The next link starts with the full list.

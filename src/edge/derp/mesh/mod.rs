@@ -35,7 +35,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{MissedTickBehavior, interval_at, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 /// How often a link carries a message, and how long it may be silent before it is closed.
@@ -56,8 +56,9 @@ pub fn run_mesh(relay: Relay, cluster: Cluster, verifies: bool) -> BoxFuture<'st
     let mut arrivals = cluster.incoming_relay_links();
     Box::pin(async move {
         let (mut members, mut greetings) = (BTreeMap::new(), JoinSet::new());
-        let mut refresh = interval(HEARTBEAT);
-        refresh.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        follow_membership(&relay, &cluster, &mut members);
+        let mut refresh = interval_at(cluster.metronome().next(HEARTBEAT), HEARTBEAT);
+        refresh.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             tokio::select! {
                 _ = refresh.tick() => follow_membership(&relay, &cluster, &mut members),
@@ -69,7 +70,7 @@ pub fn run_mesh(relay: Relay, cluster: Cluster, verifies: bool) -> BoxFuture<'st
                     let Ok(Ok((id, link))) = greeted else { continue };
                     follow_membership(&relay, &cluster, &mut members);
                     let Some(member) = members.get_mut(&id) else { continue };
-                    let serve = incoming::serve(relay.clone(), link, access_check(cluster.clone(), verifies));
+                    let serve = incoming::serve(relay.clone(), link, cluster.metronome(), access_check(cluster.clone(), verifies));
                     member.incoming = Some(AbortOnDropHandle::new(tokio::spawn(serve)));
                     member.retry.notify_one();
                 }

@@ -22,7 +22,9 @@ fn relay() -> Relay {
 fn link(from: &Relay, to: &Relay, id: u64) {
     let (from, (near, far)) = (from.clone(), tokio::io::duplex(4096));
     tokio::spawn(async move { outgoing::serve(&from, ReplicaId(id), near).await });
-    tokio::spawn(incoming::serve(to.clone(), far, |key| key.0[0] != REVOKED));
+    tokio::spawn(incoming::serve(to.clone(), far, quorumscale_util::timer_coalescing::Metronome::start(), |key| {
+        key.0[0] != REVOKED
+    }));
 }
 
 fn connect(relay: &Relay, key: u8) -> Arc<RelayClient> {

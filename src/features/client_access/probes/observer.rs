@@ -75,7 +75,7 @@ async fn probe_continuously(
 ) {
     let (mut client_port, mut relay) = (Streak::default(), Streak::default());
     loop {
-        let next = Instant::now() + INTERVAL;
+        let next = cluster.metronome().next(INTERVAL);
         let outcomes = tokio::join!(probe_client_port(&cluster, id, &trusted_epoch), probe_relay(&cluster, id));
         publish.send_replace(Observation {
             is_silent: false,
