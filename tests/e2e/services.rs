@@ -366,7 +366,7 @@ async fn fails_over_like_a_router(failure: Failure) {
     reaches(&laptop, &address, old.name).await;
     let leader = cluster.leader(1).await;
     if failure == Failure::Hung {
-        // A node counts as unresponsive only if it has answered a probe before. Probes are 10 s apart.
+        // A node counts as unresponsive only if it has answered a probe before. In 0.3.0, probes are 10 s apart.
         tokio::time::sleep(Duration::from_secs(25)).await;
     }
 
