@@ -83,8 +83,7 @@ async fn write_and_stream_metrics_are_exported() {
     })
     .await;
     assert_eq!(value(&text, "quorumscale_streams"), 1.0, "{text}");
-    for name in expected.iter().map(|series| series.split('{').next().unwrap_or_default()) {
-        let name = name.trim_end_matches("_count");
+    for name in text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {
         assert!(text.contains(&format!("# HELP {name} ")), "{name} has no help text");
     }
     for gauge in ["quorumscale_writes_in_flight", "quorumscale_reports_waiting", "quorumscale_changes_coalesced_total"]

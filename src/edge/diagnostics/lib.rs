@@ -3,6 +3,7 @@
 pub mod allocator;
 pub mod debug;
 pub mod gauges;
+mod help;
 pub mod metrics;
 pub mod node_metrics;
 pub mod process;

@@ -48,6 +48,7 @@ pub enum InstallError {
 /// Installs the process-wide recorder. Call this once, before creating anything that records metrics.
 pub fn install() -> Result<Handle, InstallError> {
     let handle = builder()?.install_recorder()?;
+    crate::help::register();
     let upkeep = handle.clone();
     // Like the recorder, this thread lives as long as the process.
     let keep = move || loop {

@@ -12,7 +12,7 @@
 //! | `quorumscale_funnel_dial_seconds` | The time to connect to a node |
 //! | `quorumscale_funnel_tailscaled_restarts_total` | Restarts of `tailscaled` |
 
-use metrics::{Counter, counter, gauge, histogram};
+use metrics::{Counter, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
 use std::time::Duration;
 
 /// The outcome of a new connection.
@@ -48,9 +48,21 @@ impl Outcome {
     }
 }
 
+fn describe() {
+    describe_gauge!("quorumscale_funnel_enabled", "Whether Funnel is enabled (1) or not (0).");
+    describe_gauge!("quorumscale_funnel_ready", "Whether this replica's ingress is ready (1) or not (0).");
+    describe_gauge!("quorumscale_funnel_open_connections", "Open connections from the internet.");
+    describe_counter!("quorumscale_funnel_connections_total", "Connections from the internet, by result.");
+    describe_counter!("quorumscale_funnel_closed_total", "Connections that the ingress closed, by reason.");
+    describe_counter!("quorumscale_funnel_bytes_total", "Traffic from visitors (in) and to them (out).");
+    describe_histogram!("quorumscale_funnel_dial_seconds", "Time to connect to a node.");
+    describe_counter!("quorumscale_funnel_tailscaled_restarts_total", "Restarts of the ingress's tailscaled.");
+}
+
 /// Creates the series at zero, so that Prometheus notices their first increase.
 pub fn register() {
     use Outcome::*;
+    describe();
     let outcomes = [Forwarded, BadHello, UnknownName, AddressLimit, NodeLimit, TotalLimit, Unreachable, Denied];
     let others = [bytes_in(), bytes_out(), closed_evicted(), closed_idle(), closed_withdrawn(), restarts()];
     outcomes.map(Outcome::counter).iter().chain(&others).for_each(|counter| counter.increment(0));
