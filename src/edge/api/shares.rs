@@ -188,7 +188,9 @@ fn why_unreachable(view: &View, received: &sharing::ReceivedShare, is_active: bo
         } else if !view.nodes_of_user(received.user).any(|node| view.authorized(node.id).is_some()) {
             Some("the user has no untagged node with access")
         } else {
-            (!is_active).then_some("the other tailnet currently gives no access to the node: ask its admin")
+            (!is_active).then_some(
+                "it is still being set up, or the other tailnet gives no access: ask its admin if this lasts",
+            )
         }
     })
 }
