@@ -91,7 +91,10 @@ fn online(connectivity: &NodeConnectivity) -> String {
         (minutes > 0).then(|| format!("{}h{:02}m {label}", minutes / 60, minutes % 60))
     });
     let parts: Vec<String> = parts.collect();
-    if parts.is_empty() { "not recorded yet".into() } else { parts.join(", ") }
+    if parts.is_empty() {
+        return "not recorded yet".into();
+    }
+    format!("{} (in steps of {} minutes)", parts.join(", "), connectivity.slot_seconds / 60)
 }
 
 fn udp(works: Option<bool>) -> &'static str {
