@@ -49,6 +49,7 @@ async fn readme_commands() {
 async fn adding_nodes() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("docs/guides/adding-nodes.md").with(&cluster);
+    cluster.set_policy(1, &format!("{{{}}}", page.block("tagOwners")));
     page.run_until("qs nodes register").await;
     page.rerun("tailscale up --login-server http://127.0.0.1:8080").await;
     page.finish().await;
@@ -144,6 +145,7 @@ async fn managing_nodes() {
     for name in ["alice", "bob"] {
         cluster.create_user(1, name);
     }
+    cluster.set_policy(1, r#"{"tagOwners": {"tag:server": []}}"#);
     let mut page = Page::open("docs/guides/machines.md").with(&cluster);
     join(&mut page, &cluster).await;
     // A client finds no UDP if loopback is its only interface.
@@ -312,9 +314,9 @@ async fn policy_guide() {
     let server = machines(&cluster, "1").await;
     page.fill("100.64.0.7", cluster.nodes(1)[0]["ipAddresses"][0].as_str().expect("an address"));
     page.run_until("quorumscale auth approve").await;
-    page.fill("KEY", &ssh_session(&cluster, 1, &server).await);
+    page.fill("AUTH_ID", &ssh_session(&cluster, 1, &server).await);
     page.next().await;
-    page.fill("KEY", &ssh_session(&cluster, 2, &server).await);
+    page.fill("AUTH_ID", &ssh_session(&cluster, 2, &server).await);
     page.next().await;
 
     // "Grant temporary access"

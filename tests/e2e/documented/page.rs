@@ -349,11 +349,12 @@ impl Page {
         output
     }
 
-    /// Sets the KEY placeholder to the most recently printed key.
+    /// Sets the KEY and AUTH_ID placeholders to the most recently printed key.
     fn remember_key(&mut self, printed: &str) {
         let mut words = printed.split(|c: char| c.is_whitespace() || c == '/' || c == '"');
         if let Some(key) = words.rfind(|word| word.starts_with("hskey-") && !word.contains('*')) {
             self.fill("KEY", key);
+            self.fill("AUTH_ID", key);
         }
     }
 
