@@ -41,7 +41,6 @@ formats! {
     /// An [`Id`], or an empty string for none.
     IdOrEmpty {"type": ["string", "integer"], "format": "uint64", "pattern": digits(0), "minimum": 0, "maximum": MAX_ID}
     Time {"format": "date-time"}
-    DateOrEmpty {"anyOf": [{"type": "string", "format": "date"}, {"const": ""}], "examples": ["2026-01-31"]}
     Limit {"pattern": "^([1-9][0-9]{0,2}|1000)$", "examples": ["100"]}
     UserName {
         "pattern": r#"^[^\s\x00-\x1f\x7f-\x9f"\\/]*[^\s\x00-\x1f\x7f-\x9f"\\/@]$"#,

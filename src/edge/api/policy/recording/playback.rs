@@ -49,7 +49,7 @@ pub fn operations() -> Vec<Operation> {
 #[serde(default)]
 struct RecordingQuery {
     /// The last day to list in UTC, such as 2026-01-31. The default is today.
-    #[schemars(with = "formats::DateOrEmpty")]
+    #[schemars(regex(pattern = "^([0-9]{4}-[0-9]{2}-[0-9]{2})?$"))]
     until: String,
     /// Filters by a substring of the destination node's name.
     #[schemars(length(max = MAX_SEARCH))]
