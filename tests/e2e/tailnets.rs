@@ -122,7 +122,7 @@ async fn share_survives_a_leader_kill_and_ends_on_request() {
     cluster.cli(1, "tailnets suspend prod --force");
     three.laptop.omits(&["status", "--json"], "db.prod.internal").await;
     three.db.prints(&["status", "--json"], "suspended").await;
-    let is_explained = || cluster.cli(1, "--tailnet lab shares list").contains("is inactive: the other tailnet");
+    let is_explained = || cluster.cli(1, "--tailnet lab shares list").contains("the other tailnet gives no access");
     eventually("the recipient sees that the share is inactive", TIMEOUT, is_explained).await;
     cluster.cli(1, "tailnets resume prod");
     reaches(&three.laptop, "db.prod.internal", three.port).await;
