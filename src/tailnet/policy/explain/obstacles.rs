@@ -1,5 +1,6 @@
 //! Finds the reasons outside the policy why a connection fails even though a rule allows it.
 
+use super::super::ranges::INTERNET;
 use super::super::tailnet::Device;
 use super::subject::Subject;
 use super::{Explainer, few};
@@ -27,7 +28,10 @@ impl Explainer<'_> {
         let advertised = self.state.nodes().flat_map(|node| {
             node.hostinfo.routable_ips.iter().filter(|route| route.contains(&ip)).map(move |route| (node, *route))
         });
+        // Exit nodes do not forward to private addresses, so approving one would not help.
+        let is_public = INTERNET.iter().any(|range| range.contains(ip));
         let unused = advertised
+            .filter(|(_, route)| is_public || route.prefix_len() > 0)
             .filter(|(_, route)| Some(route.prefix_len()) > served_length)
             .filter_map(|(node, route)| Some((node, route, self.why_unused(node, route)?)));
         match unused.max_by_key(|(node, route, _)| (route.prefix_len(), node.approved_routes.contains(route))) {

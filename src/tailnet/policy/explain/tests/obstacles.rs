@@ -35,6 +35,7 @@ fn matching_rule_is_reported_with_the_missing_route() {
     for (state, destination, why) in [
         (&state, "10.1.0.9:80", "the rule matches, but the route 10.1.0.0/24 of gw is not approved; run \"nodes"),
         (&state, "203.0.113.1:80", "the rule matches, but the route 0.0.0.0/0 of gw is not approved"),
+        (&state, "10.1.7.9:80", "the rule matches, but no node has this address or a route to it"),
         (&state, "10.1.0.9:81", "source and destination match, but the rule allows port 22, 80, not 81"),
         (&world(), "10.1.0.9:80", "the rule matches, but no node has this address or a route to it"),
     ] {
