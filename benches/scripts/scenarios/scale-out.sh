@@ -42,12 +42,15 @@ status() { server "$cluster" 1 cluster status -o json | jq -er "$1"; }
 measure_leader() {
   # All replicas share this machine's cores, so the default timeouts would start elections.
   export QUORUMSCALE_CLUSTER_ELECTION_TIMEOUT_MIN=5s QUORUMSCALE_CLUSTER_ELECTION_TIMEOUT_MAX=7s QUORUMSCALE_CLUSTER_SLOW_SYNC=0
+  # Busy replicas also seem distant, which could move leadership away from the measured process.
+  local leader=1
+  export QUORUMSCALE_CLUSTER_PREFERRED_LEADER=$leader
   set_learners "$2"
   fresh_cluster "$cluster"
+  wait_until "replica $leader to lead" status ".leader | tostring == \"$leader\""
   # The first nodes would otherwise be deleted before the last ones have registered.
   server "$cluster" 1 settings set node.ephemeral.inactivity_timeout 24h >/dev/null
-  local leader term servers progress peak latest_term='.members | map(.term) | max'
-  leader=$(status .leader)
+  local term servers progress peak latest_term='.members | map(.term) | max'
   term=$(status "$latest_term")
   servers=$(tr , '\n' <<<"$bench_servers" | sed "${leader}d" | paste -sd ,)
   show_progress &
