@@ -1,5 +1,6 @@
 //! Builds the HTTP router for each listener.
 
+use super::declared_routes::Listener;
 use super::former_url::FormerUrl;
 use super::relay;
 use super::tailnets::Sites;
@@ -115,7 +116,7 @@ impl Components<'_> {
         let public = quorumscale_pages::router(pages)
             .layer(hosted_pages)
             .merge(quorumscale_web::no_foreign_origin(network_api, hosts.clone()))
-            .merge(super::public_routes::declared(others));
+            .merge(Listener::Main.declared(others));
         let debug_context = debug::DebugContext {
             cluster: cluster.clone(),
             policies: policies.clone(),
@@ -135,16 +136,15 @@ impl Components<'_> {
         let public =
             quorumscale_web::common(public, quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()))
                 .layer(Extension(quorumscale_web::PublicOrigin::new(server_url.clone(), config.tls.is_some())));
-        let acme = acme.map(|acme| acme.router(config.server_url.as_str()));
+        let acme = acme.map(|acme| Listener::Acme.declared(acme.router(config.server_url.as_str())));
+        let metrics = quorumscale_web::inside(metrics, hosts).merge(quorumscale_pages::probes(cluster.clone()));
         Routers {
             former_url: FormerUrl::new(cluster.clone(), config, public.clone(), acme, server_url),
             public,
             socket: quorumscale_api::router(api)
                 .layer((Extension(local), hosted_apis))
                 .layer(from_fn(request_id::assign)),
-            metrics: quorumscale_web::inside(metrics, hosts)
-                .merge(quorumscale_pages::probes(cluster.clone()))
-                .layer(from_fn(request_id::assign)),
+            metrics: Listener::Metrics.declared(metrics).layer(from_fn(request_id::assign)),
         }
     }
 }

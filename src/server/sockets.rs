@@ -1,5 +1,6 @@
 //! The sockets on which a replica listens, except for the peer listener.
 
+use super::declared_routes::Listener;
 use super::listener_limiter::ListenerLimiter;
 use super::metrics_listener::MetricsListener;
 use super::tls_files::TlsReload;
@@ -98,7 +99,7 @@ impl Sockets {
         if let (Some(listener), Some((parts, sharing))) = (self.relay, relay)
             && let Some(tls) = parts.listener.clone()
         {
-            let router = parts.router();
+            let router = Listener::Relay.declared(parts.router());
             spawn_until(stop, serve_shared_relay(listener, tls, parts.relay, router, proxies, sharing));
         }
         if let Some(socket) = self.stun {
