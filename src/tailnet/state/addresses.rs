@@ -59,7 +59,7 @@ fn is_assigned(state: &State, address: IpAddr) -> bool {
     };
     to_node
         || state.indexes.services.by_address.contains_key(&address)
-        || state.indexes.guest_addresses.contains(&address)
+        || state.indexes.features.guest_addresses.contains(&address)
 }
 
 pub(super) fn to_bits(address: IpAddr) -> u128 {
@@ -108,7 +108,7 @@ impl Range {
     /// Returns a free address. One that belongs to an item in the trash is used only if there is no other.
     fn first_free(&self, start: u128, state: &State, pool: IpNet, address: impl Fn(u128) -> IpAddr) -> Option<u128> {
         let taken = |bits| taken_until(state, pool, address(bits));
-        let held = |bits| state.indexes.trash.holds(address(bits)).then_some(bits);
+        let held = |bits| state.indexes.features.trash.holds(address(bits)).then_some(bits);
         self.walk(start, |bits| taken(bits).or_else(|| held(bits))).or_else(|| self.walk(start, taken))
     }
 

@@ -41,6 +41,11 @@ pub enum AuditTarget {
     /// The reserved addresses, whose prefixes are the fields.
     Addresses,
     Settings,
+    /// A record that a feature owns, such as a `share`.
+    Feature {
+        kind: String,
+        id: u64,
+    },
 }
 
 /// The resource that an entry is about.
@@ -90,6 +95,7 @@ impl fmt::Display for AuditTarget {
             Self::Dns => f.write_str("dns"),
             Self::Addresses => f.write_str("addresses"),
             Self::Settings => f.write_str("settings"),
+            Self::Feature { kind, id } => write!(f, "{kind}:{id}"),
         }
     }
 }

@@ -73,10 +73,7 @@ pub(super) struct Indexes {
     pub audit_details: audit_detail::DetailIndex,
     /// Former node names, in the order in which they are forgotten.
     pub former_name_age: OrdSet<(bool, u64, String)>,
-    pub trash: super::trash::TrashIndex,
-    /// Each user's next end date or expiring access request.
-    pub access_end: OrdSet<(Time, UserId)>,
-    pub guest_addresses: OrdSet<IpAddr>,
+    pub features: super::FeatureIndexes,
     /// The number of queued events about each owner's nodes, by webhook.
     pub queued_node_events: OrdMap<(u64, String), u64>,
 }

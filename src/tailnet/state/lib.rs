@@ -16,9 +16,8 @@
 //! | `approval` | the nodes, routes and service hosts that are pending or rejected |
 //! | `service/` | Tailscale Services, their hosts, and the choice of a host for each client |
 //! | `lock/` | tailnet lock: the consent to enable it, its log, and the nodes' signatures |
-//! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
-//! | [`trash`], [`restoration`] | deleted resources and restored clusters, each with its records and commands |
-//! | [`tailnets`], [`sharing`] | further tailnets on the cluster, and the nodes that they share |
+//! | `features/` | the features that own their records and commands, such as [`people`], [`trash`] and [`sharing`] |
+//! | [`tailnets`] | further tailnets on the cluster |
 //! | `role`, `user_access` | roles, and the groups from an identity provider |
 
 #![forbid(unsafe_code)]
@@ -44,6 +43,7 @@ mod command;
 mod console;
 mod credential;
 mod dns;
+mod features;
 mod federation;
 mod former_names;
 mod funnel;
@@ -63,18 +63,15 @@ mod node_warnings;
 mod oauth;
 mod old_roles;
 mod outcome;
-pub mod people;
 mod posture;
 mod provider;
 mod provider_registry;
 mod record;
-pub mod restoration;
 mod role;
 mod scope;
 mod service;
 mod settings;
 mod settings_drift;
-pub mod sharing;
 mod ssh_check;
 mod state_hash;
 mod stateful_set;
@@ -85,7 +82,6 @@ mod takeover;
 pub mod testing;
 #[cfg(test)]
 mod tests;
-pub mod trash;
 mod user;
 mod user_access;
 mod view;
@@ -112,7 +108,7 @@ pub use change::{Batch, Change, NodeChange, ServiceChange};
 pub use client_access::*;
 pub use clock_history::{CLOCK_PULSE, CLOCK_TOLERANCE, ClockCorrection};
 pub use cluster_event::*;
-pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand, FeatureEdit};
+pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand};
 pub use command::{
     COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
     STRICT_ACCESS_FORMAT, login_source,
@@ -120,6 +116,7 @@ pub use command::{
 pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
 pub use credential::Credential;
 pub use dns::{DnsEdit, DnsName, DnsProfile, DnsRecord, ManagedDns, Nameserver, RecordData};
+pub use features::*;
 pub use federation::{FederatedIdentity, FederationEdit, TrustRules};
 pub use funnel::{FUNNEL_PORTS, FunnelActivation, FunnelEdit, IngressHealth, IngressReport};
 pub use id::{ApiKeyId, AuthId, AuthIdError, AuthKeyId, NodeId, ReplicaId, UserId};

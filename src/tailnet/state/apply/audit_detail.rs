@@ -67,12 +67,13 @@ fn changes(txn: &Transaction, command: &Command) -> Vec<AuditChange> {
         compare::<Reservations>(txn, |_| Target::Addresses, |prefix, it| json!({prefix.to_string(): it.comment})),
         compare::<StoredSettings>(txn, |_| Target::Settings, |key, it| json!({key: setting(&it.value)})),
         removed_nameservers(command),
+        Features::audit_changes(txn),
     ];
     tables.into_iter().flatten().collect()
 }
 
 /// Returns the changes to a table's written records. `fields` returns the audited fields of a record as an object.
-fn compare<T: Table>(
+pub(crate) fn compare<T: Table>(
     txn: &Transaction,
     target: fn(&T::Key) -> AuditTarget,
     fields: fn(&T::Key, &T::Record) -> Value,

@@ -49,13 +49,11 @@ fn rewind_tailnet(txn: &mut Transaction, rewind: &Rewind, observer: ReplicaId) -
     txn.rewind_clock(to);
     let restored_nodes = rewind_nodes(txn, rewind);
     rewind_credentials(txn, rewind);
-    restoration::rewind(txn);
-    sharing::rewind(txn);
     if let Some(mut tailnet) = txn.tailnet().cloned() {
         tailnet.deletion.iter_mut().for_each(|deletion| deletion.time = rewind.past(deletion.time));
         txn.put::<TailnetTable>((), tailnet);
     }
-    people::rewind(txn, &|issued, expiry| rewind.expiry(issued, expiry));
+    Features::rewind(txn, &|issued, expiry| rewind.expiry(issued, expiry));
     rewind_timers(txn, rewind);
     rewind_histories(txn, rewind);
     super::alerts::publish(txn, &Alert::new(to, AlertKind::ClockCorrected, &[("seconds", &rewind.amount().as_secs())]));

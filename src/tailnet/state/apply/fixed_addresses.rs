@@ -30,7 +30,7 @@ pub(crate) fn check_available(state: &State, address: IpAddr, owner: Option<Node
         format!("belongs to node {} ({}): give that node another address first", other.id, other.given_name)
     } else if let Some(service) = state.service_by_ip(address) {
         format!("belongs to the service {}: give that service another address first", service.name)
-    } else if state.indexes.guest_addresses.contains(&address) {
+    } else if state.indexes.features.guest_addresses.contains(&address) {
         "belongs to a node of another tailnet that takes part in a share: choose another address".into()
     } else {
         return Ok(());

@@ -7,7 +7,7 @@
 mod acme_challenge;
 pub(super) mod alerts;
 pub(super) mod audit;
-mod audit_detail;
+pub(super) mod audit_detail;
 mod audit_quota;
 mod certificate;
 mod client_access;
@@ -28,7 +28,7 @@ mod id_token;
 mod import;
 mod invitation;
 mod key_login;
-mod key_owners;
+pub(super) mod key_owners;
 pub(super) mod keys;
 mod lock;
 mod lock_audit;
@@ -207,10 +207,7 @@ fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done, noted: Op
     funnel::protect_ingresses(txn)?;
     // These rules follow the records that were written, so they cover every command.
     if txn.has_feature_format() {
-        people::reconcile(txn, &proposal.command, &done);
-        key_owners::reconcile(txn, &proposal.command, &done)?;
-        trash::capture(txn, proposal);
-        restoration::reconcile(txn, &proposal.command);
+        Features::reconcile(txn, proposal, &done)?;
         // Headscale tolerates such a domain, and an import must keep the nodes' names.
         if txn.touched().settings && !matches!(proposal.command, Command::Import { .. }) {
             dns::check_new_domain(txn)?;
@@ -218,7 +215,6 @@ fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done, noted: Op
         if txn.touched().policy {
             retired_tags::reconcile(txn);
         }
-        sharing::reconcile(txn);
         if txn.has_hosted() {
             tailnets::apply::check_claims(txn)?;
         }

@@ -47,8 +47,7 @@ pub(super) fn tick(txn: &mut Transaction) -> Outcome {
     while let Some((_, id)) = disposable_keys::next_unused(txn).filter(|(time, _)| *time <= now) {
         keys::delete_pre_auth_key(txn, id)?;
     }
-    trash::expire(txn);
-    people::expire(txn)?;
+    Features::expire(txn)?;
     super::posture::expire(txn);
     super::lock::expire_consent(txn);
     let is_due = |invitation: &&Arc<Invitation>| invitation.expires + INVITATION_KEPT <= now;
@@ -82,9 +81,8 @@ pub(crate) fn next_due(state: &State) -> Option<Time> {
         disposable_keys::next_unused(state).map(|(time, _)| time),
         ix.incarnation.get_min().map(|(time, _)| *time),
         ix.remembered_request.get_min().map(|(at, _)| *at + IDEMPOTENCY_AGE),
-        trash::next_due(state),
+        Features::next_due(state),
         state.hosted.next_due(),
-        ix.access_end.get_min().map(|(time, _)| *time),
         super::lock::next_due(state),
         super::webhook_events::next_due(state),
         // There are few invitations, so a scan is cheap.

@@ -39,64 +39,6 @@ pub enum FeatureCommand {
     MoveLogin { auth_id: AuthId, to: TailnetId },
 }
 
-/// The commands that features define in their own modules.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum FeatureEdit {
-    Trash(trash::TrashEdit),
-    Restoration(restoration::RestorationEdit),
-    People(people::PeopleEdit),
-    Tailnet(tailnets::TailnetEdit),
-    Share(sharing::ShareEdit),
-    /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
-    DelayWebhook {
-        id: u64,
-        seconds: u32,
-    },
-    /// Adds an audit entry like [`Command::Note`], with a node as its resource.
-    NodeNote {
-        node: NodeId,
-        note: AdminAction,
-    },
-    /// An edit that contains secrets, which differ each time it is built. A retry is recognized by `request`, and
-    /// returns the first `salt`, from which the caller derives the same secrets.
-    Salted {
-        request: SecretHash,
-        salt: String,
-        edit: people::PeopleEdit,
-    },
-}
-
-impl FeatureEdit {
-    pub(crate) fn apply(&self, txn: &mut apply::Transaction) -> Result<apply::Edited, Refused> {
-        match self {
-            Self::Trash(edit) => edit.apply(txn),
-            Self::Restoration(edit) => edit.apply(txn),
-            Self::People(edit) => edit.apply(txn),
-            Self::Tailnet(edit) => edit.apply(txn),
-            Self::Share(edit) => edit.apply(txn),
-            Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
-            Self::NodeNote { node, note } => {
-                let resource = apply::audit::Subject::node(txn, *node).resource;
-                Ok(apply::Edited { done: Done::Nothing, audit: Some(note.clone()), resource })
-            }
-            Self::Salted { salt, edit, .. } => {
-                Ok(apply::Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? })
-            }
-        }
-    }
-
-    /// Identifies the retries of a request.
-    pub(crate) fn fingerprint(&self) -> SecretHash {
-        match self {
-            Self::Salted { request, .. } => *request,
-            Self::Tailnet(edit) => {
-                SecretHash::of(&String::from_utf8_lossy(&table::stored_value(&edit.without_random_values())))
-            }
-            _ => SecretHash::of(&String::from_utf8_lossy(&table::stored_value(self))),
-        }
-    }
-}
-
 /// Any command in the log.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]

@@ -52,6 +52,17 @@ impl Pair {
 const NONE: [&str; 0] = [];
 
 #[tokio::test]
+async fn invitations_are_audited_as_differences() {
+    let pair = Pair::new().await;
+    let share = pair.prod.ok("POST", "/shares", json!({"nodeId": pair.db.to_string()})).await;
+    let view = pair.prod.world.cluster.view();
+    let changes = view.audit_changes(view.audit().next().unwrap().id);
+    let node = changes.iter().find(|change| change.field == "node").unwrap();
+    assert_eq!(node.target.to_string(), format!("share:{}", text(&share, "/id")));
+    assert_eq!((&node.before, &node.after), (&Value::Null, &json!(pair.db.to_string())));
+}
+
+#[tokio::test]
 async fn either_side_ends_an_invitation() {
     let pair = Pair::new().await;
     for side in [&pair.prod, &pair.lab] {

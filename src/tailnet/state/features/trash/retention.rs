@@ -86,7 +86,7 @@ pub(super) fn clear(txn: &mut Transaction) {
 /// Purges the oldest items of the callers who use the most space, so that no one can push out another's mistake.
 pub(super) fn evict(txn: &mut Transaction) {
     let max_bytes = limits(txn).max_bytes;
-    if txn.indexes.trash.bytes <= max_bytes {
+    if txn.indexes.features.trash.bytes <= max_bytes {
         return;
     }
     let all = txn.tables.trash.clone();
@@ -100,7 +100,7 @@ pub(super) fn evict(txn: &mut Transaction) {
         queue.push_back((key, item.size));
     }
     // The headroom keeps a full trash from being scanned for every deletion.
-    while txn.indexes.trash.bytes > max_bytes - max_bytes / 32
+    while txn.indexes.features.trash.bytes > max_bytes - max_bytes / 32
         && let Some((bytes, queue)) = shares.values_mut().max_by_key(|(bytes, _)| *bytes)
         && let Some((key, size)) = queue.pop_front()
     {

@@ -186,15 +186,16 @@ pub(crate) fn reindex(ix: &mut Indexes, user: &UserId, old: Option<&Person>, new
         ends.min().map(|end| (end, *user))
     };
     if let Some(old) = old.and_then(due) {
-        ix.access_end.remove(&old);
+        ix.features.access_end.remove(&old);
     }
-    ix.access_end.extend(new.and_then(due));
+    ix.features.access_end.extend(new.and_then(due));
 }
 
 /// Expires the access requests and end dates that are due.
 pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
     let mut expired = Vec::new();
-    while let Some((_, user)) = txn.indexes.access_end.get_min().filter(|(end, _)| *end <= txn.now()).copied() {
+    while let Some((_, user)) = txn.indexes.features.access_end.get_min().filter(|(end, _)| *end <= txn.now()).copied()
+    {
         expired.extend(access::expire(txn, user)?);
         expired.extend(end_date::expire(txn, user)?);
     }

@@ -130,12 +130,15 @@ impl TrashIndex {
 
 pub(crate) fn reindex(ix: &mut Indexes, key: &ItemKey, old: Option<&TrashItem>, new: Option<&TrashItem>) {
     if let Some(old) = old {
-        ix.trash.bytes -= old.size;
-        old.content.addresses().into_iter().for_each(|address| _ = ix.trash.addresses.remove(&(address, *key)));
+        ix.features.trash.bytes -= old.size;
+        old.content
+            .addresses()
+            .into_iter()
+            .for_each(|address| _ = ix.features.trash.addresses.remove(&(address, *key)));
     }
     if let Some(new) = new {
-        ix.trash.bytes += new.size;
-        ix.trash.addresses.extend(new.content.addresses().into_iter().map(|address| (address, *key)));
+        ix.features.trash.bytes += new.size;
+        ix.features.trash.addresses.extend(new.content.addresses().into_iter().map(|address| (address, *key)));
     }
 }
 

@@ -91,7 +91,7 @@ pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Resu
 }
 
 /// Handles a deleted user.
-pub(in crate::people) fn forget(txn: &mut Transaction, id: UserId) {
+pub(in crate::features::people) fn forget(txn: &mut Transaction, id: UserId) {
     let Some(record) = user(txn, id).cloned() else { return };
     txn.delete::<DirectoryUsers>(&id);
     for mut group in
@@ -102,7 +102,7 @@ pub(in crate::people) fn forget(txn: &mut Transaction, id: UserId) {
     }
 }
 
-pub(in crate::people) fn reassign(txn: &mut Transaction, from: UserId, to: UserId) {
+pub(in crate::features::people) fn reassign(txn: &mut Transaction, from: UserId, to: UserId) {
     if let Some(record) = user(txn, from).cloned() {
         txn.delete::<DirectoryUsers>(&from);
         txn.put::<DirectoryUsers>(to, record);
@@ -110,7 +110,7 @@ pub(in crate::people) fn reassign(txn: &mut Transaction, from: UserId, to: UserI
 }
 
 /// Prevents the client from enabling a user.
-pub(in crate::people) fn keep_disabled(txn: &mut Transaction, id: UserId) {
+pub(in crate::features::people) fn keep_disabled(txn: &mut Transaction, id: UserId) {
     if let Some(mut record) = user(txn, id).cloned() {
         record.content.was_disabled_here = false;
         txn.put::<DirectoryUsers>(id, record);

@@ -226,6 +226,18 @@ fn assign_addresses(txn: &mut Transaction, node: NodeId) {
     txn.put::<Guests>(node, addresses);
 }
 
+/// Returns the changes to this tailnet's invitations.
+pub(crate) fn audit_changes(txn: &Transaction) -> Vec<AuditChange> {
+    let fields = |_: &u64, Share { terms, recipients, .. }: &Share| {
+        let recipients: Vec<_> = recipients.iter().map(|(_, name)| name).collect();
+        serde_json::json!({
+            "allowExitNode": terms.allows_exit_node, "email": terms.email, "multiUse": terms.is_multi_use,
+            "node": terms.node.to_string(), "recipients": recipients,
+        })
+    };
+    apply::audit_detail::compare::<Shares>(txn, |id| AuditTarget::Feature { kind: "share".into(), id: *id }, fields)
+}
+
 /// Ends the shares of deleted nodes and users. Restoring them from the trash doesn't share them again.
 pub(crate) fn reconcile(txn: &mut Transaction) {
     if !txn.tables.shares.is_empty() && txn.touched().nodes.iter().any(|id| txn.node(*id).is_none()) {
@@ -338,8 +350,8 @@ pub(crate) fn rewind(txn: &mut Transaction) {
 }
 
 pub(crate) fn reindex(ix: &mut index::Indexes, _: &NodeId, old: Option<&GuestAddresses>, new: Option<&GuestAddresses>) {
-    old.into_iter().flat_map(GuestAddresses::iter).for_each(|address| _ = ix.guest_addresses.remove(&address));
-    ix.guest_addresses.extend(new.into_iter().flat_map(GuestAddresses::iter));
+    old.into_iter().flat_map(GuestAddresses::iter).for_each(|address| _ = ix.features.guest_addresses.remove(&address));
+    ix.features.guest_addresses.extend(new.into_iter().flat_map(GuestAddresses::iter));
 }
 
 #[doc(hidden)]

@@ -1,0 +1,125 @@
+//! The features that own their records, commands and effects. A new one is listed only here and in `table.rs`.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
+//! | [`restoration`] | restored clusters, and the clients that they don't know |
+//! | [`sharing`] | the nodes that tailnets share |
+//! | [`trash`] | deleted resources |
+
+pub mod people;
+pub mod restoration;
+pub mod sharing;
+pub mod trash;
+
+use crate::apply::{self, Transaction};
+use crate::{
+    AdminAction, AuditChange, Done, NodeId, Proposal, Refused, SecretHash, State, Time, UserId, table, tailnets,
+};
+use imbl::OrdSet;
+use serde::{Deserialize, Serialize};
+
+/// The commands that features define in their own modules.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum FeatureEdit {
+    Trash(trash::TrashEdit),
+    Restoration(restoration::RestorationEdit),
+    People(people::PeopleEdit),
+    Tailnet(tailnets::TailnetEdit),
+    Share(sharing::ShareEdit),
+    /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
+    DelayWebhook {
+        id: u64,
+        seconds: u32,
+    },
+    /// Adds an audit entry like [`Command::Note`], with a node as its resource.
+    NodeNote {
+        node: NodeId,
+        note: AdminAction,
+    },
+    /// An edit that contains secrets, which differ each time it is built. A retry is recognized by `request`, and
+    /// returns the first `salt`, from which the caller derives the same secrets.
+    Salted {
+        request: SecretHash,
+        salt: String,
+        edit: people::PeopleEdit,
+    },
+}
+
+impl FeatureEdit {
+    pub(crate) fn apply(&self, txn: &mut apply::Transaction) -> Result<apply::Edited, Refused> {
+        match self {
+            Self::Trash(edit) => edit.apply(txn),
+            Self::Restoration(edit) => edit.apply(txn),
+            Self::People(edit) => edit.apply(txn),
+            Self::Tailnet(edit) => edit.apply(txn),
+            Self::Share(edit) => edit.apply(txn),
+            Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
+            Self::NodeNote { node, note } => {
+                let resource = apply::audit::Subject::node(txn, *node).resource;
+                Ok(apply::Edited { done: Done::Nothing, audit: Some(note.clone()), resource })
+            }
+            Self::Salted { salt, edit, .. } => {
+                Ok(apply::Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? })
+            }
+        }
+    }
+
+    /// Identifies the retries of a request.
+    pub(crate) fn fingerprint(&self) -> SecretHash {
+        match self {
+            Self::Salted { request, .. } => *request,
+            Self::Tailnet(edit) => {
+                SecretHash::of(&String::from_utf8_lossy(&table::stored_value(&edit.without_random_values())))
+            }
+            _ => SecretHash::of(&String::from_utf8_lossy(&table::stored_value(self))),
+        }
+    }
+}
+
+/// The indexes of the features' tables.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FeatureIndexes {
+    pub trash: trash::TrashIndex,
+    /// Each user's next end date or expiring access request.
+    pub access_end: OrdSet<(Time, UserId)>,
+    pub guest_addresses: OrdSet<std::net::IpAddr>,
+}
+
+/// The points at which the state machine calls the features.
+pub(crate) struct Features;
+
+impl Features {
+    /// Follows the records that a command has written, whichever command it was.
+    pub fn reconcile(txn: &mut Transaction, proposal: &Proposal, done: &Done) -> Result<(), Refused> {
+        people::reconcile(txn, &proposal.command, done);
+        apply::key_owners::reconcile(txn, &proposal.command, done)?;
+        trash::capture(txn, proposal);
+        restoration::reconcile(txn, &proposal.command);
+        sharing::reconcile(txn);
+        Ok(())
+    }
+
+    /// Returns the changes to the features' records, for the command's audit entry.
+    pub fn audit_changes(txn: &Transaction) -> Vec<AuditChange> {
+        sharing::audit_changes(txn)
+    }
+
+    /// Returns the earliest time at which [`Self::expire`] has work.
+    pub fn next_due(state: &State) -> Option<Time> {
+        let access_end = state.indexes.features.access_end.get_min().map(|(time, _)| *time);
+        [trash::next_due(state), access_end].into_iter().flatten().min()
+    }
+
+    pub fn expire(txn: &mut Transaction) -> Result<(), Refused> {
+        trash::expire(txn);
+        people::expire(txn)
+    }
+
+    /// Adjusts stored times after cluster time was moved back. `expiry` corrects an expiry, given when it was issued.
+    pub fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time) {
+        restoration::rewind(txn);
+        sharing::rewind(txn);
+        people::rewind(txn, expiry);
+    }
+}
