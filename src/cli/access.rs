@@ -8,6 +8,8 @@ use clap::{Args, Subcommand};
 use quorumscale_api::people::access::{AccessRequest, AccessRequests};
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &["access list", "access approve 42", "access revoke 42"];
+
 const PATH: &str = "/api/v1/access";
 
 #[derive(Debug, Args)]

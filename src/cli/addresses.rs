@@ -9,6 +9,9 @@ use clap::{Args, Subcommand};
 use quorumscale_api::types::Reservations;
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] =
+    &["addresses reserve 100.64.8.0/24 --comment servers", "addresses release 100.64.8.0/24"];
+
 const PATH: &str = "/api/v1/reservations";
 
 #[derive(Debug, Args)]

@@ -14,6 +14,9 @@ use quorumscale_state::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] =
+    &["apikeys create --role auditor --owner monitoring", "apikeys expire --id 1", "apikeys delete --id 1"];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

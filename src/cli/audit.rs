@@ -15,6 +15,15 @@ use quorumscale_config::duration;
 use serde::Deserialize;
 use std::time::Duration;
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "audit list --since 24h --action apikey",
+    "audit list --user alice --since 2026-01-01 --until 1h",
+    "audit stream set-splunk --url https://splunk.example.com:8088/services/collector/event --token-file hec.token",
+    "audit stream set-s3 --bucket audit --endpoint https://minio.example.com:9000 --access-key-id ACCESS_KEY_ID --secret-file s3.secret",
+    "audit stream status",
+    "audit stream delete",
+];
+
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 const COLUMNS: &[Column] = &[

@@ -10,6 +10,8 @@ use quorumscale_policy::Policy;
 use quorumscale_state::State;
 use std::path::PathBuf;
 
+pub(super) const EXAMPLES: &[&str] = &["check config -f config.yaml"];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

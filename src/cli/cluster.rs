@@ -21,6 +21,19 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "cluster events",
+    "cluster activity --range 24h",
+    "cluster invite",
+    "cluster add 4 192.0.2.4:7946",
+    "cluster promote 4",
+    "cluster remove 3",
+    "cluster transfer-leader 2",
+    "cluster snapshot save backup.snapshot --passphrase-file passphrase",
+    "cluster snapshot inspect backup.snapshot --passphrase-file passphrase",
+    "cluster snapshot restore backup.snapshot --passphrase-file passphrase",
+];
+
 /// The timeout for adding a replica, which first has to copy all data.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
 

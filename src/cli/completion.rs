@@ -6,6 +6,8 @@ use super::parse;
 use clap::{Arg, ArgAction, Args, Subcommand};
 use clap_complete::Shell;
 
+pub(super) const EXAMPLES: &[&str] = &["completion bash > quorumscale.bash", "completion fish > quorumscale.fish"];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

@@ -9,6 +9,8 @@ use super::table::{Table, TableStyle};
 use clap::Args;
 use quorumscale_api::connectivity::{NatType, NodeConnectivity, OnlineStatus, RelayedNodes};
 
+pub(super) const EXAMPLES: &[&str] = &["connectivity", "connectivity laptop"];
+
 const ACTION: &str = "getting connectivity";
 const LISTED_NODES: usize = 20;
 const LISTED_RELAYS: usize = 5;

@@ -7,6 +7,8 @@ use quorumscale_api::types::ConsoleLink;
 use serde_json::json;
 use std::time::Duration;
 
+pub(super) const EXAMPLES: &[&str] = &["console --role auditor"];
+
 /// A replica needs several seconds to notice that it has lost the quorum, and only then creates a read-only link.
 const TIMEOUT: Duration = Duration::from_secs(30);
 

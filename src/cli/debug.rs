@@ -11,6 +11,8 @@ use super::error::Error;
 use super::go_format;
 use clap::{Args, Subcommand};
 
+pub(super) const EXAMPLES: &[&str] = &["debug bundle"];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

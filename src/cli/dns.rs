@@ -9,6 +9,14 @@ use clap::{Args, Subcommand};
 use quorumscale_api::types::{Dns, DnsRecord};
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "dns records add --name wiki --type A --value 100.64.0.7",
+    "dns records remove --name wiki",
+    "dns nameservers add 10.0.0.53 --domain corp.example.com",
+    "dns nameservers remove --domain corp.example.com",
+    "dns set-domain net.example.com",
+];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

@@ -10,6 +10,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "federated-identities create --issuer https://gitlab.com --subject 'project_path:acme/*' --scope auth_keys --tag tag:ci",
+    "federated-identities update --id CLIENT_ID --claim ref=main",
+    "federated-identities delete --id CLIENT_ID",
+];
+
 const KEY_TYPE: &str = "federated";
 
 #[derive(Debug, Args)]

@@ -9,6 +9,15 @@ use clap::{Args, Subcommand};
 use quorumscale_api::types::{FunnelNodeList, FunnelStatus};
 use serde_json::json;
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "funnel enable",
+    "funnel enable --domain net.example.com --allow tag:web",
+    "funnel enable --wait 0",
+    "funnel disable",
+    "funnel status",
+    "funnel list",
+];
+
 const FUNNEL: &str = "/api/v1/funnel";
 
 #[derive(Debug, Args)]

@@ -7,6 +7,8 @@ use clap::{Args, Subcommand};
 use quorumscale_tailcfg::PrivateKey;
 use serde_json::json;
 
+pub(super) const EXAMPLES: &[&str] = &["generate secret > secret"];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

@@ -6,6 +6,8 @@ use super::go_format;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &["id-tokens show", "id-tokens rotate-key"];
+
 const PATH: &str = "/api/v1/id-tokens";
 
 #[derive(Debug, Args)]

@@ -14,6 +14,9 @@ use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub(super) const EXAMPLES: &[&str] =
+    &["import headscale --headscale-config headscale/config.yaml --db headscale/db.sqlite --dry-run"];
+
 /// The timeout for the response. It is longer than the server's own timeout for the import, so that the server can
 /// still report that the outcome is unknown.
 const TIMEOUT: Duration = Duration::from_secs(60).saturating_add(import::TIMEOUT);

@@ -9,6 +9,8 @@ use quorumscale_cluster::invite::{Applicant, JoinError, PEER_PORT, Token, Welcom
 use quorumscale_config::{NewReplica, Peer};
 use std::net::{IpAddr, SocketAddr};
 
+pub(super) const EXAMPLES: &[&str] = &["join TOKEN -c two/config.yaml --address 127.0.0.9"];
+
 #[derive(Debug, Args)]
 pub(super) struct Join {
     #[arg(value_name = "TOKEN")]

@@ -15,6 +15,8 @@ use quorumscale_api::shares::ShareList;
 use quorumscale_api::types::{Empty, LockEnabled, LockStatus, Machine, MachineList};
 use serde_json::json;
 
+pub(super) const EXAMPLES: &[&str] = &["lock status", "lock allow-init --node 1", "lock allow-init --revoke"];
+
 const CONSENT: &str = "/api/v1/lock/consent";
 
 #[derive(Debug, Args)]

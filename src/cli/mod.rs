@@ -2,12 +2,12 @@
 //!
 //! Commands communicate with a server only through the REST API (`client`), either over the admin socket or by URL with
 //! an API key. Names, flags and piped output match Headscale's, because scripts depend on them.
-//! Messages use the name that the program was invoked as. Each command group has its own file, and all of them use
-//! `context::Context`.
+//! Messages use the name that the program was invoked as. Each command group has its own file, is listed only
+//! in this one, and uses `context::Context`.
 //!
 //! | File | Contents |
 //! |---|---|
-//! | `args.rs`, `parse.rs`, `help.rs`, `examples.rs`, `suggest.rs` | the command tree, and help and errors in cobra's format |
+//! | `invocation.rs`, `args.rs`, `parse.rs`, `help.rs`, `examples.rs`, `suggest.rs` | the command line, and help and errors in cobra's format |
 //! | `context.rs`, `output.rs`, `legacy_json.rs`, `table.rs`, `yaml.rs`, `terminal.rs` | the output of commands |
 //! | `identifier.rs`, `nodes/lookup.rs`, `users/lookup.rs` | selecting a node or a user by ID or name |
 //! | `setup.rs`, `join.rs`, `machine/` | setting up a replica on this machine |
@@ -42,6 +42,7 @@ mod id_tokens;
 mod identifier;
 mod impact;
 mod import;
+mod invocation;
 mod join;
 mod legacy_json;
 mod lock;
@@ -77,60 +78,190 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
-use args::{Cli, Command};
+use args::Cli;
+use clap::Subcommand;
 use context::Context;
 use error::Error;
-use futures::future::LocalBoxFuture;
-use quorumscale_config::{Config, Environment};
-use quorumscale_util::Built;
-use std::ffi::OsString;
-use std::process::ExitCode;
-use terminal::Terminal;
+pub use invocation::{Serve, ServeError, run};
 
-/// Why `serve` exited without being asked to stop.
-pub type ServeError = Box<dyn std::error::Error + Send + Sync>;
-/// The function that runs the server. It is a function pointer, so that the commands are compiled
-/// only once and not for each caller.
-pub type Serve = fn(Config) -> LocalBoxFuture<'static, Result<(), ServeError>>;
-
-/// Runs one command with this process's arguments, environment and standard streams. `built` is reported by `version`.
-/// `serve` runs the server with the given configuration and returns when it stops. The exit code is 0 on success and 1
-/// on any error.
-pub fn run(args: impl IntoIterator<Item = OsString>, built: Built, serve: Serve) -> ExitCode {
-    // Make every file that the server, the commands and their libraries create private to its owner (0600 for files,
-    // 0700 for directories).
-    rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
-    built.remember();
-    let args: Vec<OsString> = args.into_iter().collect();
-    ExitCode::from(execute(args, &mut Terminal::of_this_process(), Environment::of_this_process(), serve))
+/// The top-level commands.
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Set up the first replica on this machine
+    ///
+    /// Writes the configuration, starts the server, and prints the command that connects the first client. By default,
+    /// it uses the paths of the packaged systemd service. With -c, it keeps all files next to that configuration file
+    /// and does not need root. Existing files are replaced only with --force. Use --virtual-ip or --server-url to give
+    /// clients one address for all replicas, and --restore to start from a backup.
+    Setup(setup::Setup),
+    /// Join an existing cluster as a new replica
+    ///
+    /// Run "quorumscale cluster invite" on an existing replica to get the full command, including the token. The new
+    /// replica copies the configuration and the data, and becomes a voter once it has caught up. It uses the same paths
+    /// as "setup".
+    Join(join::Join),
+    /// Run the server
+    Serve(server::ServeArgs),
+    /// Show the version
+    Version,
+    /// Validate the configuration without starting the server
+    Configtest,
+    /// Validate configuration and policy files offline
+    Check(check::Group),
+    #[command(name = "dumpConfig", hide = true)]
+    DumpConfig,
+    /// Generate keys, secrets, an example configuration and documentation
+    #[command(visible_alias = "gen")]
+    Generate(generate::Group),
+    /// Check the health of the server
+    Health,
+    /// Manage users
+    #[command(visible_alias = "user")]
+    Users(users::Group),
+    /// Manage auth keys, which register nodes without an interactive login
+    #[command(visible_aliases = ["preauthkey", "authkey", "pre"])]
+    Preauthkeys(preauthkeys::Group),
+    /// Manage API keys
+    #[command(visible_aliases = ["apikey", "api"])]
+    Apikeys(apikeys::Group),
+    /// Manage OAuth clients for API access
+    #[command(visible_aliases = ["oauth-client", "oauthclients", "oauthclient", "oauth"])]
+    OauthClients(oauth_clients::Group),
+    /// Manage federated identities, which let CI jobs authenticate without a stored secret
+    #[command(visible_aliases = ["federated-identity", "federated"])]
+    FederatedIdentities(federated_identities::Group),
+    /// Manage the issuer of nodes' ID tokens
+    IdTokens(id_tokens::Group),
+    /// Manage webhooks, which report changes to nodes, users and the policy
+    #[command(visible_alias = "webhook")]
+    Webhooks(webhooks::Group),
+    /// View and stream the audit log
+    Audit(audit::Group),
+    /// Print a one-time sign-in link for the web console
+    Console(console::Console),
+    /// Manage nodes
+    #[command(visible_alias = "node")]
+    Nodes(nodes::Group),
+    /// Find out why a node cannot reach a destination, or why the connection is slow
+    ///
+    /// FROM is a node's name, ID or address. TO is a node, a service or an IP address. Add a port to check that port,
+    /// or a user to check Tailscale SSH. The command checks the name, access, online status, policy, route and client
+    /// settings, and then asks FROM to ping. It reports the first cause and its fix, or the path and the latency.
+    Diagnose(diagnose::Diagnose),
+    /// Show a node's network conditions and traffic, or list the most relayed nodes
+    ///
+    /// NODE is a name, ID or address. The output covers the last 24 hours: UDP, the NAT type, relay latencies, the time
+    /// online, and direct and relayed bytes.
+    Connectivity(connectivity::Connectivity),
+    /// Manage services, which have their own name and addresses and fail over between hosts
+    #[command(visible_aliases = ["service", "svc"])]
+    Services(services::Group),
+    /// Manage Funnel, which publishes nodes' services on the internet
+    Funnel(funnel::Group),
+    /// Manage tailnet lock, which keeps a compromised server from adding nodes
+    Lock(lock::Group),
+    /// Restore or erase deleted nodes, users and services
+    Trash(trash::Group),
+    /// Decide requests for temporary access
+    Access(access::Group),
+    /// Let an identity provider provision users and groups
+    Scim(scim::Group),
+    /// List, approve or reject pending logins and SSH checks
+    Auth(auth::Group),
+    /// Manage the access policy
+    Policy(policy::Group),
+    /// Run an SSH session recorder on this node
+    ///
+    /// The node must run tailscaled, and have a tag that an SSH rule lists as its "recorder". The recorder needs no
+    /// configuration file and no access to a replica. It stores each session as an asciinema file. With --s3, it moves
+    /// each file to the bucket when the session ends.
+    Recorder(recorder::RecorderArgs),
+    /// Check SSH session recording, and read stored recordings
+    #[command(visible_alias = "recording")]
+    Recordings(recordings::Group),
+    /// Manage DNS records, name servers and the tailnet's domain
+    Dns(dns::Group),
+    /// Manage tailnet-wide settings
+    ///
+    /// Settings are stored in the cluster, override the configuration files, and apply without a restart.
+    #[command(visible_alias = "setting")]
+    Settings(settings::Group),
+    /// Manage reserved addresses
+    Addresses(addresses::Group),
+    /// Host further tailnets on this cluster
+    ///
+    /// Each tailnet has its own users, nodes, policy and settings. To manage one, add --tailnet NAME to other commands.
+    Tailnets(tailnets::Group),
+    /// Share nodes with other tailnets on this cluster
+    #[command(visible_alias = "share")]
+    Shares(shares::Group),
+    /// Manage replicas and backups
+    Cluster(cluster::Group),
+    /// Import data from another control server
+    Import(import::Group),
+    /// Generate a shell completion script
+    Completion(completion::Group),
+    #[command(hide = true)]
+    Mockoidc,
+    /// Collect a debug bundle, or load test a server
+    Debug(debug::Group),
+    /// Help about any command
+    Help {
+        #[arg(value_name = "command", hide = true)]
+        commands: Vec<String>,
+    },
 }
 
-/// Like [`run`], but takes the streams and the environment as parameters.
-fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment: Environment, serve: Serve) -> u8 {
-    let program = parse::program(&args);
-    let mut format = output::Format::in_args(&args);
-    let result = match parse::parse(&program, args) {
-        Err(error) => Err(error),
-        Ok(parse::Parsed::Help(text)) => terminal.print(&text),
-        Ok(parse::Parsed::Command { cli, ignored }) => {
-            let globals = cli.globals.clone();
-            format = globals.output.unwrap_or(output::Format::Human);
-            let mut context = Context { program, globals, format, older_json: false, terminal, environment };
-            for argument in ignored {
-                context.warn(&format!("the argument {argument:?} has no effect"));
-            }
-            dispatch(*cli, &mut context, serve)
-        }
-    };
-    match result {
-        Ok(()) => 0,
-        Err(Error::Shown) => 1,
-        Err(error) => {
-            terminal.eprintln(&output::error(format, &error));
-            1
+impl Command {
+    /// Returns true if `--tailnet` has an effect.
+    fn is_per_tailnet(&self) -> bool {
+        use Command::*;
+        match self {
+            Cluster(group) => group.is_status(),
+            Debug(group) => group.uses_the_api(),
+            Setup(_) | Join(_) | Serve(_) | Configtest | Check(_) | Generate(_) | Recorder(_) | Tailnets(_) => false,
+            _ => true,
         }
     }
 }
+
+const EXAMPLES: &[&[&str]] = &[
+    access::EXAMPLES,
+    addresses::EXAMPLES,
+    apikeys::EXAMPLES,
+    audit::EXAMPLES,
+    auth::EXAMPLES,
+    check::EXAMPLES,
+    cluster::EXAMPLES,
+    completion::EXAMPLES,
+    connectivity::EXAMPLES,
+    console::EXAMPLES,
+    debug::EXAMPLES,
+    diagnose::EXAMPLES,
+    dns::EXAMPLES,
+    federated_identities::EXAMPLES,
+    funnel::EXAMPLES,
+    generate::EXAMPLES,
+    id_tokens::EXAMPLES,
+    import::EXAMPLES,
+    join::EXAMPLES,
+    lock::EXAMPLES,
+    nodes::EXAMPLES,
+    oauth_clients::EXAMPLES,
+    policy::EXAMPLES,
+    preauthkeys::EXAMPLES,
+    recordings::EXAMPLES,
+    scim::EXAMPLES,
+    server::EXAMPLES,
+    services::EXAMPLES,
+    settings::EXAMPLES,
+    setup::EXAMPLES,
+    shares::EXAMPLES,
+    tailnets::EXAMPLES,
+    trash::EXAMPLES,
+    users::EXAMPLES,
+    webhooks::EXAMPLES,
+];
 
 fn dispatch(cli: Cli, context: &mut Context<'_>, serve: Serve) -> Result<(), Error> {
     if context.globals.tailnet.is_some() && !cli.command.is_per_tailnet() {
@@ -151,9 +282,8 @@ fn dispatch(cli: Cli, context: &mut Context<'_>, serve: Serve) -> Result<(), Err
             context.help(&path)
         }
         Command::Debug(group) => debug::run(context, group),
-        Command::DumpConfig | Command::Mockoidc => {
-            Err(Error::message(format!("{} is not supported", cli.command.name())))
-        }
+        Command::DumpConfig => Err(Error::message("dumpConfig is not supported")),
+        Command::Mockoidc => Err(Error::message("mockoidc is not supported")),
         remote => runtime()?.block_on(dispatch_remote(remote, context)),
     }
 }
@@ -203,6 +333,6 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Shares(group) => shares::run(context, group).await.map_err(|error| error.suggest_upgrade("sharing")),
         Command::Cluster(group) => cluster::run(context, group).await,
         Command::Import(group) => import::run(context, group).await,
-        local => unreachable!("{} is not a remote command", local.name()),
+        _ => unreachable!("dispatch runs the local commands"),
     }
 }

@@ -26,6 +26,42 @@ use clap::{Args, Subcommand};
 use quorumscale_api::types::{Node, WireguardConfig};
 use serde::Deserialize;
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "nodes list --user alice",
+    "nodes list --os linux --status offline",
+    "nodes list --search 1.102 --details -o json",
+    "nodes list-routes",
+    "nodes get -i laptop",
+    "nodes get -i 100.64.0.1",
+    "nodes pending --kind route",
+    "nodes approve -i 1",
+    "nodes approve -i phone --revoke",
+    "nodes reject -i phone",
+    "nodes expire -i 1 --expiry 2030-01-02T03:04:05Z",
+    "nodes expire -i 1 --disable",
+    "nodes expire -i 1 --enable",
+    "nodes rename -i 1 laptop",
+    "nodes rename -i 3 --reset",
+    "nodes set-ip -i 1 100.64.8.1",
+    "nodes set-owner -i phone --user caroline",
+    "nodes delete -i phone",
+    "nodes restore phone",
+    "nodes stranded",
+    "nodes tag -i 3 -t tag:server",
+    "nodes approve-routes -i gateway -r 10.0.0.0/8",
+    "nodes approve-routes -i gateway --add -r 0.0.0.0/0",
+    "nodes reject-routes -i gateway -r 0.0.0.0/0",
+    "nodes update-client -i 1 --dry-run",
+    "nodes update-client --tag tag:server --older-than 1.102.0 --batch-size 5",
+    "nodes attributes list -i 1",
+    "nodes attributes set -i 1 custom:oncall true --expiry 8h --comment 'database outage'",
+    "nodes attributes set -i 1 custom:team web",
+    "nodes attributes delete -i 1 custom:oncall",
+    "nodes add-wireguard office --user alice --public-key V2lyZUd1YXJkIHBlZXIgaW4gdGhlIGV4YW1wbGVzIDE= --endpoint 192.0.2.1:51820",
+    "nodes add-wireguard -f wg0.conf --user alice --jailed",
+    "nodes add-wireguard -f relays.json --user alice --country se --city Stockholm --dry-run",
+];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

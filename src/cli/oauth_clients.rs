@@ -12,6 +12,11 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "oauth-clients create --scope auth_keys --tag tag:ci --description runners",
+    "oauth-clients update --id CLIENT_ID --scope auth_keys:read",
+];
+
 /// The API path for all types of keys.
 pub(super) const KEYS: &str = "/api/v2/tailnet/-/keys";
 

@@ -15,6 +15,22 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "policy get > policy.hujson",
+    "policy set -f policy.hujson",
+    "policy check -f policy.hujson",
+    "policy test -f policy.hujson",
+    "policy explain alice@ tag:server:443",
+    "policy explain ssh alice@ root@tag:server",
+    "policy explain route 10.0.0.0/8 router",
+    "policy explain tag tag:server alice",
+    "policy preview alice",
+    "policy preview 100.64.0.3:443 -f policy.hujson",
+    "policy history",
+    "policy diff 1 2",
+    "policy rollback 1",
+];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

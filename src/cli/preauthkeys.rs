@@ -14,6 +14,14 @@ use quorumscale_config::duration;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "preauthkeys list --status active",
+    "preauthkeys create --user alice --description laptop",
+    "preauthkeys create --tags tag:server --reusable --expiration 24h",
+    "preauthkeys expire --id 1",
+    "preauthkeys delete --id 1",
+];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

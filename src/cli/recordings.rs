@@ -17,6 +17,8 @@ use quorumscale_tailcfg::one_line;
 use serde::Serialize;
 use std::io::ErrorKind;
 
+pub(super) const EXAMPLES: &[&str] = &["recordings status", "recordings list --dir . --node web --days 30"];
+
 /// The number of headers that are read concurrently.
 const CONCURRENT_READS: usize = 8;
 /// The number of bytes of a header field that the table shows.

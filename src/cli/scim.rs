@@ -9,6 +9,8 @@ use clap::{Args, Subcommand};
 use quorumscale_api::scim::{ScimConnection, ScimConnections, ScimToken};
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &["scim connect example.com", "scim list", "scim disconnect example.com"];
+
 const PATH: &str = "/api/v1/scim";
 
 #[derive(Debug, Args)]

@@ -13,6 +13,8 @@ use quorumscale_config::Notice;
 use quorumscale_dns::delegation;
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &["configtest -c config.yaml"];
+
 #[derive(Debug, Args)]
 pub(super) struct ServeArgs {
     /// Print the startup progress and the next steps (used by `setup` and `join`)

@@ -10,6 +10,18 @@ use clap::{Args, Subcommand};
 use quorumscale_api::types::{Service, ServiceList};
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "services create web --ports 443",
+    "services create db --ports 5432 --tags tag:db --comment 'Orders database'",
+    "services get web",
+    "services update web --ports 80,443",
+    "services approve web -i server",
+    "services reject web -i server",
+    "services reset-host web -i server",
+    "services rebalance web",
+    "services delete web",
+];
+
 const SERVICES: &str = "/api/v1/services";
 
 #[derive(Debug, Args)]

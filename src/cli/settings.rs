@@ -15,6 +15,15 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "settings list dns",
+    "settings get node.expiry",
+    "settings set devices.approval true",
+    "settings set dns.nameservers.global 1.1.1.1,9.9.9.9 dns.search_domains corp.example.com",
+    "settings unset devices.approval",
+    "settings import --dry-run",
+];
+
 const PATH: &str = "/api/v1/settings";
 /// A change also waits for a new identity provider to respond.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);

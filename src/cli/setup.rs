@@ -17,6 +17,8 @@ use source::{OpenedBackup, RestoreArgs};
 use std::io::ErrorKind;
 use std::net::{IpAddr, TcpListener};
 
+pub(super) const EXAMPLES: &[&str] = &["setup -c one/config.yaml --address 127.0.0.8"];
+
 /// A documentation address (RFC 5737), used only to look up this machine's outbound address in the routing table. No
 /// packet is sent to it.
 const EXTERNAL_ADDRESS: ([u8; 4], u16) = ([192, 0, 2, 1], 9);

@@ -11,6 +11,9 @@ use jiff::Timestamp;
 use quorumscale_api::shares::{GuestNode, ReceivedShare, SentShare, ShareList};
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] =
+    &["shares create laptop --reusable", "shares accept CODE --tailnet lab --user grace", "shares delete 1"];
+
 const PATH: &str = "/api/v1/shares";
 
 #[derive(Debug, Args)]

@@ -15,6 +15,17 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "tailnets create acme --domain acme.example.org --nodes 50",
+    "tailnets rename acme lab",
+    "tailnets quota lab --writes-per-second 50",
+    "tailnets suspend lab",
+    "tailnets resume lab",
+    "tailnets export lab lab.tailnet --passphrase-file passphrase",
+    "tailnets delete lab",
+    "tailnets import lab.tailnet --replace --passphrase-file passphrase",
+];
+
 const PATH: &str = "/api/v1/tailnets";
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(120);
 

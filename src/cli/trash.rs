@@ -9,6 +9,8 @@ use jiff::Timestamp;
 use quorumscale_api::trash::{TrashList, TrashResult};
 use serde_json::json;
 
+pub(super) const EXAMPLES: &[&str] = &["trash list", "trash restore user:bob", "trash purge --all"];
+
 const TRASH: &str = "/api/v1/trash";
 /// The number of items that a summary names.
 const MAX_NAMED: usize = 5;

@@ -22,6 +22,26 @@ use quorumscale_state::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "users create alice --email alice@example.com",
+    "users list --name alice",
+    "users list --role admin --status active",
+    "users destroy --name bob",
+    "users rename --name carol --new-name caroline",
+    "users disable --name alice",
+    "users enable --name alice",
+    "users set-role --name alice admin",
+    "users invite dan --role admin --email dan@example.com",
+    "users invite daniel",
+    "users invites",
+    "users uninvite daniel",
+    "users reset dan",
+    "users approve erin",
+    "users merge daniel --into dan",
+    "users set-end-date dan 90d",
+    "users offboard dan --dry-run",
+];
+
 #[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(subcommand)]

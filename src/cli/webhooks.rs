@@ -8,6 +8,16 @@ use clap::{Args, Subcommand};
 use quorumscale_api::types::{Webhook, WebhookDeliveries, WebhookList, WebhookStatus};
 use serde_json::{Value, json};
 
+pub(super) const EXAMPLES: &[&str] = &[
+    "webhooks create --url https://hooks.example.com/tailnet --events nodeCreated,policyUpdate",
+    "webhooks create --url https://hooks.example.com/chat --provider slack --events nodeNeedsApproval",
+    "webhooks update -i 1 --events categoryTailnetManagement",
+    "webhooks test -i 1",
+    "webhooks deliveries -i 1",
+    "webhooks rotate -i 1",
+    "webhooks delete -i 1",
+];
+
 const WEBHOOKS: &str = "/api/v2/tailnet/-/webhooks";
 
 #[derive(Debug, Args)]

@@ -17,8 +17,9 @@ mod servers;
 mod services;
 mod typos;
 
+use super::Serve;
+use super::invocation::execute;
 use super::terminal::Terminal;
-use super::{Serve, execute};
 use fake::Fake;
 use quorumscale_config::Environment;
 use std::future::ready;
