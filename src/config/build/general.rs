@@ -7,6 +7,7 @@ use crate::{
 };
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use quorumscale_state::Allocation;
+use quorumscale_state::setting_rules::{self, MIN_EPHEMERAL_TIMEOUT, Violation};
 use quorumscale_util::sensitive::Sensitive;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -14,9 +15,6 @@ use std::time::Duration;
 
 /// The maximum length of a Unix socket path, excluding the NUL terminator.
 const MAX_SOCKET_PATH: usize = 107;
-
-/// Official clients send traffic at least once a minute, so a shorter timeout could delete live nodes.
-const MIN_EPHEMERAL_TIMEOUT: Duration = Duration::from_secs(65);
 
 /// An unresponsive replica's sessions expire after 130 s, so a longer grace period would have no effect.
 const MAX_GRACE: Duration = Duration::from_secs(120);
@@ -171,9 +169,7 @@ pub(crate) fn prefixes(reader: &mut Reader) -> Prefixes {
     let both_empty = reader.text("prefixes.v4").unwrap_or_default().is_empty()
         && reader.text("prefixes.v6").unwrap_or_default().is_empty();
     if has_v4 && has_v6 && both_empty {
-        let reason =
-            "no IPv4 or IPv6 prefix configured, minimum one prefix is required: set prefixes.v4 or prefixes.v6";
-        reader.problem("prefixes", "", reason);
+        reader.problem("prefixes", "", Violation::NoPrefix);
     }
     for (key, outside, default_range) in [
         ("prefixes.v4", v4.is_some_and(|net| !default_v4.contains(&net)), default_v4.to_string()),
@@ -186,8 +182,8 @@ pub(crate) fn prefixes(reader: &mut Reader) -> Prefixes {
         }
     }
     for (key, net) in [("prefixes.v4", v4.map(IpNet::V4)), ("prefixes.v6", v6.map(IpNet::V6))] {
-        if let Some(net) = net.filter(|net| net.max_prefix_len() - net.prefix_len() < 2) {
-            reader.ignore_value(format!("{key} \"{net}\" has no room for nodes: choose a larger range"));
+        if let Some(violation) = net.and_then(|net| setting_rules::check_room(key, net)) {
+            reader.ignore_value(violation.to_string());
         }
     }
     let allocation = match reader.text_or_default("prefixes.allocation").as_str() {
@@ -215,7 +211,7 @@ pub(crate) fn node(reader: &mut Reader) -> NodeRules {
     let key = if reader.is_set(NEW) { NEW } else { "ephemeral_node_inactivity_timeout" };
     let timeout =
         if key == NEW { None } else { reader.duration(key) }.unwrap_or_else(|| reader.duration_or_default(NEW));
-    if timeout <= MIN_EPHEMERAL_TIMEOUT {
+    if setting_rules::check_ephemeral_timeout(timeout).is_some() {
         let reason = format!("must be more than {}", duration::display(MIN_EPHEMERAL_TIMEOUT));
         reader.problem(key, &duration::display(timeout), reason);
     }

@@ -7,6 +7,7 @@ use quorumscale_config::settings::{
     ImportNote, Importable, InvalidValue, Kind, Resolved, Setting, SettingValues, SkipReason, UnknownSetting,
 };
 use quorumscale_config::{Config, LoadError};
+use quorumscale_state::setting_rules::{DnsCounts, Violation};
 use quorumscale_state::{AdminAction, Command, CoreChange, Nameserver, Refused, SettingsEdit, State};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -14,10 +15,6 @@ use std::collections::BTreeMap;
 /// The maximum number of attempts to apply a change. An attempt fails only because another change succeeded, and tools
 /// such as Terraform send dozens of changes in a row.
 const MAX_ATTEMPTS: usize = 200;
-/// The maximum number of name servers. Every full map includes them and the search domains.
-pub const MAX_NAMESERVERS: usize = 500;
-/// The maximum number of search domains.
-pub const MAX_SEARCH_DOMAINS: usize = 100;
 
 /// A set of changes that is applied atomically.
 #[derive(Clone, Debug, Default)]
@@ -50,7 +47,7 @@ pub enum ChangeProblem {
     /// The resulting configuration is invalid.
     #[error("{0}")]
     Configuration(String),
-    #[error("dns.base_domain cannot be removed: to turn off MagicDNS, set only dns.magic_dns to false")]
+    #[error("{}", Violation::NoBaseDomain)]
     BaseDomainRemoved,
     #[error("clients need a relay, and this replica's built-in relay is disabled: keep derp.urls or derp.map")]
     LastRelayRemoved,
@@ -309,19 +306,12 @@ fn new_problems(before: &Resolved, after: &Resolved) -> Vec<ChangeProblem> {
     if after.config.dns.base_domain.is_empty() && !before.config.dns.base_domain.is_empty() {
         problems.push(ChangeProblem::BaseDomainRemoved);
     }
-    let nameservers =
-        |config: &Config| config.dns.split.iter().fold(config.dns.nameservers.len(), |sum, (_, list)| sum + list.len());
-    let domains = |config: &Config| config.dns.search_domains.len();
-    for (items, before, after, limit) in [
-        ("name servers", nameservers(&before.config), nameservers(&after.config), MAX_NAMESERVERS),
-        ("search domains", domains(&before.config), domains(&after.config), MAX_SEARCH_DOMAINS),
-    ] {
-        if after > before.max(limit) {
-            problems.push(ChangeProblem::Configuration(format!(
-                "{after} {items} exceed the limit of {limit}: remove some"
-            )));
-        }
-    }
+    let counts = |Config { dns, .. }: &Config| DnsCounts {
+        nameservers: dns.split.iter().fold(dns.nameservers.len(), |sum, (_, list)| sum + list.len()),
+        search_domains: dns.search_domains.len(),
+    };
+    let excess = counts(&after.config).check(counts(&before.config));
+    problems.extend(excess.map(|violation| ChangeProblem::Configuration(violation.to_string())));
     let has_relay = |config: &Config| {
         let derp = &config.derp;
         derp.server.is_some() || !derp.urls.is_empty() || !derp.paths.is_empty() || derp.map.is_some()

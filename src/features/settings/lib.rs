@@ -44,10 +44,11 @@ mod initial;
 #[cfg(test)]
 mod tests;
 
-pub use change::{ChangeError, ChangeProblem, Changes, Imported, MAX_NAMESERVERS, MAX_SEARCH_DOMAINS};
+pub use change::{ChangeError, ChangeProblem, Changes, Imported};
 pub use core_record::core_settings;
 pub use follow::restart_on_change;
 pub use initial::INITIAL_SETTINGS;
+pub use quorumscale_state::setting_rules::{MAX_NAMESERVERS, MAX_SEARCH_DOMAINS};
 
 use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;

@@ -13,6 +13,7 @@
 //! | `table`, `index` | one map per kind of record with one stored row per record, and the derived indexes |
 //! | `view` | [`State`] and its queries |
 //! | `node_access` | whether a node has access, and where device approval and key expiry are enforced |
+//! | [`setting_rules`] | the rules for settings, whichever command changes them |
 //! | `approval` | the nodes, routes and service hosts that are pending or rejected |
 //! | `service/` | Tailscale Services, their hosts, and the choice of a host for each client |
 //! | `lock/` | tailnet lock: the consent to enable it, its log, and the nodes' signatures |
@@ -70,6 +71,7 @@ mod record;
 mod role;
 mod scope;
 mod service;
+pub mod setting_rules;
 mod settings;
 mod settings_drift;
 mod ssh_check;

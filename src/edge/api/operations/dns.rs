@@ -10,6 +10,7 @@ use crate::tailnet::nameservers;
 use crate::tailnet::nameservers::update::Update;
 use quorumscale_dns::{doh_fault, is_nameserver};
 use quorumscale_settings::{ChangeError, Changes};
+use quorumscale_state::setting_rules::check_server_name;
 use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
 
 /// The maximum length of a name server's URL.
@@ -97,11 +98,9 @@ pub async fn set_domain(
     domain: DnsName,
 ) -> Result<(), ApiError> {
     let host = options.server_url.get().parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
-    if let Some(host) = host.filter(|host| host.within(domain.as_str()).is_some()) {
-        return Err(ApiError::conflict(format!(
-            "{domain} contains the server's name {host}, which clients could then no longer resolve: choose a domain \
-             such as net.{domain}"
-        )));
+    // The state machine cannot check this while older releases are members.
+    if let Some(violation) = host.and_then(|host| check_server_name(domain.as_str(), host)) {
+        return Err(ApiError::conflict(violation.to_string()));
     }
     let changes = Changes::parse([(BASE_DOMAIN.into(), domain.as_str().into())]).map_err(refusal)?;
     check_domain_change(options, principal, &*options.cluster.linearizable().await?, &changes)?;

@@ -1,7 +1,7 @@
 //! Settings follow the same rules as the dedicated commands, and their changes are audited in full.
 
 use super::*;
-use quorumscale_state::DnsEdit;
+use quorumscale_state::{CoreChange, DnsEdit, Settings, SettingsEdit, StoredValue};
 
 async fn set(world: &World, values: Value) -> TestResponse {
     world.call("PATCH", "/settings", json!({"values": values})).await
@@ -22,6 +22,44 @@ async fn base_domain_cannot_contain_the_servers_name() {
     let edit = DnsEdit::SetDomain("example.org".parse().unwrap());
     let error = world.cluster.write(Command::EditDns { edit }).await.unwrap_err();
     assert!(error.to_string().contains("contains the server's name vpn.example.org"), "{error}");
+}
+
+#[tokio::test]
+async fn state_machine_refuses_settings_that_skipped_validation() {
+    let world = World::new();
+    let before = Settings::clone(world.cluster.view().settings().unwrap());
+    let empty = SettingsEdit { version: 0, values: [].into(), core: None, removed_nameservers: Vec::new() };
+    let core =
+        |after| SettingsEdit { core: Some(CoreChange { before: before.clone(), after }.into()), ..empty.clone() };
+    let stored = |key: &str, value| SettingsEdit { values: [(key.into(), Some(value))].into(), ..empty.clone() };
+    let list = |key, item, count| stored(key, StoredValue::Json(json!(vec![item; count]).to_string()));
+    let (timeout, url) = (std::time::Duration::from_secs(5), format!("https://vpn.{}", before.base_domain));
+    for (edit, expected) in [
+        (core(Settings { prefix_v4: None, prefix_v6: None, ..before.clone() }), "one prefix is required"),
+        (core(Settings { prefix_v4: "100.64.0.1/32".parse().ok(), ..before.clone() }), "has no room for nodes"),
+        (core(Settings { ephemeral_timeout: timeout, ..before.clone() }), "is 5s: choose more than 65s"),
+        (stored("server_url", StoredValue::Text(url)), "contains the server's name vpn."),
+        (stored("dns.search_domains", StoredValue::Json("[".into())), "dns.search_domains is not valid JSON"),
+        (list("dns.search_domains", "corp.test", 101), "101 search domains exceed the limit of 100"),
+        (list("dns.nameservers.global", "1.1.1.1", 501), "501 name servers exceed the limit of 500"),
+    ] {
+        let error = world.cluster.write(Command::EditSettings { edit }).await.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+        assert_eq!(
+            (world.cluster.view().settings_version(), &**world.cluster.view().settings().unwrap()),
+            (0, &before)
+        );
+    }
+}
+
+#[tokio::test]
+async fn settings_and_dns_commands_share_one_limit() {
+    let world = World::new();
+    let servers: Vec<_> = (0..500).map(|n| format!("10.0.{}.{}", n / 250, n % 250 + 1)).collect();
+    assert_eq!(set(&world, json!({"dns.nameservers.global": servers})).await.status, 200);
+    let refused = world.call("POST", "/dns/nameservers", json!({"address": "9.9.9.9"})).await;
+    assert!(refused.problem().1.contains("501 name servers exceed the limit of 500"), "{}", refused.text);
+    assert_eq!(world.cluster.view().dns().nameservers, []);
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Applies changes to DNS records, name servers and the base domain.
 
 use super::super::dns::{ClaimKind, DnsValueError};
+use super::super::setting_rules::MAX_NAMESERVERS;
 use super::super::table::{ConfiguredDnsNames, DnsRecords, DnsTable, SettingsTable};
 use super::super::*;
 use super::audit::{AuditEvent, event};
@@ -8,9 +9,8 @@ use super::transaction::{Caller, Transaction};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The maximum number of records. Every full map includes all records and name servers, so both are limited.
+/// The maximum number of records. Every full map includes all of them.
 const MAX_RECORDS: usize = 2000;
-const MAX_NAMESERVERS: usize = 500;
 /// The maximum number of records per name. This many maximum-size TXT records still fit in one DNS message.
 const MAX_RECORDS_OF_NAME: usize = 30;
 
@@ -351,22 +351,6 @@ pub(super) fn is_only_target(state: &State, label: &str) -> bool {
         && claims().all(|(kind, _)| kind == ClaimKind::Target)
         && state.service_by_label(label).is_none()
         && !names::is_reserved(label)
-}
-
-/// Rejects a new base domain that contains the server's name. Clients could not resolve that name anymore, and a node
-/// could get a certificate for it.
-pub(super) fn check_new_domain(txn: &Transaction) -> Result<(), Refused> {
-    let domain = txn.base_domain();
-    if txn.record_before::<SettingsTable>(&()).is_none_or(|before| before.base_domain == domain) {
-        return Ok(());
-    }
-    match txn.server_names().into_iter().find(|host| host.within(domain).is_some()) {
-        Some(host) => Err(Refused::Conflict(format!(
-            "{domain} contains the server's name {host}, which clients could then no longer resolve: choose a domain \
-             such as net.{domain}"
-        ))),
-        None => Ok(()),
-    }
 }
 
 /// Reserves the names in a new value of `dns.extra_records`, without waiting for the replicas to report them.

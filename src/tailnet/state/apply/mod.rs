@@ -208,10 +208,7 @@ fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done, noted: Op
     // These rules follow the records that were written, so they cover every command.
     if txn.has_feature_format() {
         Features::reconcile(txn, proposal, &done)?;
-        // Headscale tolerates such a domain, and an import must keep the nodes' names.
-        if txn.touched().settings && !matches!(proposal.command, Command::Import { .. }) {
-            dns::check_new_domain(txn)?;
-        }
+        setting_rules::check(txn, &proposal.command)?;
         if txn.touched().policy {
             retired_tags::reconcile(txn);
         }

@@ -231,6 +231,7 @@ fn import(
     replace: bool,
 ) -> Result<(TailnetId, Time), Refused> {
     let exported = content.open().map_err(Refused::ImportInvalid)?;
+    setting_rules::check_export(&exported).map_err(|violation| Refused::ImportInvalid(violation.to_string()))?;
     let (id, data_time) = (exported.tailnet_id(), exported.clock());
     let tailnet = exported.tailnet().cloned().ok_or_else(|| missing(id))?;
     let existing = root.hosted(id).cloned();
