@@ -77,7 +77,7 @@ pub use status::{
 };
 pub use status::{PodStatus, Rejoin};
 pub use store::{StoreError, has_data};
-pub use write::credential::{as_operator, with_credential};
+pub use write::credential::{as_author, as_operator, with_credential};
 pub use write::request_context::RequestContext;
 
 use futures::future::BoxFuture;

@@ -1,7 +1,7 @@
 //! Attaches a request's credential to every command that the request writes, so that a handler cannot omit it.
 
 use quorumscale_state::tailnets::OperatorAccess;
-use quorumscale_state::{AnyCommand, Command, Credential, FeatureCommand};
+use quorumscale_state::{AnyCommand, AuditAuthor, Command, Credential, FeatureCommand, FeatureEdit};
 
 tokio::task_local! {
     static CREDENTIAL: Credential;
@@ -23,18 +23,28 @@ pub fn with_credential<F: Future>(credential: Credential, request: F) -> impl Fu
     CREDENTIAL.scope(credential, request)
 }
 
+/// Names the author of writes that have no credential, for the audit log. Nodes, the admin socket and the cluster itself
+/// need not call this, because the state machine recognizes them.
+pub async fn as_author<F: Future>(author: AuditAuthor, writes: F) -> F::Output {
+    CREDENTIAL.scope(current(false).unwrap_or(Credential::Verified(author)), writes).await
+}
+
+/// Returns the current request's credential. A note records something that has already happened, so its credential is
+/// not checked again.
+fn current(is_note: bool) -> Option<Credential> {
+    let credential = CREDENTIAL.try_with(Credential::clone).ok()?;
+    Some(if is_note { Credential::Verified(credential.author()) } else { credential })
+}
+
 /// Adds the current request's credential, if `is_supported` returns true.
 pub(super) fn attach(command: Command, is_supported: impl FnOnce() -> bool) -> AnyCommand {
-    match CREDENTIAL.try_with(Credential::clone) {
-        // A note records something that has already happened.
-        Ok(credential) if !matches!(command, Command::Note(_)) && is_supported() => {
-            FeatureCommand::AsCaller { credential, command: Box::new(command) }.into()
-        }
-        _ => command.into(),
+    match current(matches!(command, Command::Note(_))).filter(|_| is_supported()) {
+        Some(credential) => FeatureCommand::AsCaller { credential, command: Box::new(command) }.into(),
+        None => command.into(),
     }
 }
 
 /// Returns the command for a feature's edit, with the current request's credential.
-pub(crate) fn edit(edit: quorumscale_state::FeatureEdit) -> FeatureCommand {
-    FeatureCommand::Edit { credential: CREDENTIAL.try_with(Credential::clone).ok(), edit }
+pub(crate) fn edit(edit: FeatureEdit) -> FeatureCommand {
+    FeatureCommand::Edit { credential: current(matches!(edit, FeatureEdit::NodeNote { .. })), edit }
 }

@@ -2,14 +2,13 @@
 
 mod event_kind;
 mod from_text;
-mod principal;
 #[cfg(test)]
 mod tests;
 
 use crate::TAILNET_ID;
 use event_kind::EventKind;
 use quorumscale_state::{
-    AuditChange, AuditCredential, AuditFacts, AuditRecord, AuditResource, AuditTarget, State, Time,
+    Actor, AuditAuthor, AuditChange, AuditFacts, AuditRecord, AuditResource, AuditTarget, State, Time,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -157,12 +156,13 @@ impl LogEvent {
             Some(facts) => facts.resource.as_ref().and_then(|resource| id_and_name(resource, &record.subject)),
             None => from_text::resource(&record.subject),
         };
-        let kind = EventKind::of(record, resource.is_some());
+        let kind = EventKind::of(&record.action, facts.map_or_else(|| from_text::particulars(record), Into::into));
         let target = LogTarget::new(kind, resource, &record.subject);
         // The changes of old entries are dropped to save space.
         let typed = facts.and_then(|facts| values(record, facts));
         let (old, new) = typed.unwrap_or_else(|| from_text::values(record, &target));
-        let (origin, actor_type, actor_id) = source(record, facts.and_then(|facts| facts.credential.as_ref()));
+        let (origin, actor_type, actor_id) =
+            source(record, facts.map_or_else(|| from_text::author(record), |facts| facts.author.clone()));
         Self {
             r#type: "CONFIG",
             event_group_id: record.id.to_string(),
@@ -238,14 +238,26 @@ impl LogActor {
 }
 
 /// Returns the origin, the actor's type and the actor's ID.
-fn source(record: &AuditRecord, credential: Option<&AuditCredential>) -> (&'static str, &'static str, String) {
-    let (origin, actor_type) = match credential {
-        Some(AuditCredential::Token { client }) => return ("CONFIG_API", "OAUTH_CLIENT", client.clone()),
-        Some(AuditCredential::ApiKey) => ("CONFIG_API", "USER"),
-        Some(AuditCredential::Session) => ("ADMIN_CONSOLE", "USER"),
-        None => principal::origin(record),
+fn source(record: &AuditRecord, author: AuditAuthor) -> (&'static str, &'static str, String) {
+    let (origin, actor_type) = match author {
+        AuditAuthor::Token { client } => return ("CONFIG_API", "OAUTH_CLIENT", client),
+        AuditAuthor::ApiKey | AuditAuthor::Socket => ("CONFIG_API", "USER"),
+        AuditAuthor::Session => ("ADMIN_CONSOLE", "USER"),
+        AuditAuthor::Node => ("NODE", "NODE"),
+        AuditAuthor::ProviderUser => ("IDENTITY_PROVIDER", "USER"),
+        AuditAuthor::Provider => ("IDENTITY_PROVIDER", "AUTOMATED_WORKER"),
+        AuditAuthor::Cluster => ("CONTROL", "AUTOMATED_WORKER"),
     };
-    (origin, actor_type, principal::actor_id(record, actor_type))
+    let id = match &record.actor {
+        // The entry names the node's owner, whose bare ID would be read as the ID of a node.
+        Some(Actor::Member(user)) if author == AuditAuthor::Node => format!("user {user}"),
+        Some(Actor::Member(user)) => user.to_string(),
+        // A user keeps their ID when their role changes.
+        Some(Actor::Operator(id)) => id.strip_prefix("user ").unwrap_or(id).to_owned(),
+        Some(Actor::Tagged(tag)) => tag.clone(),
+        None => record.by.clone(),
+    };
+    (origin, actor_type, id)
 }
 
 /// Returns the old and the new value, for the actions that change one field.

@@ -2,9 +2,9 @@
 
 use super::identity::is_from;
 use super::{DiscoveredProvider, Oidc};
-use quorumscale_cluster::WriteError;
+use quorumscale_cluster::{WriteError, as_author};
 use quorumscale_config::Usernames;
-use quorumscale_state::{Command, Origin, User};
+use quorumscale_state::{AuditAuthor, Command, Origin, User};
 use std::time::Duration;
 
 /// An import, or a replica with an older release, can add such names at any time.
@@ -46,7 +46,11 @@ impl Oidc {
         for user in view.users().filter(|user| needs_review(user, idp)) {
             let origin = Origin::new(format!("oidc {}", idp.rules.issuer), "trust_usernames");
             let name = self.addresses(idp, &view).numbered_name(user);
-            cluster.write_once(origin.into(), Command::RenameUser { id: user.id, name }).await?;
+            as_author(
+                AuditAuthor::Provider,
+                cluster.write_once(origin.into(), Command::RenameUser { id: user.id, name }),
+            )
+            .await?;
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Declares the audit entries of a route, and writes the entries that have no command of their own.
 
 use quorumscale_cluster::{Cluster, RequestContext, WriteError};
-use quorumscale_state::{AdminAction, Command, FEATURE_FORMAT, FeatureCommand, FeatureEdit, NodeId, State};
+use quorumscale_state::{AdminAction, Command, FEATURE_FORMAT, FeatureEdit, NodeId, State};
 
 /// A route's effect on the audit log. Every edge declares it for each of its routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,10 +41,7 @@ pub async fn note(
     note: AdminAction,
 ) -> Result<(), WriteError> {
     let written = match node.filter(|_| cluster.supports(FEATURE_FORMAT)) {
-        Some(node) => {
-            let edit = FeatureEdit::NodeNote { node, note };
-            cluster.write_audited(ctx, FeatureCommand::Edit { credential: None, edit })
-        }
+        Some(node) => cluster.edit(ctx, FeatureEdit::NodeNote { node, note }),
         None => cluster.write_once(ctx, Command::Note(note)),
     };
     written.await.map(drop)

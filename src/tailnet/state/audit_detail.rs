@@ -2,7 +2,7 @@
 //! Every entry of format 11 or later has them.
 
 use super::index::Indexes;
-use super::{Actor, ApiKeyId, AuditRecord, AuthKeyId, NodeId, ServiceName, State, UserId};
+use super::{Actor, ApiKeyId, AuditRecord, AuthKeyId, Expiry, NodeId, ServiceName, State, UserId};
 use imbl::{OrdMap, OrdSet};
 use quorumscale_util::redact;
 use serde::{Deserialize, Serialize};
@@ -60,24 +60,37 @@ pub struct AuditResource {
 /// The typed form of an entry, without secrets.
 #[derive(Clone, Debug, Default)]
 pub struct AuditFacts {
-    /// `None` unless the entry was written through the network API.
-    pub credential: Option<AuditCredential>,
+    pub author: AuditAuthor,
     /// `None` for an entry about the whole tailnet, or about several resources.
     pub resource: Option<AuditResource>,
     pub changes: Vec<AuditChange>,
     /// The name, tags or routes that a command set, if the resource already had them.
     pub unchanged: Option<Value>,
+    /// The key expiry that a command gave a node.
+    pub expiry: Option<Expiry>,
 }
 
-/// The kind of credential that authenticated a request on the network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AuditCredential {
+/// The kind of caller that made a change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AuditAuthor {
     ApiKey,
+    /// A console session, or a person who is signing in to one.
     Session,
     /// The token of an OAuth client or a federated identity.
     Token {
         client: String,
     },
+    /// A user of the admin socket.
+    Socket,
+    /// A Tailscale client.
+    Node,
+    /// A person who is logging in through an identity provider.
+    ProviderUser,
+    /// An identity provider, without a person's involvement.
+    Provider,
+    /// The cluster itself, such as a timer or the autopilot.
+    #[default]
+    Cluster,
 }
 
 impl fmt::Display for AuditTarget {
@@ -103,8 +116,10 @@ impl fmt::Display for AuditTarget {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AuditDetail {
     pub actor: Actor,
+    #[serde(default)]
+    pub author: AuditAuthor,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub credential: Option<AuditCredential>,
+    pub expiry: Option<Expiry>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resource: Option<AuditResource>,
     /// The whole subject and detail, if the record has only their beginnings.
@@ -179,7 +194,8 @@ impl State {
     pub fn audit_facts(&self, id: u64) -> Option<AuditFacts> {
         let detail = self.tables.audit_details.get(&id)?;
         let mut facts = AuditFacts {
-            credential: detail.credential.clone(),
+            author: detail.author.clone(),
+            expiry: detail.expiry,
             resource: detail.resource.clone(),
             changes: self.audit_changes(id),
             unchanged: detail.unchanged.clone(),

@@ -1,7 +1,7 @@
 //! The credential behind a write. It is checked again when the write is applied, however long the request took.
 
 use super::access_token::{Grant, Token};
-use super::{ApiKeyId, AuditCredential, Role, State, Time, UserId};
+use super::{ApiKeyId, AuditAuthor, Role, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -11,12 +11,15 @@ pub enum Credential {
     ApiKey(ApiKeyId, Role),
     Session(String, Role),
     Token(Arc<Token>, Arc<Grant>),
+    /// A caller that is not checked again, such as a person who is signing in. It only names the author.
+    Verified(AuditAuthor),
 }
 
 impl Credential {
     /// Returns true if the credential is still valid and still has the same permissions.
     pub fn is_valid(&self, state: &State, now: Time) -> bool {
         let (authority, role) = match self {
+            Self::Verified(_) => return true,
             Self::Token(token, grant) => {
                 return token.is_valid_at(now) && token.grant(state).as_ref() == Some(&**grant);
             }
@@ -34,11 +37,12 @@ impl Credential {
         state.session_authority(state.console_session(id)?, state.clock())?.user
     }
 
-    pub(crate) fn audited(&self) -> AuditCredential {
+    pub fn author(&self) -> AuditAuthor {
         match self {
-            Self::ApiKey(..) => AuditCredential::ApiKey,
-            Self::Session(..) => AuditCredential::Session,
-            Self::Token(token, _) => AuditCredential::Token { client: token.client.clone() },
+            Self::ApiKey(..) => AuditAuthor::ApiKey,
+            Self::Session(..) => AuditAuthor::Session,
+            Self::Token(token, _) => AuditAuthor::Token { client: token.client.clone() },
+            Self::Verified(author) => author.clone(),
         }
     }
 
@@ -46,6 +50,7 @@ impl Credential {
         match self {
             Self::ApiKey(_, role) | Self::Session(_, role) => *role == Role::Admin,
             Self::Token(_, grant) => grant.has_all_tags,
+            Self::Verified(author) => *author == AuditAuthor::Socket,
         }
     }
 }

@@ -99,7 +99,7 @@ pub use apply::{
 };
 pub use approval::Unapproved;
 pub use audit::{Actor, AdminAction, AuditRecord, Origin};
-pub use audit_detail::{AuditChange, AuditCredential, AuditFacts, AuditResource, AuditTarget};
+pub use audit_detail::{AuditAuthor, AuditChange, AuditFacts, AuditResource, AuditTarget};
 pub use authority::{Authority, Root};
 pub use bookkeeping::LEADER_TICK_INTERVAL;
 pub use certificate::{

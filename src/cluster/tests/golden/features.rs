@@ -6,12 +6,12 @@ use quorumscale_state::restoration::RestorationEdit;
 use quorumscale_state::sharing::{ReceivedShare, ShareEdit, Terms};
 use quorumscale_state::tailnets::{NewTailnet, TailnetEdit};
 use quorumscale_state::trash::{TrashEdit, TrashLimits};
+use quorumscale_state::{AdminAction, AuditAuthor, AuthId, NodeId, PendingLogin, SecretHash, TailnetId};
 use quorumscale_state::{
     Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, Credential, FEATURE_FORMAT,
     FeatureCommand, FeatureEdit, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit,
     WebhookProvider, WebhookUrl, Withdrawal,
 };
-use quorumscale_state::{AuthId, NodeId, PendingLogin, SecretHash, TailnetId};
 
 /// A proposal, and the rows that it writes.
 type Step = (Value, BTreeMap<String, Option<String>>);
@@ -41,11 +41,14 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
     };
     let key = state.api_keys().find_map(|key| Some((key.id, state.key_authority(key, state.clock())?.role))).unwrap();
     let rename = Box::new(Command::RenameNode { id: session.node, given_name: "renamed-by-key".into() });
+    let note = AdminAction { action: "sample".into(), subject: "sample".into(), detail: String::new() };
+    let note = Box::new(Command::Note(note));
     let feature = |edit| FeatureCommand::Edit { credential: None, edit }.into();
     let commands: [AnyCommand; _] = [
         providers(&["https://id.example.com/"]).into(),
         providers(&[]).into(),
         FeatureCommand::AsCaller { credential: Credential::ApiKey(key.0, key.1), command: rename }.into(),
+        FeatureCommand::AsCaller { credential: Credential::Verified(AuditAuthor::Provider), command: note }.into(),
         Command::EditWebhooks { edit }.into(),
         feature(FeatureEdit::DelayWebhook { id: 3, seconds: 30 }),
         url("http://192.0.2.1:8080").into(),

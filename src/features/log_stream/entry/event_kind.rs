@@ -1,6 +1,20 @@
 //! Maps our actions to Tailscale's events.
 
-use quorumscale_state::AuditRecord;
+use quorumscale_state::{AuditFacts, AuditTarget, Expiry};
+
+/// What distinguishes the events of one action.
+pub(super) struct Particulars {
+    pub has_resource: bool,
+    pub is_dns: bool,
+    pub expiry: Option<Expiry>,
+}
+
+impl From<&AuditFacts> for Particulars {
+    fn from(facts: &AuditFacts) -> Self {
+        let target = facts.resource.as_ref().map(|resource| &resource.target);
+        Self { has_resource: target.is_some(), is_dns: target == Some(&AuditTarget::Dns), expiry: facts.expiry }
+    }
+}
 
 /// The three parts of one of Tailscale's events, such as `NODE.UPDATE.ACL_TAGS`.
 #[derive(Clone, Copy)]
@@ -12,17 +26,17 @@ pub(super) struct EventKind {
 
 impl EventKind {
     /// Returns Tailscale's event for an entry. An action without an equivalent is an update of the closest resource.
-    pub fn of(record: &AuditRecord, has_resource: bool) -> Self {
-        let (resource, operation) = record.action.split_once('.').unwrap_or((&record.action, ""));
+    pub fn of(action: &str, Particulars { has_resource, is_dns, expiry }: Particulars) -> Self {
+        let (resource, operation) = action.split_once('.').unwrap_or((action, ""));
         let (target, action, property) = match (resource, operation) {
             ("node", "register") | ("login", "approve") if has_resource => ("NODE", "CREATE", ""),
             ("node", "login") => ("NODE", "LOGIN", ""),
             ("node", "logout") => ("NODE", "LOGOUT", ""),
             ("node" | "login", "approve") => ("NODE", "APPROVE", ""),
             ("node", "unapprove") | ("login", "reject") => ("NODE", "REVOKE", ""),
-            ("node", "expire") => match record.detail.as_str() {
-                "never" => ("NODE", "DISABLE", "KEY_EXPIRY"),
-                "now" => ("NODE", "EXPIRED", "KEY_EXPIRY_TIME"),
+            ("node", "expire") => match expiry {
+                Some(Expiry::Never) => ("NODE", "DISABLE", "KEY_EXPIRY"),
+                Some(Expiry::Now) => ("NODE", "EXPIRED", "KEY_EXPIRY_TIME"),
                 _ => ("NODE", "UPDATE", "KEY_EXPIRY_TIME"),
             },
             ("node", "rename") => ("NODE", "UPDATE", "MACHINE_NAME"),
@@ -56,7 +70,7 @@ impl EventKind {
 
             ("policy", _) => ("TAILNET", "UPDATE", "ACL"),
             ("dns", _) => ("TAILNET", "UPDATE", "DNS_CONFIG"),
-            ("settings", _) if record.subject.starts_with("dns.") => ("TAILNET", "UPDATE", "DNS_CONFIG"),
+            ("settings", _) if is_dns => ("TAILNET", "UPDATE", "DNS_CONFIG"),
             ("logstream", _) => ("TAILNET", verb(operation), "LOGSTREAM_ENDPOINT"),
             _ => ("TAILNET", "UPDATE", ""),
         };

@@ -1,5 +1,5 @@
 use super::*;
-use quorumscale_state::{Actor, NodeId, UserId};
+use quorumscale_state::{Expiry, NodeId, UserId};
 use serde_json::json;
 
 fn record(action: &str, subject: &str, detail: &str) -> AuditRecord {
@@ -93,7 +93,7 @@ fn typed_details_take_precedence_over_the_text() {
     let record = AuditRecord { by, actor, ..record("node.tags", "node 7 (web-1)", "tag:b, tag…") };
     let (before, after) = (json!(["tag:a"]), json!(["tag:b", "tag:c"]));
     let change = AuditChange { target: AuditTarget::Node(NodeId(7)), field: "tags".into(), before, after };
-    let facts = AuditFacts { credential: Some(AuditCredential::ApiKey), changes: vec![change], ..Default::default() };
+    let facts = AuditFacts { author: AuditAuthor::ApiKey, changes: vec![change], ..Default::default() };
     let event = LogEvent::of(&record, Some(&facts));
     assert_eq!(json!([event.origin, event.old, event.new]), json!(["CONFIG_API", ["tag:a"], ["tag:b", "tag:c"]]));
 }
@@ -109,5 +109,22 @@ fn typed_facts_take_precedence_over_the_text() {
     ] {
         let LogEvent { target, old, new, .. } = LogEvent::of(&record, Some(&facts));
         assert_eq!(json!([target.id, target.name, old, new]), expected);
+    }
+}
+
+#[test]
+fn author_and_event_do_not_depend_on_the_wording() {
+    let resource = |target| Some(AuditResource { target, name: None });
+    let node = AuditFacts { resource: resource(AuditTarget::Node(NodeId(7))), ..Default::default() };
+    let by_node = AuditFacts { author: AuditAuthor::Node, expiry: Some(Expiry::Now), ..node.clone() };
+    let by_socket = AuditFacts { author: AuditAuthor::Socket, expiry: Some(Expiry::Never), ..node };
+    let dns = AuditFacts { resource: resource(AuditTarget::Dns), ..Default::default() };
+    for (action, facts, expected) in [
+        ("node.expire", by_node, "NODE NODE NODE.EXPIRED.KEY_EXPIRY_TIME"),
+        ("node.expire", by_socket, "CONFIG_API USER NODE.DISABLE.KEY_EXPIRY"),
+        ("settings.set", dns, "CONTROL AUTOMATED_WORKER TAILNET.UPDATE.DNS_CONFIG"),
+    ] {
+        let event = LogEvent::of(&record(action, "reworded", "reworded"), Some(&facts));
+        assert_eq!(format!("{} {} {}", event.origin, event.actor.r#type, event.name()), expected);
     }
 }

@@ -1,6 +1,8 @@
 //! The last step of a login: the user sees the machine or the SSH session, and approves it.
 
 use super::*;
+use quorumscale_cluster::as_author;
+use quorumscale_state::AuditAuthor;
 
 /// The request that a confirmation page shows.
 pub enum PendingRequest {
@@ -157,7 +159,12 @@ impl Oidc {
             let approval = Approval { user, method: RegisterMethod::Oidc, seed, provider_expiry: confirmation.expiry };
             Ok::<_, LoginError>(approval.command(&self.environment.policies, view, &login)?)
         };
-        match cluster.write_optimistic(&origin(&confirmation.provider_id, ip), decide).await? {
+        match as_author(
+            AuditAuthor::ProviderUser,
+            cluster.write_optimistic(&origin(&confirmation.provider_id, ip), decide),
+        )
+        .await?
+        {
             Ok(Done::Node(node)) => Ok((node, before.node(node).is_some())),
             // The form may have been submitted twice.
             Err(WriteError::Refused(Refused::LoginDecided)) => {
@@ -203,7 +210,7 @@ impl Oidc {
         }
         let by = format!("oidc {provider_id}");
         let command = Command::DecideSshCheck { auth_id: id.clone(), approve: true, by };
-        cluster.write_once(origin(provider_id, ip), command).await?;
+        super::write(cluster, provider_id, ip, command).await?;
         Ok(CallbackOutcome::SessionApproved)
     }
 

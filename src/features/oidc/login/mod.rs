@@ -47,13 +47,13 @@ use super::seal::{LoginAttempt, StateSealer};
 use super::{DiscoveredProvider, Oidc, excerpt, user_access};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError, as_author};
 use quorumscale_config::Pkce;
 use quorumscale_limits::SourceNetwork;
 use quorumscale_operations::login::Approval;
 use quorumscale_state::{
-    AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, ProviderUser, RefreshToken, Refused,
-    RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId,
+    AuditAuthor, AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, ProviderUser, RefreshToken,
+    Refused, RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId,
 };
 use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
@@ -368,7 +368,7 @@ impl Oidc {
         ip: IpAddr,
     ) -> Result<(), WriteError> {
         let command = Command::SetUserAccess { user: user.id, access, token, used_token };
-        match self.environment.cluster.write_once(origin(&user.provider_id, ip), command).await {
+        match write(&self.environment.cluster, &user.provider_id, ip, command).await {
             // During a rolling upgrade, users log in without groups.
             Ok(_) | Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => Ok(()),
             Err(error) => Err(error),
@@ -380,17 +380,17 @@ impl Oidc {
         let mut new = claims.to_user(&idp.rules);
         let cluster = &self.environment.cluster;
         let releases = self.addresses(idp, &cluster.view()).settle(&mut new);
-        let context = || origin(&new.provider_id, ip);
+        let write = |command| write(cluster, &new.provider_id, ip, command);
         for release in releases {
-            cluster.write_once(context(), Command::PutProviderUser(release)).await?;
+            write(Command::PutProviderUser(release)).await?;
         }
         let namesake = new.name.as_ref().and_then(|name| cluster.view().user_by_name(name).cloned());
         let shares_name = namesake.is_some_and(|user| user.provider_id.is_empty());
         let sharing = Command::PutProviderUser(ProviderUser { shares_name, ..new.clone() });
-        let written = match cluster.write_once(context(), sharing).await {
+        let written = match write(sharing).await {
             // During a rolling upgrade, the user gets a different name instead.
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if shares_name => {
-                cluster.write_once(context(), Command::PutProviderUser(new.clone())).await
+                write(Command::PutProviderUser(new.clone())).await
             }
             written => written,
         };
@@ -481,6 +481,11 @@ fn redirect_uri(server_url: &str, tailnet: quorumscale_state::TailnetId) -> Stri
 /// Returns the request context for the audit log.
 fn origin(provider_id: &str, ip: IpAddr) -> RequestContext {
     Origin::new(format!("oidc {provider_id}"), ip.to_string()).into()
+}
+
+/// Writes a command on behalf of the person who is logging in.
+async fn write(cluster: &Cluster, provider_id: &str, ip: IpAddr, command: Command) -> Result<Done, WriteError> {
+    as_author(AuditAuthor::ProviderUser, cluster.write_once(origin(provider_id, ip), command)).await
 }
 
 #[cfg(test)]

@@ -18,18 +18,43 @@ use serde_json::{Value, json};
 /// Stores the details of this command's entry.
 pub(super) fn store(
     txn: &mut Transaction,
-    command: &Command,
+    Proposal { origin, command, .. }: &Proposal,
     actor: Actor,
     resource: Option<AuditResource>,
     text: Option<(String, String)>,
 ) {
-    let credential = txn.credential.as_ref().map(Credential::audited);
+    let author = txn.author.clone().unwrap_or_else(|| implied_author(origin.as_ref(), command));
+    let expiry = expiry(txn, command);
     let (changes, unchanged) = (changes(txn, command), unchanged(txn, command));
-    txn.put::<AuditDetails>(txn.index(), AuditDetail { actor, credential, resource, text, changes, unchanged });
+    txn.put::<AuditDetails>(txn.index(), AuditDetail { actor, author, expiry, resource, text, changes, unchanged });
     while let Some(oldest) = txn.indexes.audit_details.excess()
         && let Some(shortened) = txn.tables.audit_details.get(&oldest).map(|detail| detail.shortened())
     {
         txn.put::<AuditDetails>(oldest, shortened);
+    }
+}
+
+/// Returns the author of a command that has no credential.
+fn implied_author(origin: Option<&Origin>, command: &Command) -> AuditAuthor {
+    match (origin.and_then(|origin| origin.actor.as_ref()), command) {
+        (_, Command::StartConsoleSession { session, .. }) if !session.is_link() => AuditAuthor::Session,
+        (Some(Actor::Operator(_)), _) => AuditAuthor::Socket,
+        // A node acts on behalf of its owner, who is not known before it has registered.
+        (Some(Actor::Member(_) | Actor::Tagged(_)), _)
+        | (None, Command::RegisterWithKey { .. } | Command::Logout { .. } | Command::ShortenExpiry { .. }) => {
+            AuditAuthor::Node
+        }
+        (None, _) => AuditAuthor::Cluster,
+    }
+}
+
+fn expiry(txn: &Transaction, command: &Command) -> Option<Expiry> {
+    match command {
+        Command::SetNodeExpiry { expiry, .. } => Some(*expiry),
+        Command::ShortenExpiry { node_key, expiry, .. } => {
+            Some(if txn.node_by_key(node_key)?.expired { Expiry::Now } else { Expiry::At(*expiry) })
+        }
+        _ => None,
     }
 }
 

@@ -30,7 +30,7 @@ pub(super) fn append(
     if txn.has_feature_format() {
         // Members and nodes must not be able to store long text.
         let text = whole_text.filter(|_| list == AuditList::Administration);
-        super::audit_detail::store(txn, &proposal.command, actor.clone(), resource, text);
+        super::audit_detail::store(txn, proposal, actor.clone(), resource, text);
     }
     if let Some(evicted) = txn.indexes.audit.excess(list, actor) {
         if let Some(id) = txn.tables.audit.get(&(list as u64, evicted)).map(|record| record.id) {

@@ -31,8 +31,7 @@ pub(super) fn check(txn: &Transaction, member: UserId, command: &Command) -> Res
 /// Like [`check`], for a feature's edit.
 pub(super) fn check_edit(txn: &Transaction, member: UserId, edit: &FeatureEdit) -> Result<(), Refused> {
     let (FeatureEdit::People(edit) | FeatureEdit::Salted { edit, .. }) = edit else {
-        // A note records something that has already happened.
-        return require(matches!(edit, FeatureEdit::NodeNote { .. }));
+        return require(false);
     };
     require(match edit {
         PeopleEdit::CountAttempt(_) => true,

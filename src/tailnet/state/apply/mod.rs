@@ -115,6 +115,7 @@ fn run_request<C>(
     }
     txn.caller = Caller::of(proposal.origin.as_ref(), credential);
     txn.credential = credential.cloned();
+    txn.author = credential.map(Credential::author).or(txn.author.take());
     match &proposal.idempotency_key {
         None => txn.attempt(run),
         Some(key) => dedupe::apply_with_idempotency_key(txn, key, fingerprint(), |txn| txn.attempt(run)),

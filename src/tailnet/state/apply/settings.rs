@@ -4,7 +4,7 @@ use super::super::settings::StoredSetting;
 use super::super::settings_drift::FileReport;
 use super::super::table::{FileSettingsTable, SettingsTable, SettingsVersion, StoredSettings};
 use super::super::*;
-use super::audit::{AuditEvent, event};
+use super::audit::{AuditEvent, Subject, event};
 use super::transaction::Transaction;
 
 pub(super) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
@@ -68,6 +68,8 @@ pub(super) fn describe(before: &State, edit: &SettingsEdit) -> Option<AuditEvent
     };
     let action = if edit.values.values().all(Option::is_none) { "settings.unset" } else { "settings.set" };
     let changes: Vec<_> = edit.values.iter().map(|(key, value)| (key.as_str(), shown(value.as_ref()))).collect();
+    let is_dns = edit.values.keys().next().is_some_and(|key| key.starts_with("dns."));
+    let subject = |keys: &str| Subject::new(keys, if is_dns { AuditTarget::Dns } else { AuditTarget::Settings }, None);
     match &changes[..] {
         [] if !edit.removed_nameservers.is_empty() => {
             let addresses: Vec<_> = edit.removed_nameservers.iter().map(|server| server.address.as_str()).collect();
@@ -76,11 +78,11 @@ pub(super) fn describe(before: &State, edit: &SettingsEdit) -> Option<AuditEvent
         [(key, now)] => {
             // The previous value is unknown if it came from a configuration file.
             let before = before.stored_setting(key).map(|value| format!("; before {}", shown(Some(value))));
-            event(action, *key, format!("now {now}{}", before.unwrap_or_default()))
+            event(action, subject(key), format!("now {now}{}", before.unwrap_or_default()))
         }
         _ => {
             let (keys, values): (Vec<_>, Vec<_>) = changes.into_iter().unzip();
-            event(action, keys.join(", "), format!("now {}", values.join(", ")))
+            event(action, subject(&keys.join(", ")), format!("now {}", values.join(", ")))
         }
     }
 }

@@ -29,6 +29,8 @@ pub(crate) struct Transaction<'a> {
     pub caller: Caller,
     /// The credential of an API caller on the network.
     pub credential: Option<Credential>,
+    /// The kind of caller, if the command has a credential in this tailnet or in the default one.
+    pub author: Option<AuditAuthor>,
     /// See [`FeatureCommand::WithOwnedTags`].
     pub owns_requested_tags: bool,
     /// The changes that other tailnets have yet to follow.
@@ -115,6 +117,7 @@ impl<'a> Transaction<'a> {
             touched,
             caller: Caller::Other,
             credential: None,
+            author: None,
             owns_requested_tags: false,
             share_events: Vec::new(),
             hosted_writes: Vec::new(),

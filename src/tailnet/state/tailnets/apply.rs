@@ -142,10 +142,13 @@ pub(crate) fn run(
     let before = root.hosted(id).cloned().ok_or_else(|| missing(id))?;
     command.check(&before, operator.is_some(), is_request)?;
     let mut command = Some(command);
-    let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| match command.take() {
-        Some(TailnetCommand::Core(command)) => apply::run_core(txn, &header.clone().with_command(command).0, None),
-        Some(TailnetCommand::Feature(command)) => apply::run_feature(txn, header, command),
-        None => Ok(Done::Nothing),
+    let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| {
+        txn.author = credential.map(Credential::author);
+        match command.take() {
+            Some(TailnetCommand::Core(command)) => apply::run_core(txn, &header.clone().with_command(command).0, None),
+            Some(TailnetCommand::Feature(command)) => apply::run_feature(txn, header, command),
+            None => Ok(Done::Nothing),
+        }
     })?;
     if let Some(reason) = SettingScope::refusal("dns.base_domain", operator.is_some())
         && state.base_domain() != before.base_domain()

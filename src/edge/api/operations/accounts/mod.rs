@@ -17,11 +17,14 @@ use axum::http::StatusCode;
 use methods::NewMethods;
 use proof::{Credentials, Verdict};
 use quorumscale_accounts::totp;
+use quorumscale_cluster::as_author;
 use quorumscale_operations::session::{SESSION_LIFETIME, SESSION_PREFIX};
 use quorumscale_state::key_parts;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::accounts::{self, Account, AccountEdit, MethodChange, Proof, SecondFactor};
-use quorumscale_state::{Actor, Command, ConsoleSession, ConsoleSessionKind, Origin, Role, SecretHash, User};
+use quorumscale_state::{
+    Actor, AuditAuthor, Command, ConsoleSession, ConsoleSessionKind, Origin, Role, SecretHash, User,
+};
 use quorumscale_util::sensitive::Sensitive;
 use std::net::IpAddr;
 
@@ -216,10 +219,18 @@ async fn start_session(
         issuer: None,
     };
     let origin = Origin { by: user.name.clone(), from: browser.address.clone(), actor: Some(Actor::Member(user.id)) };
-    edit_people(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into())).await?;
+    as_author(
+        AuditAuthor::Session,
+        edit_people(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into())),
+    )
+    .await?;
     if let Some(id) = presented_session(options, browser) {
         // The new session works regardless, and the browser has lost the old one's secret.
-        let ended = options.cluster.write_once(origin.into(), Command::EndConsoleSession { id }).await;
+        let ended = as_author(
+            AuditAuthor::Session,
+            options.cluster.write_once(origin.into(), Command::EndConsoleSession { id }),
+        )
+        .await;
         _ = ended.inspect_err(|error| tracing::warn!(%error, "failed to close the session that a sign-in replaced"));
     }
     let browser = accounts::get(&options.cluster.view(), user.id).map(|account| browser_token(options, account));

@@ -320,3 +320,26 @@ async fn admin_approves_a_login_that_has_no_tailnet_yet() {
     acme.ok("POST", "/auth/register", body).await;
     assert_eq!(lab.call("GET", &status, Value::Null).await.status, 404);
 }
+
+#[tokio::test]
+async fn audit_entries_name_the_kind_of_author() {
+    use quorumscale_state::AuditAuthor;
+    let host = Host::new();
+    let (acme, operator) = (host.create("acme").await, host.root.api_key(json!({})).await);
+    let author = || {
+        let view = acme.world.cluster.view();
+        let last = view.audit().next().unwrap().id;
+        view.audit_facts(last).unwrap().author
+    };
+    let alice = acme.world.user("alice").await;
+    assert_eq!(author(), AuditAuthor::Socket);
+    assert_eq!(host.visit(&operator, "acme", "POST", "/api/v1/user", json!({"name": "bob"})).await, 200);
+    assert_eq!(author(), AuditAuthor::ApiKey, "an operator's key belongs to another tailnet");
+
+    let entry = quorumscale_state::AdminAction { action: "test".into(), subject: alice.to_string(), detail: "".into() };
+    let ctx = quorumscale_state::Origin::new("anyone", "anywhere").into();
+    let note = acme.world.cluster.write_once(ctx, Command::Note(entry));
+    let ended = quorumscale_state::Credential::Session("ended".into(), quorumscale_state::Role::Admin);
+    quorumscale_cluster::with_credential(ended, note).await.expect("a note records what has already happened");
+    assert_eq!(author(), AuditAuthor::Session);
+}

@@ -46,7 +46,7 @@ fn caller(txn: &Transaction) -> Option<UserId> {
             let session = txn.console_session(id)?;
             txn.session_authority(session, txn.now())?.user.or_else(|| Some(txn.user_by_name(&session.owner)?.id))
         }
-        Credential::Token(..) => None,
+        Credential::Token(..) | Credential::Verified(_) => None,
     }
 }
 
