@@ -145,7 +145,8 @@ async fn clients_use_the_router_in_their_region() {
     uses(&laptop, "west").await;
     uses(&desk, "east").await;
     let diagnosis = cluster.run(1, &["diagnose", "laptop", "10.9.0.1"]);
-    assert!(String::from_utf8_lossy(&diagnosis.stdout).contains("west"), "{diagnosis:?}");
+    let text = String::from_utf8_lossy(&diagnosis.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(text.contains("west routes") && text.contains("It has the same home relay as laptop."), "{diagnosis:?}");
 
     cluster.kill_leader().await;
     uses(&laptop, "west").await;

@@ -9,7 +9,7 @@ use quorumscale_netmap::Hub;
 use quorumscale_policy::regional::RegionalRouters;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_state::{NodeId, State};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Runs until the future is dropped.
 pub async fn run(cluster: Cluster, settings: TailnetSettings, hub: Hub) {
     let (mut applied, mut history) = (cluster.applied(), History::default());
-    let (mut version, mut is_enabled) = (None, false);
+    let (mut version, mut is_enabled, mut in_service) = (None, false, BTreeSet::new());
     loop {
         let view = cluster.view();
         if version.replace(view.settings_version()) != Some(view.settings_version()) {
@@ -29,7 +29,11 @@ pub async fn run(cluster: Cluster, settings: TailnetSettings, hub: Hub) {
         }
         let (now, routers) = (Instant::now(), if is_enabled { view.redundant_routers() } else { [].into() });
         history.observe(routers.into_iter().map(|id| (id, is_healthy(&view, id))), now);
-        let serving = history.serving(now).filter_map(|id| view.authorized(id));
+        let before = std::mem::replace(&mut in_service, history.serving(now).collect());
+        if is_enabled {
+            log_changes(&view, &before, &in_service);
+        }
+        let serving = in_service.iter().filter_map(|id| view.authorized(*id));
         hub.set_regional_routers(serving.collect::<RegionalRouters>());
         drop(view);
         if is_enabled {
@@ -41,6 +45,13 @@ pub async fn run(cluster: Cluster, settings: TailnetSettings, hub: Hub) {
             () = sleep_until(probation_end.unwrap_or(now)), if probation_end.is_some() => {}
             else => return std::future::pending().await,
         }
+    }
+}
+
+fn log_changes(view: &State, before: &BTreeSet<NodeId>, after: &BTreeSet<NodeId>) {
+    for router in before.symmetric_difference(after).filter_map(|id| view.node(*id)) {
+        let change = if after.contains(&router.id) { "now serves" } else { "no longer serves" };
+        tracing::info!(node = %router.id, name = router.given_name.as_str(), "a subnet router {change} its region");
     }
 }
 

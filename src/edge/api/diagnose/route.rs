@@ -27,7 +27,7 @@ fn check_route(context: &Context, router: &Node, route: IpNet, is_received: bool
     if is_received {
         return Stage::Route.passed(match is_exit {
             true => format!("{source} uses the exit node {name}."),
-            false => format!("{name} routes {route}."),
+            false => format!("{name} routes {route}.{}", regional_choice(context, router, route)),
         });
     }
     let finding = if !context.may_inspect(router) || !router.hostinfo.routable_ips.contains(&route) {
@@ -46,6 +46,19 @@ fn check_route(context: &Context, router: &Node, route: IpNet, is_received: bool
         Stage::Route.failed(FindingCode::NoRoute, text).with_fix(fix)
     };
     finding.at(router)
+}
+
+/// Explains which of a route's routers regional routing has chosen. Returns nothing if it had no choice to make.
+fn regional_choice(context: &Context, router: &Node, route: IpNet) -> String {
+    let Context { view, regional_routers, source, .. } = context;
+    let routers: Vec<_> = view.routers(route).collect();
+    if regional_routers.is_empty() || routers.len() < 2 || routers.contains(&source.id) {
+        return String::new();
+    }
+    match regional_routers.contains(router.id) && router.hostinfo.preferred_derp == source.hostinfo.preferred_derp {
+        true => format!(" It has the same home relay as {}.", source.given_name),
+        false => format!(" No router with the same home relay as {} is available.", source.given_name),
+    }
 }
 
 /// Returns a finding if a router reports that its kernel does not forward packets.
