@@ -230,7 +230,8 @@ impl Cluster {
         ctx: RequestContext,
         edit: quorumscale_state::FeatureEdit,
     ) -> BoxFuture<'_, Result<Done, WriteError>> {
-        self.write_audited(ctx, write::credential::edit(edit))
+        // The caller may set the credential after it has created the future.
+        Box::pin(async move { self.submit(ctx, write::credential::edit(edit).into()).await })
     }
 
     /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,

@@ -46,11 +46,8 @@ impl Oidc {
         for user in view.users().filter(|user| needs_review(user, idp)) {
             let origin = Origin::new(format!("oidc {}", idp.rules.issuer), "trust_usernames");
             let name = self.addresses(idp, &view).numbered_name(user);
-            as_author(
-                AuditAuthor::Provider,
-                cluster.write_once(origin.into(), Command::RenameUser { id: user.id, name }),
-            )
-            .await?;
+            let rename = cluster.write_once(origin.into(), Command::RenameUser { id: user.id, name });
+            as_author(AuditAuthor::Provider, rename).await?;
         }
         Ok(())
     }

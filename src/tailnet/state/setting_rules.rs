@@ -126,7 +126,10 @@ pub(crate) fn check(txn: &Transaction, command: &Command) -> Result<(), Violatio
     if !(touched.settings || touched.stored_settings || touched.dns) || matches!(command, Command::Bootstrap { .. }) {
         return Ok(());
     }
-    let is_malformed = |key: &String| matches!(txn.stored_setting(key), Some(StoredValue::Json(json)) if serde_json::from_str::<Value>(json).is_err());
+    let is_malformed = |key: &String| match txn.stored_setting(key) {
+        Some(StoredValue::Json(json)) => serde_json::from_str::<Value>(json).is_err(),
+        _ => false,
+    };
     let malformed = txn.written_keys::<StoredSettings>().filter(is_malformed).map(Violation::Malformed);
     let (existing, is_import) = (violations(txn.before()), matches!(command, Command::Import { .. }));
     let new = violations(txn).into_iter().filter(|it| !(existing.contains(it) || is_import && it.is_importable()));

@@ -159,12 +159,8 @@ impl Oidc {
             let approval = Approval { user, method: RegisterMethod::Oidc, seed, provider_expiry: confirmation.expiry };
             Ok::<_, LoginError>(approval.command(&self.environment.policies, view, &login)?)
         };
-        match as_author(
-            AuditAuthor::ProviderUser,
-            cluster.write_optimistic(&origin(&confirmation.provider_id, ip), decide),
-        )
-        .await?
-        {
+        let origin = origin(&confirmation.provider_id, ip);
+        match as_author(AuditAuthor::ProviderUser, cluster.write_optimistic(&origin, decide)).await? {
             Ok(Done::Node(node)) => Ok((node, before.node(node).is_some())),
             // The form may have been submitted twice.
             Err(WriteError::Refused(Refused::LoginDecided)) => {

@@ -219,18 +219,12 @@ async fn start_session(
         issuer: None,
     };
     let origin = Origin { by: user.name.clone(), from: browser.address.clone(), actor: Some(Actor::Member(user.id)) };
-    as_author(
-        AuditAuthor::Session,
-        edit_people(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into())),
-    )
-    .await?;
+    let sign_in = edit_people(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into()));
+    as_author(AuditAuthor::Session, sign_in).await?;
     if let Some(id) = presented_session(options, browser) {
         // The new session works regardless, and the browser has lost the old one's secret.
-        let ended = as_author(
-            AuditAuthor::Session,
-            options.cluster.write_once(origin.into(), Command::EndConsoleSession { id }),
-        )
-        .await;
+        let end = options.cluster.write_once(origin.into(), Command::EndConsoleSession { id });
+        let ended = as_author(AuditAuthor::Session, end).await;
         _ = ended.inspect_err(|error| tracing::warn!(%error, "failed to close the session that a sign-in replaced"));
     }
     let browser = accounts::get(&options.cluster.view(), user.id).map(|account| browser_token(options, account));

@@ -338,8 +338,14 @@ async fn audit_entries_name_the_kind_of_author() {
 
     let entry = quorumscale_state::AdminAction { action: "test".into(), subject: alice.to_string(), detail: "".into() };
     let ctx = quorumscale_state::Origin::new("anyone", "anywhere").into();
-    let note = acme.world.cluster.write_once(ctx, Command::Note(entry));
+    let note = acme.world.cluster.write_once(ctx, Command::Note(entry.clone()));
     let ended = quorumscale_state::Credential::Session("ended".into(), quorumscale_state::Role::Admin);
     quorumscale_cluster::with_credential(ended, note).await.expect("a note records what has already happened");
     assert_eq!(author(), AuditAuthor::Session);
+
+    let node = acme.world.join("laptop", Owner::User(alice)).await;
+    let edit = quorumscale_state::FeatureEdit::NodeNote { node, note: entry };
+    let write = acme.world.cluster.edit(quorumscale_state::Origin::new("anyone", "anywhere").into(), edit);
+    quorumscale_cluster::as_author(AuditAuthor::Provider, write).await.unwrap();
+    assert_eq!(author(), AuditAuthor::Provider);
 }
