@@ -65,7 +65,7 @@ impl FeatureCommand {
     }
 
     /// See [`Command::format`].
-    fn format(&self) -> u32 {
+    pub(crate) fn format(&self) -> u32 {
         match self {
             Self::CorrectClock { .. }
             | Self::SetWithdrawal { .. }
@@ -74,12 +74,11 @@ impl FeatureCommand {
             | Self::RecordLoginUrl { .. }
             | Self::PermitTakeover { .. }
             | Self::ReportProviders(_)
-            | Self::WithOwnedTags { .. }
             | Self::RecordPublicAddresses(_)
-            | Self::Edit { .. }
-            | Self::InTailnet { .. }
-            | Self::MoveLogin { .. }
-            | Self::AsCaller { .. } => 11,
+            | Self::MoveLogin { .. } => 11,
+            Self::AsCaller { command, .. } | Self::WithOwnedTags { command, .. } => command.format().max(11),
+            Self::Edit { edit, .. } => edit.format(),
+            Self::InTailnet { command, .. } => command.format().max(11),
         }
     }
 }

@@ -65,6 +65,20 @@ impl FeatureEdit {
         }
     }
 
+    /// See [`Command::format`](crate::Command::format). A variant that a feature adds in a later release needs its own arm.
+    pub(crate) fn format(&self) -> u32 {
+        match self {
+            Self::Trash(_)
+            | Self::Restoration(_)
+            | Self::People(_)
+            | Self::Tailnet(_)
+            | Self::Share(_)
+            | Self::DelayWebhook { .. }
+            | Self::NodeNote { .. }
+            | Self::Salted { .. } => 11,
+        }
+    }
+
     /// Identifies the retries of a request.
     pub(crate) fn fingerprint(&self) -> SecretHash {
         match self {

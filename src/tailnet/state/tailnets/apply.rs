@@ -64,6 +64,13 @@ impl TailnetCommand {
         }
     }
 
+    pub(crate) fn format(&self) -> u32 {
+        match self {
+            Self::Core(command) => command.format(),
+            Self::Feature(command) => command.format(),
+        }
+    }
+
     fn core(&self) -> Option<&Command> {
         match self {
             Self::Core(command) => Some(command),
