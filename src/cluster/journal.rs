@@ -4,7 +4,7 @@
 //! in a file in the data directory, so they also survive a restart of the replica. The file exists only while there is
 //! something in it.
 
-use quorumscale_state::{AdminAction, ClusterEvent, ClusterEventKind, Origin, ReplicaId, State, Time};
+use quorumscale_state::{AdminAction, AuditAuthor, ClusterEvent, ClusterEventKind, Origin, ReplicaId, State, Time};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -59,6 +59,14 @@ pub struct DeferredAudit {
     pub action: AdminAction,
 }
 
+impl DeferredAudit {
+    /// Returns the author, if the request had a credential. It follows the ID, because this type cannot get more fields.
+    #[doc(hidden)]
+    pub fn author(&self) -> Option<AuditAuthor> {
+        serde_json::from_str(self.id.split_once(' ')?.1).ok()
+    }
+}
+
 impl Journal {
     /// Opens the journal in a data directory. A damaged file is logged, and must not keep the replica from starting.
     pub fn open(data_dir: &Path) -> Self {
@@ -89,7 +97,8 @@ impl Journal {
     pub async fn audit(&self, origin: Origin, action: AdminAction) {
         let AdminAction { action: name, subject, detail } = &action;
         tracing::warn!(by = origin.by, from = origin.from, action = name, subject, detail, "audit entry deferred");
-        let id = format!("journal-{}", hex::encode(rand::random::<[u8; 16]>()));
+        let author = crate::write::credential::author().map(|author| format!(" {}", serde_json::json!(author)));
+        let id = format!("journal-{}{}", hex::encode(rand::random::<[u8; 16]>()), author.unwrap_or_default());
         self.update(|backlog| backlog.audit.push(DeferredAudit { id, origin, action }));
         self.save().await;
     }
@@ -167,6 +176,16 @@ fn write(path: &Path, backlog: &Backlog) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn deferred_entry_keeps_its_author() {
+        let (journal, token) = (Journal::default(), AuditAuthor::Token { client: "a b".into() });
+        let action = AdminAction { action: "console.signout".into(), subject: String::new(), detail: String::new() };
+        let audit = || journal.audit(Origin::new("someone", "somewhere"), action.clone());
+        audit().await;
+        crate::as_author(token.clone(), audit()).await;
+        assert_eq!(journal.backlog().audit.iter().map(DeferredAudit::author).collect::<Vec<_>>(), [None, Some(token)]);
+    }
 
     #[tokio::test]
     async fn backlog_survives_a_restart() {

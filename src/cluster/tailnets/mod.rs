@@ -109,7 +109,10 @@ impl Cluster {
     /// Moves this tailnet to the trash.
     pub fn delete_own_tailnet(&self, ctx: RequestContext, by: String) -> BoxFuture<'_, Result<Done, WriteError>> {
         let edit = FeatureEdit::Tailnet(TailnetEdit::Delete { id: self.tailnet(), by });
-        let command = FeatureCommand::Edit { credential: credential::operator().and_then(|it| it.credential), edit };
+        // The default tailnet cannot check this tailnet's credentials.
+        let own = || credential::author().map(quorumscale_state::Credential::Verified);
+        let credential = credential::operator().and_then(|it| it.credential).or_else(own);
+        let command = FeatureCommand::Edit { credential, edit };
         // The key would be remembered in the default tailnet, whose principals are different ones.
         Box::pin(self.replica.writer.write_any(RequestContext { idempotency_key: None, ..ctx }, command.into()))
     }

@@ -29,11 +29,15 @@ pub async fn as_author<F: Future>(author: AuditAuthor, writes: F) -> F::Output {
     CREDENTIAL.scope(current(false).unwrap_or(Credential::Verified(author)), writes).await
 }
 
+/// Returns the author of the current request, if it has a credential.
+pub(crate) fn author() -> Option<AuditAuthor> {
+    CREDENTIAL.try_with(Credential::author).ok()
+}
+
 /// Returns the current request's credential. A note records something that has already happened, so its credential is
 /// not checked again.
 fn current(is_note: bool) -> Option<Credential> {
-    let credential = CREDENTIAL.try_with(Credential::clone).ok()?;
-    Some(if is_note { Credential::Verified(credential.author()) } else { credential })
+    if is_note { author().map(Credential::Verified) } else { CREDENTIAL.try_with(Credential::clone).ok() }
 }
 
 /// Adds the current request's credential, if `is_supported` returns true.

@@ -21,7 +21,7 @@ mod tests;
 use observer::Observer;
 use quorumscale_cluster::journal::{DeferredAudit, Journal};
 use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError, as_author};
-use quorumscale_state::{AuditAuthor, Command};
+use quorumscale_state::Command;
 use std::time::Duration;
 use tokio::time::{sleep_until, timeout_at};
 
@@ -84,11 +84,14 @@ async fn replicate(cluster: &Cluster, journal: &Journal) {
 /// Moves the journal's records to the replicated state.
 async fn flush(cluster: &Cluster, journal: &Journal) -> Result<(), WriteError> {
     let backlog = journal.backlog();
-    for DeferredAudit { id, origin, action } in backlog.audit {
+    for entry in backlog.audit {
+        let (author, DeferredAudit { id, origin, action }) = (entry.author(), entry);
         let ctx = RequestContext { idempotency_key: Some(id.clone()), origin: Some(origin) };
-        let is_by_session = matches!(action.action.as_str(), "console.signin" | "console.signout");
         let write = cluster.write_once(ctx, Command::Note(action));
-        if is_by_session { as_author(AuditAuthor::Session, write).await } else { write.await }?;
+        match author {
+            Some(author) => as_author(author, write).await?,
+            None => write.await?,
+        };
         journal.update(|backlog| backlog.audit.retain(|entry| entry.id != id));
     }
     // Later events may resolve faults that began during an outage, so hold them until the outage has been evaluated.

@@ -5,7 +5,7 @@ use super::outage::OutageSessions;
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{Credential, Time};
+use quorumscale_state::{AuditAuthor, Credential, Time};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -55,8 +55,8 @@ impl Lease {
     pub async fn run<T>(&self, request: impl Future<Output = T>) -> T {
         match &self.credential {
             Proof::Replicated(credential) => quorumscale_cluster::with_credential(credential.clone(), request).await,
-            // An outage session has no permission to write.
-            Proof::Outage(..) => request.await,
+            // An outage session has no permission to write, but signing out is audited.
+            Proof::Outage(..) => quorumscale_cluster::as_author(AuditAuthor::Session, request).await,
         }
     }
 

@@ -10,7 +10,9 @@ use crate::rest::request::{RequestAuthor, WriteContext};
 use axum::http::StatusCode;
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_operations::session::{COOKIE, LINK_LIFETIME, NewSession, SESSION_LIFETIME, SESSION_PREFIX};
-use quorumscale_state::{Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time};
+use quorumscale_state::{
+    AuditAuthor, Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time,
+};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -168,7 +170,8 @@ async fn sign_in_during_outage(options: &Options, key: &str, from: &str) -> Resu
         ApiError::new(StatusCode::UNAUTHORIZED, text)
     })?;
     let Caller { name, actor, .. } = Caller::with_outage_session(&options.outage_sessions, &session);
-    audit(options, Origin { by: name, from: from.into(), actor: Some(actor) }, "console.signin", &session).await;
+    let origin = Origin { by: name, from: from.into(), actor: Some(actor) };
+    quorumscale_cluster::as_author(AuditAuthor::Session, audit(options, origin, "console.signin", &session)).await;
     Ok(SignedIn { cookie: outage::COOKIE, text: key.to_string(), lifetime: outage::SESSION_LIFETIME, session })
 }
 

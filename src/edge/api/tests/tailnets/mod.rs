@@ -348,4 +348,9 @@ async fn audit_entries_name_the_kind_of_author() {
     let write = acme.world.cluster.edit(quorumscale_state::Origin::new("anyone", "anywhere").into(), edit);
     quorumscale_cluster::as_author(AuditAuthor::Provider, write).await.unwrap();
     assert_eq!(author(), AuditAuthor::Provider);
+
+    acme.ok("DELETE", "/api/v2/tailnet/-", Value::Null).await;
+    let root = host.root.cluster.view();
+    let deletion = root.audit().find(|entry| entry.action == "tailnet.delete").unwrap();
+    assert_eq!(root.audit_facts(deletion.id).unwrap().author, AuditAuthor::ApiKey);
 }
