@@ -318,3 +318,14 @@ async fn backup_switch_overrides_the_file() {
     world.set(json!({"cluster.backup.enabled": true})).await.unwrap();
     assert_eq!(world.config().cluster.backup.unwrap().directory, Some("/backups".into()));
 }
+
+#[tokio::test]
+async fn list_over_the_limit_can_move_from_the_file_and_shrink() {
+    let domains = |count| (0..count).map(|n| format!("d{n}.test")).collect::<Vec<_>>();
+    let world = World::new(&format!("dns: {{search_domains: {}}}\n", json!(domains(120))));
+    world.report_as(1);
+    assert_eq!(world.import().await.keys, ["dns.search_domains"]);
+    world.set(json!({"dns.search_domains": domains(119)})).await.unwrap();
+    let error = world.set(json!({"dns.search_domains": domains(120)})).await.unwrap_err();
+    assert!(error.to_string().contains("120 search domains exceed the limit"), "{error}");
+}

@@ -80,8 +80,14 @@ pub struct DnsCounts {
 }
 
 impl DnsCounts {
-    fn of(state: &State) -> Self {
-        let value = |key| match state.stored_setting(key) {
+    /// Counts the lists in `state`, except for those that replace a list in a configuration file since `before`. The
+    /// state doesn't know how long that one was.
+    fn of(state: &State, before: &State) -> Self {
+        let was_in_file = |key: &str| {
+            before.stored_setting(key).is_none()
+                && before.tables.file_settings.values().any(|file| file.values.contains_key(key))
+        };
+        let value = |key| match state.stored_setting(key).filter(|_| !was_in_file(key)) {
             Some(StoredValue::Json(json)) => serde_json::from_str(json).unwrap_or_default(),
             _ => Value::Null,
         };
@@ -133,11 +139,12 @@ pub(crate) fn check(txn: &Transaction, command: &Command) -> Result<(), Violatio
     let malformed = txn.written_keys::<StoredSettings>().filter(is_malformed).map(Violation::Malformed);
     let (existing, is_import) = (violations(txn.before()), matches!(command, Command::Import { .. }));
     let new = violations(txn).into_iter().filter(|it| !(existing.contains(it) || is_import && it.is_importable()));
-    malformed.chain(new).chain(DnsCounts::of(txn).check(DnsCounts::of(txn.before()))).next().map_or(Ok(()), Err)
+    let excess = DnsCounts::of(txn, txn.before()).check(DnsCounts::of(txn.before(), txn.before()));
+    malformed.chain(new).chain(excess).next().map_or(Ok(()), Err)
 }
 
 /// Rejects a whole tailnet that comes from an export.
 pub(crate) fn check_export(state: &State) -> Result<(), Violation> {
     let broken = violations(state).into_iter().filter(|violation| !violation.is_importable());
-    broken.chain(DnsCounts::of(state).check(DnsCounts::default())).next().map_or(Ok(()), Err)
+    broken.chain(DnsCounts::of(state, state).check(DnsCounts::default())).next().map_or(Ok(()), Err)
 }
