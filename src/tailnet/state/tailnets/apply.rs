@@ -302,8 +302,24 @@ pub(crate) fn check_claims(root: &Transaction) -> Result<(), Refused> {
     if root.touched().settings {
         check_domain(root, TailnetId::DEFAULT, root.base_domain())?;
     }
+    if root.touched().stored_settings {
+        check_server_names(root)?;
+    }
     let mut claims = root.written_rows().flat_map(|key| Claim::of_row(root, key));
     claims.find(|claim| root.claimant(claim) != Some(TailnetId::DEFAULT)).map_or(Ok(()), |claim| Err(claim.conflict()))
+}
+
+/// Rejects a new `server_url` in a hosted tailnet's domain, whose nodes could then take the server's name.
+fn check_server_names(root: &Transaction) -> Result<(), Refused> {
+    let before = root.before().server_names();
+    for host in root.server_names().into_iter().filter(|host| !before.contains(host)) {
+        if let Some((domain, _)) = root.hosted.domains().find(|(domain, _)| host.within(domain).is_some()) {
+            return Err(Refused::Conflict(format!(
+                "{host} is in {domain}, the domain of a hosted tailnet: choose a server_url outside that domain"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Applies [`FeatureCommand::MoveLogin`].

@@ -101,6 +101,17 @@ async fn single_tailnet_shows_no_new_concept() {
 }
 
 #[tokio::test]
+async fn server_cannot_move_into_a_tailnets_domain() {
+    let host = Host::new();
+    host.root.ok("POST", "/tailnets", json!({"name": "lab", "domain": "lab.example.org"})).await;
+    let set = async |url: &str| host.root.call("PATCH", "/settings", json!({"values": {"server_url": url}})).await;
+    let refused = set("https://hs.lab.example.org").await;
+    assert!(refused.problem().1.contains("hs.lab.example.org is in lab.example.org"), "{}", refused.text);
+    assert_eq!(host.root.cluster.view().stored_setting("server_url"), None);
+    assert_eq!(set("https://hs.example.org").await.status, 200);
+}
+
+#[tokio::test]
 async fn names_and_domains_are_unique() {
     let host = Host::new();
     host.create("acme").await;
