@@ -151,3 +151,17 @@ async fn readers_see_no_secrets_in_ordinary_values() {
     assert_eq!(world.options.settings.config(&world.cluster.view()).derp.urls, [url, "https://example.net"]);
     assert_eq!(set(&world, json!({"derp.urls": "https://bob:(redacted)@example.net"})).await.status, 409);
 }
+
+#[tokio::test]
+async fn dns_commands_are_audited_as_differences() {
+    let world = World::new();
+    let last = async || world.ok("GET", "/audit", Value::Null).await["records"][0]["changes"].clone();
+    let change =
+        |field, before, after| json!([{"target": "settings", "field": field, "before": before, "after": after}]);
+    let added = json!([{"address": "10.0.0.2", "domain": null, "useWithExitNode": false}]);
+    world.ok("POST", "/dns/nameservers", json!({"address": "10.0.0.2"})).await;
+    assert_eq!(last().await, change("dns.nameservers", Value::Null, added));
+    let before = json!(world.cluster.view().base_domain());
+    world.ok("PUT", "/dns/domain", json!({"domain": "net.example.org"})).await;
+    assert_eq!(last().await, change("dns.base_domain", before, json!("net.example.org")));
+}

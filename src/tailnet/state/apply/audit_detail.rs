@@ -8,8 +8,8 @@
 
 use super::super::audit_detail::AuditDetail;
 use super::super::table::{
-    ApiKeys, AuditDetails, DnsRecords, FederatedIdentities, Nodes, OauthClients, PolicyTable, PostureAttributeTable,
-    PreAuthKeys, Reservations, Services, StoredSettings, Table, Users, Webhooks,
+    ApiKeys, AuditDetails, DnsRecords, DnsTable, FederatedIdentities, Nodes, OauthClients, PolicyTable,
+    PostureAttributeTable, PreAuthKeys, Reservations, Services, SettingsTable, StoredSettings, Table, Users, Webhooks,
 };
 use super::super::*;
 use super::transaction::Transaction;
@@ -91,7 +91,8 @@ fn changes(txn: &Transaction, command: &Command) -> Vec<AuditChange> {
         compare::<DnsRecords>(txn, |_| Target::Dns, |_, it| json!({it.name.to_string(): it.data})),
         compare::<Reservations>(txn, |_| Target::Addresses, |prefix, it| json!({prefix.to_string(): it.comment})),
         compare::<StoredSettings>(txn, |_| Target::Settings, |key, it| json!({key: setting(&it.value)})),
-        removed_nameservers(command),
+        compare::<DnsTable>(txn, |()| Target::Settings, |(), it| nameservers(it)),
+        base_domain(txn, command),
         Features::audit_changes(txn),
     ];
     tables.into_iter().flatten().collect()
@@ -123,16 +124,18 @@ fn differences(target: &AuditTarget, before: &Value, after: &Value) -> Vec<Audit
     names.into_iter().map(change).collect()
 }
 
-/// Returns the name servers of the released DNS commands that a setting replaces.
-fn removed_nameservers(command: &Command) -> Vec<AuditChange> {
-    let Command::EditSettings { edit } = command else { return Vec::new() };
-    let removed = |server: &Nameserver| AuditChange {
-        target: AuditTarget::Settings,
-        field: "dns.nameservers".into(),
-        before: server.address.as_str().into(),
-        after: Value::Null,
-    };
-    edit.removed_nameservers.iter().map(removed).collect()
+/// Returns the name servers from `dns nameservers add`, which are stored apart from the settings.
+fn nameservers(dns: &ManagedDns) -> Value {
+    let server =
+        |it: &Nameserver| json!({"address": it.address, "domain": it.domain, "useWithExitNode": it.use_with_exit_node});
+    let servers: Vec<_> = dns.nameservers.iter().map(server).collect();
+    json!({"dns.nameservers": (!servers.is_empty()).then_some(servers)})
+}
+
+/// Returns the change that `dns set-domain` makes. A change through the settings is stored, and compared, as a setting.
+fn base_domain(txn: &Transaction, command: &Command) -> Vec<AuditChange> {
+    let Command::EditDns { .. } = command else { return Vec::new() };
+    compare::<SettingsTable>(txn, |()| AuditTarget::Settings, |(), it| json!({"dns.base_domain": it.base_domain}))
 }
 
 fn setting(value: &StoredValue) -> Value {
