@@ -32,7 +32,7 @@ pub enum FeatureEdit {
         id: u64,
         seconds: u32,
     },
-    /// Adds an audit entry like [`Command::Note`], with a node as its resource.
+    /// Adds an audit entry like [`Command::Note`](crate::Command::Note), with a node as its resource.
     NodeNote {
         node: NodeId,
         note: AdminAction,
