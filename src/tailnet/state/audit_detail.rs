@@ -74,7 +74,7 @@ pub struct AuditFacts {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AuditAuthor {
     ApiKey,
-    /// A console session, or a person who is signing in to one.
+    /// A console session or sign-in.
     Session,
     /// The token of an OAuth client or a federated identity.
     Token {
@@ -84,9 +84,9 @@ pub enum AuditAuthor {
     Socket,
     /// A Tailscale client.
     Node,
-    /// A person who is logging in through an identity provider.
+    /// An interactive OIDC login.
     ProviderUser,
-    /// An identity provider, without a person's involvement.
+    /// A background update from an identity provider, such as SCIM or a token refresh.
     Provider,
     /// The cluster itself, such as a timer or the autopilot.
     #[default]

@@ -11,7 +11,7 @@ pub enum Credential {
     ApiKey(ApiKeyId, Role),
     Session(String, Role),
     Token(Arc<Token>, Arc<Grant>),
-    /// A caller that is not checked again, such as a person who is signing in. It only names the author.
+    /// An already authenticated caller, such as a sign-in. Used only for audit attribution, and never rechecked.
     Verified(AuditAuthor),
 }
 

@@ -125,8 +125,8 @@ fn violations(state: &State) -> Vec<Violation> {
     found
 }
 
-/// Rejects a command that breaks a rule. A rule that was already broken, as earlier releases and configuration files
-/// allow, must not block other changes.
+/// Rejects a command that breaks a rule. An existing violation does not block other changes, because stored data and
+/// configuration files can contain one.
 pub(crate) fn check(txn: &Transaction, command: &Command) -> Result<(), Violation> {
     let touched = txn.touched();
     if !(touched.settings || touched.stored_settings || touched.dns) || matches!(command, Command::Bootstrap { .. }) {

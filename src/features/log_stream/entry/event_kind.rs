@@ -2,7 +2,7 @@
 
 use quorumscale_state::{AuditFacts, AuditTarget, Expiry};
 
-/// What distinguishes the events of one action.
+/// The details that select the event when an action maps to several.
 pub(super) struct Particulars {
     pub has_resource: bool,
     pub is_dns: bool,

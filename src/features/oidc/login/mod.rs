@@ -483,7 +483,7 @@ fn origin(provider_id: &str, ip: IpAddr) -> RequestContext {
     Origin::new(format!("oidc {provider_id}"), ip.to_string()).into()
 }
 
-/// Writes a command on behalf of the person who is logging in.
+/// Writes a command and attributes it to an OIDC login.
 async fn write(cluster: &Cluster, provider_id: &str, ip: IpAddr, command: Command) -> Result<Done, WriteError> {
     as_author(AuditAuthor::ProviderUser, cluster.write_once(origin(provider_id, ip), command)).await
 }

@@ -39,7 +39,7 @@ fn implied_author(origin: Option<&Origin>, command: &Command) -> AuditAuthor {
     match (origin.and_then(|origin| origin.actor.as_ref()), command) {
         (_, Command::StartConsoleSession { session, .. }) if !session.is_link() => AuditAuthor::Session,
         (Some(Actor::Operator(_)), _) => AuditAuthor::Socket,
-        // A node acts on behalf of its owner, who is not known before it has registered.
+        // A node's writes have its owner as the actor. Registration requests have no actor yet.
         (Some(Actor::Member(_) | Actor::Tagged(_)), _)
         | (None, Command::RegisterWithKey { .. } | Command::Logout { .. } | Command::ShortenExpiry { .. }) => {
             AuditAuthor::Node

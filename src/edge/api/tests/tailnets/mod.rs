@@ -351,7 +351,7 @@ async fn audit_entries_name_the_kind_of_author() {
     let ctx = quorumscale_state::Origin::new("anyone", "anywhere").into();
     let note = acme.world.cluster.write_once(ctx, Command::Note(entry.clone()));
     let ended = quorumscale_state::Credential::Session("ended".into(), quorumscale_state::Role::Admin);
-    quorumscale_cluster::with_credential(ended, note).await.expect("a note records what has already happened");
+    quorumscale_cluster::with_credential(ended, note).await.expect("a note should not recheck its credential");
     assert_eq!(author(), AuditAuthor::Session);
 
     let node = acme.world.join("laptop", Owner::User(alice)).await;
