@@ -25,6 +25,14 @@ struct UsageRecord {
     pending: BTreeSet<ApiKeyId>,
 }
 
+impl UsageRecord {
+    /// Returns true if the use starts a new batch.
+    fn add(&mut self, id: ApiKeyId, minute: i64) -> bool {
+        let was_empty = self.pending.is_empty();
+        self.last_minute.insert(id, minute) != Some(minute) && self.pending.insert(id) && was_empty
+    }
+}
+
 impl KeyUsage {
     pub fn new(cluster: Cluster) -> Self {
         Self { cluster, record: Arc::default() }
@@ -33,14 +41,7 @@ impl KeyUsage {
     /// Records that a key was used. Writes at most once per minute for each key.
     pub fn record_use(&self, key: &ApiKey, now: Time) {
         let minute = now.0.div_euclid(60_000);
-        let is_first = {
-            let mut record = self.record.lock().unwrap_or_else(PoisonError::into_inner);
-            if record.last_minute.insert(key.id, minute) == Some(minute) {
-                return;
-            }
-            record.pending.insert(key.id);
-            record.pending.len() == 1
-        };
+        let is_first = self.record.lock().unwrap_or_else(PoisonError::into_inner).add(key.id, minute);
         if is_first {
             let usage = self.clone();
             // The write is logged under the request that started the batch.
@@ -61,5 +62,21 @@ impl KeyUsage {
         if let Err(error) = api_keys::record_use(&self.cluster, used).await {
             tracing::debug!(%error, "could not record the last use of API keys");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_use_starts_a_batch() {
+        let mut record = UsageRecord::default();
+        assert!(record.add(ApiKeyId(1), 7));
+        assert!(!record.add(ApiKeyId(1), 8), "the minute changed while the batch was waiting");
+        assert!(!record.add(ApiKeyId(2), 8));
+        assert_eq!(std::mem::take(&mut record.pending), [ApiKeyId(1), ApiKeyId(2)].into());
+        assert!(!record.add(ApiKeyId(1), 8) && record.pending.is_empty());
+        assert!(record.add(ApiKeyId(1), 9));
     }
 }
