@@ -5,9 +5,11 @@ use crate::tests::requests::{Call, Generator};
 use quorumscale_dns::DnsSettings;
 use quorumscale_netmap::{Environment, Hub, StreamOptions};
 use quorumscale_operations::audit::Audit;
+use quorumscale_state::{ApiKey, Row, State};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::collections::BTreeSet;
+use std::time::Instant;
 use tokio::sync::watch;
 
 /// This operation ends a tailnet's activity, so it is not part of the rounds.
@@ -74,9 +76,22 @@ fn maps(hub: &Hub, tenant: &Tenant) -> Vec<String> {
     frames.iter().map(|frame| format!("map: {}", masked(&String::from_utf8_lossy(&frame[4..])))).collect()
 }
 
+/// Returns the names of the tables that differ. A hosted tailnet has no state hash to compare.
+fn changed_tables(before: &State, after: &State) -> BTreeSet<&'static str> {
+    after.rows_since(before).iter().map(|row| Row::kind(&row.key)).collect()
+}
+
+/// Returns true if the views differ only as they do after the background write of the API keys' last use. That write
+/// changes no key if the key has since been deleted, or if the previous write was late enough to record this minute.
+fn only_records_key_use(before: &State, after: &State) -> bool {
+    let without_use = |key: &Arc<ApiKey>| ApiKey { last_used: None, ..ApiKey::clone(key) };
+    changed_tables(before, after).is_subset(&["api_keys", "clock", "clock_history"].into())
+        && before.api_keys().map(without_use).eq(after.api_keys().map(without_use))
+}
+
 /// Returns what tailnet A observes during its own seeded requests, and the operations that succeeded elsewhere.
 async fn observe(seed: u64, has_activity: bool) -> (Vec<String>, BTreeSet<&'static str>) {
-    let host = Host::new();
+    let (host, started, mut own_writes) = (Host::new(), Instant::now(), 0);
     let (mut a, b) = (host.create("a").await, host.create("b").await);
     let mut others = [b, host.tenant(host.root.clone()).await];
     populate(&a).await;
@@ -100,16 +115,20 @@ async fn observe(seed: u64, has_activity: bool) -> (Vec<String>, BTreeSet<&'stat
             observed.push(format!("{id} {}: {}", response.status, masked(&response.text)));
             // Let the request's background write finish.
             tokio::task::yield_now().await;
-            let (before, mut changes) = (a.world.cluster.view(), a.world.cluster.changes());
+            let (mut before, mut changes) = (a.world.cluster.view(), a.world.cluster.changes());
             for (tenant, calls) in &mut pending {
                 let call = calls.pop().unwrap();
                 let id = call.id;
                 succeeded.extend(perform(tenant, call).await.status.is_success().then_some(id));
                 // The name server's responses follow from the state, and events from its changes.
                 let after = a.world.cluster.view();
-                let is_own_use =
-                    !before.api_keys().map(|key| key.last_used).eq(after.api_keys().map(|key| key.last_used));
-                assert!(Arc::ptr_eq(&before, &after) || is_own_use, "{id} changed another tailnet");
+                if !Arc::ptr_eq(&before, &after) {
+                    own_writes += 1;
+                    assert!(only_records_key_use(&before, &after), "{id} changed another tailnet");
+                    // Key use is written at most once a second, so more views than that have another cause.
+                    assert!(own_writes <= started.elapsed().as_secs(), "{id} replaced another tailnet's view");
+                    before = after;
+                }
                 assert!(changes.recv().now_or_never().is_none(), "{id} notified another tailnet");
             }
             observed.extend(maps(&hub, &a));
@@ -156,7 +175,7 @@ async fn every_change_is_audited() {
             let is_success = tenant.call(&method, &path, body).await.status.is_success();
             let after = cluster.view();
             mismatches.extend(audit.undeclared(&before, &after).iter().map(|action| format!("{id} recorded {action}")));
-            let mut changed = before.state_hash().differences(after.state_hash()).into_iter();
+            let mut changed = changed_tables(&before, &after).into_iter();
             if after.audit().count() > before.audit().count() {
                 audited.insert(id);
             } else if let Some(kind) = changed.find(|kind| !is_bookkeeping(kind))
