@@ -34,5 +34,7 @@ pub fn register() {
     ] {
         describe_gauge!(name, help);
     }
+    // A dashboard must show 0 for a replica that no client has reached.
+    metrics::gauge!("quorumscale_noise_connections").increment(0);
     describe_histogram!("quorumscale_scrub_seconds", "Time to compare this replica's disk with its memory.");
 }
