@@ -42,7 +42,7 @@ pub struct Settings {
     pub failing_disks: bool,
     /// Disables verification of the relay's certificate, because Tailscale's Rust client cannot pin one.
     pub insecure_relay: bool,
-    /// Configures each replica with Headscale's example file plus a `cluster:` section.
+    /// Configures each replica with Headscale's example values plus a `cluster:` section.
     pub headscale_example: bool,
     /// The binary of an earlier release, which replicas run until [`Cluster::upgrade`].
     pub release: Option<std::path::PathBuf>,

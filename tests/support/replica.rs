@@ -4,7 +4,6 @@ use super::cluster::Settings;
 use super::disk::Disk;
 use super::failing_disk::FailingDisk;
 use super::process::Process;
-use super::programs::program;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -123,7 +122,7 @@ impl Replica {
     /// Returns Headscale's example configuration with the changes from docs/guides/migrating.md, adapted to this
     /// replica's directory and address.
     fn headscale_example(&self) -> String {
-        let example = std::fs::read_to_string(program("headscale-config.yaml")).expect("Headscale's example");
+        let example = include_str!("../fixtures/headscale-config.yaml").to_owned();
         let (address, dir) = (self.address.to_string(), self.dir.display().to_string());
         let changes = [
             ("127.0.0.1", address.as_str()),
