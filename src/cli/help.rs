@@ -8,20 +8,6 @@ use clap::{Arg, ArgAction, Command};
 /// The width of a line on a terminal.
 const WIDTH: usize = 100;
 
-/// Sets the help text of every command, which replaces clap's.
-pub(super) fn attach(root: Command, program: &str) -> Command {
-    let globals: Vec<Arg> = root.get_arguments().cloned().collect();
-    attach_recursively(root, program, &globals, true)
-}
-
-fn attach_recursively(command: Command, path: &str, globals: &[Arg], is_root: bool) -> Command {
-    let text = render(&command, path, globals, is_root);
-    command.override_help(text).mut_subcommands(|sub| {
-        let path = format!("{path} {}", sub.get_name());
-        attach_recursively(sub, &path, globals, false)
-    })
-}
-
 /// Returns the help text for the command at `path`.
 pub(super) fn of(root: &Command, path: &[&str], program: &str) -> Result<String, Error> {
     let globals: Vec<Arg> = root.get_arguments().cloned().collect();

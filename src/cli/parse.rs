@@ -33,8 +33,7 @@ pub(super) fn program(args: &[OsString]) -> String {
 
 /// Returns the command tree.
 pub(super) fn command(program: &str) -> Command {
-    let root = like_cobra(Cli::command().name(program.to_owned()).bin_name(program.to_owned()));
-    help::attach(root, program)
+    like_cobra(Cli::command().name(program.to_owned()).bin_name(program.to_owned()))
 }
 
 /// Parses all arguments, including the program's name.
