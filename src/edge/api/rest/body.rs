@@ -38,7 +38,7 @@ impl<T: DeserializeOwned + JsonSchema, const LIMIT: usize, S: Send + Sync> FromR
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        match &*read::<T>(LIMIT, request).await? {
+        match &*read(&schema::of::<T>(), LIMIT, request).await? {
             [] => Err(ApiError::bad_request("request body is required")),
             bytes => parse(bytes).map(Self),
         }
@@ -52,7 +52,7 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        let bytes = read::<T>(MAX_BODY, request).await?;
+        let bytes = read(&schema::of::<T>(), MAX_BODY, request).await?;
         parse(if bytes.is_empty() { b"{}" } else { &bytes[..] }).map(Self)
     }
 }
@@ -76,9 +76,9 @@ pub async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, 
     }
 }
 
-/// Reads the body of a request of type `T`, which may exceed `limit` if the type has a policy.
-async fn read<T: JsonSchema>(limit: usize, request: Request) -> Result<bytes::Bytes, ApiError> {
-    let has_policy = schema::of::<T>()["properties"].get("policy").is_some();
+/// Reads the body of a request, which may exceed `limit` if its schema has a policy.
+async fn read(schema: &Value, limit: usize, request: Request) -> Result<bytes::Bytes, ApiError> {
+    let has_policy = schema["properties"].get("policy").is_some();
     match has_policy {
         true => read_up_to(limit.max(MAX_POLICY_BODY), request).await.map_err(with_policy_size_hint),
         false => read_up_to(limit, request).await,
@@ -102,6 +102,11 @@ async fn discard(mut body: axum::body::Body) {
 }
 
 fn parse<T: DeserializeOwned + JsonSchema>(bytes: &[u8]) -> Result<T, ApiError> {
+    serde_json::from_value(validate(&schema::of::<T>(), bytes)?).map_err(|error| ApiError::invalid().because(error))
+}
+
+/// Returns the body in the form that serde reads. It is not generic, so that it is compiled only once.
+fn validate(schema: &Value, bytes: &[u8]) -> Result<Value, ApiError> {
     // Strip the byte order mark that some Windows programs write.
     let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
     let value = serde_json::from_slice(text)
@@ -113,17 +118,14 @@ fn parse<T: DeserializeOwned + JsonSchema>(bytes: &[u8]) -> Result<T, ApiError> 
             value,
         ));
     };
-    let (schema, mut errors) = (schema::of::<T>(), FieldErrors::default());
+    let mut errors = FieldErrors::default();
     let is_given = |name: &str| object.iter().any(|(given, value)| camel_case(given) == name && !value.is_null());
-    let missing: Vec<_> = schema::required(&schema).filter(|name| !is_given(name)).collect();
-    let valid = normalize(&schema, "", object, &mut errors);
+    let missing: Vec<_> = schema::required(schema).filter(|name| !is_given(name)).collect();
+    let valid = normalize(schema, "", object, &mut errors);
     for name in missing {
         errors.add("body".into(), format!("expected required property {name} to be present"), Value::Null);
     }
-    if errors.listed.is_empty() {
-        return serde_json::from_value(valid.into()).map_err(|error| ApiError::invalid().because(error));
-    }
-    Err(errors.into())
+    if errors.listed.is_empty() { Ok(valid.into()) } else { Err(errors.into()) }
 }
 
 /// The invalid fields of a body.
