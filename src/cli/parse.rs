@@ -33,13 +33,27 @@ pub(super) fn program(args: &[OsString]) -> String {
 
 /// Returns the command tree.
 pub(super) fn command(program: &str) -> Command {
-    like_cobra(Cli::command().name(program.to_owned()).bin_name(program.to_owned()))
+    like_cobra(declared(program))
+}
+
+fn declared(program: &str) -> Command {
+    Cli::command().name(program.to_owned()).bin_name(program.to_owned())
+}
+
+/// Empties the groups that the command line does not name. Parsing copies the tree up to three times.
+fn only_group(root: Command, word: Option<&OsString>) -> Command {
+    let Some(group) = word.and_then(|word| root.find_subcommand(word)) else { return root };
+    let name = group.get_name().to_owned();
+    root.mut_subcommands(
+        |group| if group.get_name() == name { group } else { Command::new(group.get_name().to_owned()) },
+    )
 }
 
 /// Parses all arguments, including the program's name.
 pub(super) fn parse(program: &str, args: Vec<OsString>) -> Result<Parsed, Error> {
-    let command = command(program);
-    let args = commands_first(&command, args);
+    let root = declared(program);
+    let args = commands_first(&root, args);
+    let command = like_cobra(only_group(root, args.get(1)));
     let words: Vec<String> = args.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned()).collect();
     let path = path(&command, &words);
     let adapted = operands::adapt(&command, &path, &args)?;
