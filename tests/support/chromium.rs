@@ -42,6 +42,10 @@ impl Chromium {
             "--disable-gpu",
             "--disable-dev-shm-usage",
             "--window-size=390,844",
+            // These are not part of any page, but take more than half of the browser's startup time.
+            "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess",
+            "--disable-component-update",
+            "--disable-extensions",
             &format!("--user-data-dir={}", dir.path().join("profile").display()),
         ];
         let preferences = json!({
