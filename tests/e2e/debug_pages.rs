@@ -1,6 +1,6 @@
 //! Debug pages at the paths that Go programs use.
 
-use crate::support::{Chromium, Cluster, Fleet, Up, request};
+use crate::support::{Chromium, Cluster, Fleet, Up, program, request};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -57,14 +57,14 @@ async fn go_pprof_reads_cpu_profile() {
     let url = format!("{base}/debug/pprof/profile?seconds=3");
     let tool = tokio::task::spawn_blocking(move || {
         let dir = tempfile::tempdir().expect("a directory");
-        let mut tool = Command::new("go");
-        tool.args(["tool", "pprof", "-top", &url]).current_dir(&dir).env("PPROF_TMPDIR", dir.path()).output()
+        let mut tool = Command::new(program("pprof"));
+        tool.args(["-top", &url]).current_dir(&dir).env("PPROF_TMPDIR", dir.path()).output()
     });
     while !tool.is_finished() {
         // Keep the server busy.
         request("GET", &format!("{base}/metrics"), &[], b"").await.expect("a response");
     }
-    let output = tool.await.expect("the task does not panic").expect("go runs");
+    let output = tool.await.expect("the task does not panic").expect("pprof runs");
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && text.contains("quorumscale_server::"), "{output:?}");
 }

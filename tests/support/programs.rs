@@ -10,8 +10,8 @@ pub const BINARY: &str = match option_env!("TESTED_BINARY") {
     None => env!("CARGO_BIN_EXE_quorumscale"),
 };
 
-/// Returns the path of `tsclient`, `tailscale`, `tailscaled`, `rust-client` or the OIDC provider's script. The first
-/// call builds them unless `make test` already has.
+/// Returns the path of one of the programs that `tests/clients/build` lists. The first call builds them unless
+/// `make test` already has.
 pub fn program(name: &str) -> PathBuf {
     static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
     let directory = DIRECTORY.get_or_init(|| match std::env::var_os("QUORUMSCALE_CLIENTS") {
