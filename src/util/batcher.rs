@@ -210,7 +210,7 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn batches_concurrent_items_in_order() {
         let (batcher, batches) = (Batcher::new(LIMITS), Batches::default());
         let handle = Handle::current();
@@ -222,7 +222,7 @@ mod tests {
         assert!(batches.lock().unwrap().concat().into_iter().eq(0..1000), "items should be sent in order");
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn items_queue_while_at_in_flight_limit() {
         let (batcher, batches) = (Batcher::new(BatchLimits { in_flight: 2, ..LIMITS }), Batches::default());
         let handle = Handle::current();
@@ -236,7 +236,7 @@ mod tests {
         assert_eq!(*batches.lock().unwrap(), [vec![0], vec![1], vec![2, 3, 4]]);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn pipelined_batch_does_not_block_the_next() {
         let (batcher, handle) = (Batcher::new(BatchLimits { items: 1, ..LIMITS }), Handle::current());
         batcher.set_pipelined(true);
@@ -252,7 +252,7 @@ mod tests {
         assert_eq!(tokio::time::timeout(Duration::from_secs(60), all).await.unwrap(), [Some(0), Some(1), Some(2)]);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn batches_respect_byte_limit() {
         let (batcher, batches) = (Batcher::new(LIMITS), Batches::default());
         let handle = Handle::current();
@@ -282,7 +282,7 @@ mod tests {
         panic!("expected a delay after a large batch, and none for an isolated item");
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn canceled_item_is_not_sent() {
         let (batcher, batches) = (Batcher::new(LIMITS), Batches::default());
         let handle = Handle::current();

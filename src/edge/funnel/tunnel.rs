@@ -86,7 +86,7 @@ mod tests {
         hedge(dial).await
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn hanging_dial_is_replaced() {
         assert_eq!(winner(&[1]).await, 0);
         assert_eq!(winner(&[400]).await, 0);

@@ -156,7 +156,7 @@ mod tests {
         permits
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn storm_delay_is_bounded() {
         let limiter = limiter();
         limiter.storm.simulate(Duration::from_secs(3600));
@@ -169,7 +169,7 @@ mod tests {
         assert_eq!(max_delay(1_000_000), MAX_DELAY);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn permits_are_fifo_despite_stalled_clients() {
         let limiter = limiter();
         let permits = all(&limiter);
@@ -198,7 +198,7 @@ mod tests {
         assert!(futures::poll!(permit).is_ready());
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn ping_response_releases_permit() {
         let (limiter, activity) = (limiter(), ClientActivity::default());
         let mut permits = all(&limiter);
@@ -215,7 +215,7 @@ mod tests {
     }
 
     /// If a client's HTTP/2 window is closed from the start, its connection never polls for the map.
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn unstarted_transfers_release_permits() {
         let limiter = limiter();
         let permits = all(&limiter);

@@ -211,7 +211,7 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn few_clients_delay_only_long_rounds() {
         let updates = scheduler();
         tokio::time::sleep(LONG_ROUND).await;

@@ -372,7 +372,7 @@ fn incomplete_bodies_are_limited_in_size_and_time() {
     assert_eq!((status(&raw.send(&[]).unwrap()), raw.0.has_streams()), (":status=408".into(), false));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn missing_body_times_out() {
     let (mut io, _served) = serve(&Echo::default(), &Timeouts { body: SHORT, ..LONG_TIMEOUTS });
     let started = Instant::now();
@@ -384,7 +384,7 @@ async fn missing_body_times_out() {
     assert!((SHORT..LONG).contains(&started.elapsed()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn pings_drop_only_silent_clients() {
     let cases = [
         (PREFACE[..23].to_vec(), &Timeouts { preface: SHORT, ..LONG_TIMEOUTS }, "the connection preface"),
@@ -402,14 +402,14 @@ async fn pings_drop_only_silent_clients() {
     assert!(timeout(PINGING.ping + 5 * SHORT, served).await.is_err());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn ping_flood_pauses_reading() {
     let (mut io, _served) = serve(&Echo::default(), &LONG_TIMEOUTS);
     let flood = [client_preface(), bytes(PING, 0, 0, &[0; 8]).repeat(10_000)].concat();
     assert!(timeout(Duration::from_secs(1), io.write_all(&flood)).await.is_err());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn graceful_shutdown_drains_with_timeout() {
     let mut raw = Raw::new(&Echo::default());
     raw.send(&open(1, "/echo", 0)).unwrap();
