@@ -6,11 +6,14 @@ use super::wait::eventually_some;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
+/// Debian's build of Chromium without the browser's own interface, which needs a quarter less CPU time.
+const HEADLESS_SHELL: &str = "/usr/lib/chromium/chromium-headless-shell";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const ELEMENT_TIMEOUT: Duration = Duration::from_secs(30);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,13 +51,13 @@ impl Chromium {
             "--disable-extensions",
             &format!("--user-data-dir={}", dir.path().join("profile").display()),
         ];
-        let preferences = json!({
-            "download.default_directory": dir.path().join("downloads"),
-            "profile.default_content_setting_values.automatic_downloads": 1,
-        });
-        let capabilities = json!({ "capabilities": { "alwaysMatch": {
-            "browserName": "chrome", "goog:chromeOptions": { "args": arguments, "prefs": preferences },
-        } } });
+        let wanted = if Path::new(HEADLESS_SHELL).exists() {
+            let options = json!({ "args": arguments, "binary": HEADLESS_SHELL });
+            json!({ "browserName": "chrome-headless-shell", "goog:chromeOptions": options })
+        } else {
+            json!({ "browserName": "chrome", "goog:chromeOptions": { "args": arguments } })
+        };
+        let capabilities = json!({ "capabilities": { "alwaysMatch": wanted } });
         let mut browser = Chromium { session: format!("{driver}/session"), process, dir };
         let created = browser.command("POST", "", capabilities).await;
         let id =
@@ -62,6 +65,8 @@ impl Chromium {
         browser.session = format!("{driver}/session/{id}");
         let clipboard = json!({ "permissions": ["clipboardReadWrite", "clipboardSanitizedWrite"] });
         browser.devtools("Browser.grantPermissions", clipboard).await;
+        let downloads = json!({ "behavior": "allow", "downloadPath": browser.dir.path().join("downloads") });
+        browser.devtools("Browser.setDownloadBehavior", downloads).await;
         browser.devtools("Emulation.setFocusEmulationEnabled", json!({ "enabled": true })).await;
         browser
     }
