@@ -13,13 +13,14 @@ import subprocess
 import sys
 import tempfile
 import time
+import zlib
 from dataclasses import dataclass
 from pathlib import Path
 
 ISOLATED = str(Path(__file__).resolve().parents[2] / "tools/isolated")
 CORES = len(os.sched_getaffinity(0))
 # Waiting tests can all become busy at once, and must still meet their deadlines.
-MAX_JOBS = min(4 * CORES, 32)
+MAX_JOBS = min(6 * CORES, 32)
 MIN_IDLE_SHARE = 0.15
 # These handle thousands of nodes at once, and time out if other tests share the processors.
 RUN_ALONE = {
@@ -29,6 +30,8 @@ RUN_ALONE = {
     "streams::graceful_stop_drains_1000_streams",
     "streams::stopping_all_replicas_is_fast",
 }
+# The expected seconds for a test that has not run here yet. These programs start clusters, and the others are quick.
+FIRST_GUESSES = {"quorumscale_simulation": 10, "e2e": 10, "quorumscale_cluster": 10, "quorumscale_api": 1, "quorumscale": 1}
 ADJUST_INTERVAL_SECONDS = 0.25
 TIMEOUT_SECONDS = 900
 
@@ -68,16 +71,21 @@ def find_tests(filters: list[str], also: list[str]) -> tuple[list[Test], int]:
     return tests, skipped
 
 
-def namespace_command() -> list[str]:
+def isolate() -> list[str]:
     """Returns the command that gives a test its own network, with no route out."""
-    command = [ISOLATED]
-    if os.getuid() != 0:
-        # The user is root in the new namespace, but PostgreSQL and the tests of file permissions must not be.
-        command += ["unshare", f"--map-user={os.getuid()}", f"--map-group={os.getgid()}"]
-    if subprocess.run([*command, "true"], capture_output=True, check=False).returncode == 0:
-        return command
-    print("warning: this user cannot create network namespaces, so the tests share this machine's network")
-    return []
+    # Running tools/isolated for each test would take longer than most tests do, so only its environment is used.
+    probe = subprocess.run([ISOLATED, "env", "-0"], capture_output=True, check=False)
+    if probe.returncode != 0:
+        print("warning: this user cannot create network namespaces, so the tests share this machine's network")
+        return []
+    os.environb.clear()
+    os.environb.update(variable.split(b"=", 1) for variable in probe.stdout.split(b"\0") if variable)
+    start_loopback = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    if os.getuid() == 0:
+        return ["unshare", "--net", *start_loopback]
+    # The user is root in the new namespace, but PostgreSQL and the tests of file permissions must not be.
+    drop_root = ["unshare", f"--map-user={os.getuid()}", f"--map-group={os.getgid()}"]
+    return ["unshare", "--net", "--map-root-user", *start_loopback, *drop_root]
 
 
 class Job:
@@ -138,9 +146,11 @@ def idle_seconds() -> float:
 
 def run(tests: list[Test], durations: dict[str, float], max_jobs: int) -> dict[str, str]:
     """Runs the tests, longest first, and returns the output of those that failed."""
-    queue = sorted(tests, key=lambda test: durations.get(str(test), 10 if test.program == "e2e" else 0))
+    # The tests of one module tend to be all busy or all waiting, so mix them.
+    queue = sorted(tests, key=lambda test: zlib.crc32(str(test).encode()))
+    queue.sort(key=lambda test: durations.get(str(test), FIRST_GUESSES.get(test.program, 0)))
     queue.sort(key=lambda test: test.name in RUN_ALONE)
-    prefix, limit = namespace_command(), JobLimit(max_jobs)
+    prefix, limit = isolate(), JobLimit(max_jobs)
     jobs: list[Job] = []
     failures = {}
     try:
