@@ -162,6 +162,8 @@ impl Disk {
     /// Uses a simulated disk, which can lose writes that were not synced.
     #[cfg(any(test, feature = "testing"))]
     pub fn simulated(disk: SimDisk) -> Self {
+        // Like RocksDB, make what a killed process wrote durable, because Raft acknowledges whatever it finds.
+        disk.sync();
         Self { engine: Engine::Simulated(disk), mark: None }
     }
 

@@ -1,6 +1,7 @@
 //! Tests recovery from a power failure, after which unsynced pages of the write-ahead log are missing.
 
 use super::disk::{ColumnFamily, Disk};
+use super::simulated::SimDisk;
 use super::tests::{crashed_copy, entry, filled};
 use super::{StateMachine, Store, StoreError};
 use openraft::storage::RaftStateMachine;
@@ -51,10 +52,13 @@ fn losses(pages: &[Range<u64>]) -> Vec<Loss> {
     one.chain(several).chain(cut).collect()
 }
 
-fn wal_of(data_dir: &Path) -> PathBuf {
+fn wals(data_dir: &Path) -> impl Iterator<Item = PathBuf> {
     let files = std::fs::read_dir(data_dir.join("store")).unwrap().map(|file| file.unwrap().path());
-    let logs = files.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
-    logs.max().unwrap()
+    files.filter(|path| path.extension().is_some_and(|extension| extension == "log"))
+}
+
+fn wal_of(data_dir: &Path) -> PathBuf {
+    wals(data_dir).max().unwrap()
 }
 
 fn length(path: &Path) -> u64 {
@@ -110,6 +114,35 @@ fn recovers_unless_synced_page_is_lost() {
     }
     drop(machine);
     store.close();
+}
+
+/// A restarted replica acknowledges the entries that it finds, even if it was killed before it synced them.
+#[test]
+fn writes_found_after_a_kill_survive_power_failure() {
+    let put = |disk: &Disk, key: &[u8]| {
+        let mut batch = disk.batch();
+        batch.put(ColumnFamily::Log, key, b"value");
+        batch.write();
+    };
+    let keys =
+        |disk: Disk| -> Vec<_> { disk.scan(ColumnFamily::Log, &[], None).map(|row| row.unwrap().0.to_vec()).collect() };
+
+    let dir = tempfile::tempdir().unwrap();
+    let killed = Disk::open(&dir.path().join("store")).unwrap();
+    put(&killed, b"found");
+    let (dir, _) = crashed_copy(dir.path());
+    let restarted = Disk::open(&dir.path().join("store")).unwrap();
+    put(&restarted, b"later");
+    let (image, _) = crashed_copy(dir.path());
+    // Neither process has synced its write-ahead log.
+    wals(image.path()).for_each(|wal| std::fs::write(wal, "").unwrap());
+    assert_eq!(keys(Disk::open(&image.path().join("store")).unwrap()), [b"found"]);
+
+    let simulated = SimDisk::default();
+    put(&Disk::simulated(simulated.clone()), b"found");
+    put(&Disk::simulated(simulated.clone()), b"later");
+    simulated.lose_power(0);
+    assert_eq!(keys(Disk::simulated(simulated)), [b"found"]);
 }
 
 /// RocksDB treats zeros between two records as unused space and continues past them.
