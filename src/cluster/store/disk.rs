@@ -162,7 +162,7 @@ impl Disk {
     /// Uses a simulated disk, which can lose writes that were not synced.
     #[cfg(any(test, feature = "testing"))]
     pub fn simulated(disk: SimDisk) -> Self {
-        // Like RocksDB, make what a killed process wrote durable, because Raft acknowledges whatever it finds.
+        // RocksDB syncs recovered writes when it opens. Raft relies on that, because it treats the log as durable.
         disk.sync();
         Self { engine: Engine::Simulated(disk), mark: None }
     }
