@@ -13,6 +13,8 @@ use tokio_util::sync::CancellationToken;
 const RATE: u64 = 16 << 20;
 /// Bytes read between two checks of the rate.
 const RATE_CHECK_BYTES: u64 = 256 << 10;
+/// The time between two requests to rebuild a corrupt snapshot.
+const REBUILD_RETRY: Duration = Duration::from_millis(250);
 /// The remedy for corrupt records in memory. Either the disk has the correct records, or the next start reports that it
 /// doesn't.
 const MEMORY_REMEDY: &str = "check this server's RAM (see the kernel log, or run a memory test)";
@@ -85,14 +87,17 @@ impl Scrubber {
     /// Verifies the snapshot, and builds a new one if it is corrupt.
     pub async fn check_snapshot(&self) {
         let Some(file) = self.snapshots.current() else { return };
-        let path = file.path().to_owned();
-        let Ok(Err(error)) = tokio::task::spawn_blocking(move || file.check()).await else { return };
+        let checked = file.clone();
+        let Ok(Err(error)) = tokio::task::spawn_blocking(move || checked.check()).await else { return };
         // If a newer snapshot replaced this one in the meantime, the deleted file stays readable,
         // so that is not the cause.
-        tracing::error!("snapshot {} is damaged ({error}): rebuilding it", path.display());
+        tracing::error!("snapshot {} is damaged ({error}): rebuilding it", file.path().display());
         counter!("quorumscale_damaged_snapshots_total").increment(1);
+        // Raft ignores the request until it has heard that the previous snapshot is complete.
         // If Raft has failed, this replica exits anyway.
-        let _ = self.node.raft().trigger().snapshot().await;
+        while self.snapshots.is_current(&file) && self.node.raft().trigger().snapshot().await.is_ok() {
+            tokio::time::sleep(REBUILD_RETRY).await;
+        }
     }
 }
 

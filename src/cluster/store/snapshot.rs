@@ -73,6 +73,11 @@ impl Snapshots {
         self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Returns true if no snapshot has replaced `file`. Paths don't tell, because a rebuilt snapshot has the same one.
+    pub(crate) fn is_current(&self, file: &SnapshotFile) -> bool {
+        self.current().is_some_and(|current| Arc::ptr_eq(&current.file, &file.file))
+    }
+
     pub fn set_current(&self, file: SnapshotFile) {
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Some(file);
     }
