@@ -2,6 +2,7 @@
 """Runs each test of the programs in Cargo's JSON messages, which are read from standard input, in its own process.
 
 Most tests wait for elections or clients, so more of them start for as long as the processors have idle time.
+Quick tests fill the gaps that remain.
 """
 
 import argparse
@@ -20,7 +21,7 @@ from pathlib import Path
 ISOLATED = str(Path(__file__).resolve().parents[2] / "tools/isolated")
 CORES = len(os.sched_getaffinity(0))
 # Waiting tests can all become busy at once, and must still meet their deadlines.
-MAX_JOBS = min(6 * CORES, 32)
+MAX_LONG_JOBS = min(6 * CORES, 32)
 MIN_IDLE_SHARE = 0.15
 # These handle thousands of nodes at once, and time out if other tests share the processors.
 RUN_ALONE = {
@@ -32,6 +33,8 @@ RUN_ALONE = {
 }
 # The expected seconds for a test that has not run here yet. These programs start clusters, and the others are quick.
 FIRST_GUESSES = {"quorumscale_simulation": 10, "e2e": 10, "quorumscale_cluster": 10, "quorumscale_api": 1, "quorumscale": 1}
+# Quick tests are over before they could make another test miss a deadline.
+QUICK_SECONDS = 0.5
 ADJUST_INTERVAL_SECONDS = 0.25
 TIMEOUT_SECONDS = 900
 
@@ -89,8 +92,9 @@ def isolate() -> list[str]:
 
 
 class Job:
-    def __init__(self, test: Test, prefix: list[str]) -> None:
-        self.test, self.started, self.log = test, time.monotonic(), tempfile.TemporaryFile()
+    def __init__(self, test: Test, prefix: list[str], fills_gap: bool = False) -> None:
+        self.test, self.fills_gap = test, fills_gap
+        self.started, self.log = time.monotonic(), tempfile.TemporaryFile()
         self.process = subprocess.Popen(
             [*prefix, test.executable, "--include-ignored", "--exact", test.name, "--nocapture"],
             cwd=test.directory,
@@ -99,6 +103,9 @@ class Job:
             stderr=self.log,
             start_new_session=True,
         )
+        if fills_gap:
+            # Its time then counts as idle, so it does not keep longer tests from starting.
+            os.setpriority(os.PRIO_PGRP, self.process.pid, min(os.nice(0) + 1, 19))
 
     def seconds(self) -> float:
         return time.monotonic() - self.started
@@ -144,19 +151,34 @@ def idle_seconds() -> float:
     return sum(int(row[2]) + int(row[4]) for row in rows if row[0] in ours) / os.sysconf("SC_CLK_TCK")
 
 
+def has_idle_processor() -> bool:
+    runnable = int(Path("/proc/loadavg").read_text().split()[3].split("/")[0])
+    # One of them is this program, which is about to sleep.
+    return runnable - 1 < CORES
+
+
 def run(tests: list[Test], durations: dict[str, float], max_jobs: int) -> dict[str, str]:
     """Runs the tests, longest first, and returns the output of those that failed."""
+
+    def expected_seconds(test: Test) -> float:
+        return durations.get(str(test), FIRST_GUESSES.get(test.program, 0))
+
     # The tests of one module tend to be all busy or all waiting, so mix them.
     queue = sorted(tests, key=lambda test: zlib.crc32(str(test).encode()))
-    queue.sort(key=lambda test: durations.get(str(test), FIRST_GUESSES.get(test.program, 0)))
+    queue.sort(key=expected_seconds)
     queue.sort(key=lambda test: test.name in RUN_ALONE)
-    prefix, limit = isolate(), JobLimit(max_jobs)
+    prefix, limit = isolate(), JobLimit(min(max_jobs, MAX_LONG_JOBS))
     jobs: list[Job] = []
     failures = {}
     try:
         while queue or jobs:
-            while queue and len(jobs) < limit.current(len(jobs)) and not (jobs and jobs[0].test.name in RUN_ALONE):
+            counted = [job.test.name for job in jobs if not job.fills_gap]
+            has_gap = len(jobs) < max_jobs and len(jobs) - len(counted) < CORES
+            if queue and len(counted) < limit.current(len(counted)) and RUN_ALONE.isdisjoint(counted):
                 jobs.append(Job(queue.pop(), prefix))
+                continue
+            if queue and has_gap and expected_seconds(queue[0]) < QUICK_SECONDS and has_idle_processor():
+                jobs.append(Job(queue.pop(0), prefix, fills_gap=True))
             time.sleep(0.005)
             for job in [job for job in jobs if job.is_over()]:
                 jobs.remove(job)
@@ -175,7 +197,7 @@ def run(tests: list[Test], durations: dict[str, float], max_jobs: int) -> dict[s
 def main() -> None:
     parser = argparse.ArgumentParser(prog="tools/test", description=__doc__)
     parser.add_argument("filters", nargs="*", help="run only the tests whose program or name contains one of these")
-    parser.add_argument("--jobs", type=int, default=MAX_JOBS, help="the maximum number of concurrent tests")
+    parser.add_argument("--jobs", type=int, default=MAX_LONG_JOBS + CORES, help="the maximum number of concurrent tests")
     parser.add_argument("--also", default="", help="the function names of ignored tests to run")
     parser.add_argument("--durations", type=Path, required=True, help="the file that remembers how long each test took")
     options = parser.parse_args()
@@ -195,6 +217,11 @@ def main() -> None:
     for name, output in failures.items():
         start = output.find(" panicked at ")
         print(f"\nFAILED: {name}\n{output[start : start + 1500] if start >= 0 else output[-1500:]}")
+    # Logs are often cut from the top, so the last lines name every failure.
+    if failures:
+        print("\nfailures:")
+    for name in failures:
+        print(f"test {name.partition(' ')[2]} ... FAILED")
     counts = f"{len(tests) - len(failures)} passed; {len(failures)} failed; {ignored} ignored"
     print(f"\ntest result: {'FAILED' if failures else 'ok'}. {counts}; finished in {time.monotonic() - started:.0f}s")
     if failures:
