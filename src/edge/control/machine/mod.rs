@@ -23,6 +23,7 @@ mod publish_command;
 mod publish_limiter;
 mod register;
 mod register_error;
+mod registration_order;
 mod report_order;
 mod request_limiter;
 mod set_device_attr;
@@ -85,6 +86,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         failed_keys: FailureLimiter::new(options.limits.failed_keys_per_minute),
         lookups: LookupLimiter::new(cluster, options.limits, "registrations"),
         renewals: FailureLimiter::new(operations::register::RENEWALS_PER_MINUTE),
+        order: Default::default(),
         tailnet_lock: tka::LockRegistrar::new(cluster),
         time_limit: FOLLOWUP_TIMEOUT,
     };

@@ -46,6 +46,7 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
         failed_keys: FailureLimiter::new(limits.failed_keys_per_minute),
         lookups: LookupLimiter::new(cluster, limits, "registrations"),
         renewals: FailureLimiter::new(super::operations::register::RENEWALS_PER_MINUTE),
+        order: Default::default(),
         tailnet_lock: super::tka::LockRegistrar::new(cluster),
         time_limit,
     };

@@ -7,6 +7,7 @@ use crate::machine::lookup_limiter::LookupLimiter;
 use crate::machine::node_lookup::{find, is_logged_in, now};
 use crate::machine::register::auth_id;
 use crate::machine::register_error::RegisterError;
+use crate::machine::registration_order::RegistrationOrder;
 use crate::machine::tka::LockRegistrar;
 use crate::machine::{ClientMachine, home_relay};
 use ipnet::Ipv4Net;
@@ -48,6 +49,7 @@ pub struct Registrar {
     pub lookups: LookupLimiter,
     /// Rate-limits registered machines, whose requests can each cost a write, an audit entry and webhook events.
     pub renewals: FailureLimiter<quorumscale_tailcfg::MachineKey>,
+    pub order: RegistrationOrder,
     pub tailnet_lock: LockRegistrar,
     /// [`FOLLOWUP_TIMEOUT`], except in tests.
     pub time_limit: Duration,
@@ -91,6 +93,12 @@ impl Registrar {
             let text = format!("too many logins or expiry changes from this machine: try again in {seconds} seconds");
             RegisterError::Busy { text, seconds }
         })
+    }
+
+    /// Writes a command after the machine's earlier ones.
+    async fn write(&self, peer: &ClientMachine, context: RequestContext, command: Command) -> Result<Done, WriteError> {
+        let cluster = self.cluster.clone();
+        self.order.run(peer.machine_key, async move { cluster.write_once(context, command).await }).await
     }
 
     /// Processes any request other than a logout.
@@ -150,7 +158,7 @@ impl Registrar {
         }
         let command = Command::Logout { node_key: *node_key, machine_key: peer.machine_key };
         let actor = format!("machine {}", peer.machine_key);
-        match self.cluster.write_once(origin(peer, actor), command).await {
+        match self.write(peer, origin(peer, actor), command).await {
             Ok(Done::Node(id)) => {
                 let view = self.cluster.view();
                 Ok(view.node(id).map_or_else(logged_out, |node| response_for(&view, node)))
@@ -177,7 +185,7 @@ impl Registrar {
             return Ok(Some(response_for(&view, &node)));
         };
         let command = Command::ShortenExpiry { node_key: *node_key, machine_key: peer.machine_key, expiry };
-        self.cluster.write(command).await?;
+        self.write(peer, RequestContext::default(), command).await?;
         let view = self.cluster.view();
         Ok(view.node_by_key(node_key).map(|node| response_for(&view, node)))
     }
@@ -323,10 +331,11 @@ impl Registrar {
             let actor = format!("pre-auth key {}", key.prefix);
             let command = Command::RegisterWithKey { prefix: key.prefix.clone(), hash: key.hash, registration };
             let Some(policy_version) = owned_at else {
-                return self.cluster.write_once(origin(peer, actor), command).await;
+                return self.write(peer, origin(peer, actor), command).await;
             };
             let command = FeatureCommand::WithOwnedTags { policy_version, command: Box::new(command) };
-            self.cluster.write_audited(origin(peer, actor), command).await
+            let (cluster, context) = (self.cluster.clone(), origin(peer, actor));
+            self.order.run(peer.machine_key, async move { cluster.write_audited(context, command).await }).await
         };
         match write(registration.clone()).await {
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {
@@ -476,7 +485,7 @@ impl Registrar {
             ephemeral: request.ephemeral,
         };
         let response = self.login_url_response(&login.id);
-        self.cluster.write(self.start_login_command(login)).await?;
+        self.write(peer, RequestContext::default(), self.start_login_command(login)).await?;
         Ok(response)
     }
 

@@ -51,6 +51,27 @@ async fn restarted_login_reuses_single_use_key() {
     assert_eq!(actions[..2], ["node.login", "node.register"]);
 }
 
+/// `tailscale up` starts a login, cancels it, and starts another. The client keeps only the last node key.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn canceled_registration_does_not_undo_the_next_one() {
+    use futures::FutureExt;
+    let world = World::new();
+    let key = world.key(tags(&["tag:web"]), true, false).await;
+    // A worker thread runs the task that was spawned last first, which reorders the two writes unless one waits.
+    let client = tokio::spawn(async move {
+        // First as a new machine, and then as a registered one.
+        for (canceled, kept) in [(1, 2), (2, 3), (4, 5)] {
+            assert!(register(&world.one, MACHINE, node_key(canceled), with_key(&key)).now_or_never().is_none());
+            let response = register(&world.one, MACHINE, node_key(kept), with_key(&key)).await;
+            assert_eq!(response["MachineAuthorized"], true, "{response}");
+            // Any write that was still in flight is applied before this one.
+            world.user(&format!("user{kept}")).await;
+            assert_eq!(world.only_node().node_key, node_key(kept));
+        }
+    });
+    client.await.unwrap();
+}
+
 #[tokio::test]
 async fn single_use_key_race_has_one_winner() {
     let world = World::new();
