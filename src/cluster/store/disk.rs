@@ -12,6 +12,7 @@ use rocksdb::{
     BlockBasedOptions, ColumnFamilyDescriptor, ColumnFamilyRef, DB, DBCompressionType, DBIterator, DBRecoveryMode,
     Options, ReadOptions, WriteBatch,
 };
+use std::fs::{File, TryLockError};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -94,12 +95,26 @@ pub struct Disk {
     engine: Engine,
     /// Records how far the log is synced. A simulated disk has no marker.
     mark: Option<SyncMarker>,
+    /// Last, so that it is released after the database has closed.
+    _lock: Option<File>,
 }
 
 enum Engine {
     RocksDb(DB),
     #[cfg(any(test, feature = "testing"))]
     Simulated(SimDisk),
+}
+
+/// Locks a database's directory. RocksDB has its own lock, but rotates its info log before it takes that. This would
+/// delete the log of a running replica, and can fail while that replica closes the database.
+fn lock(path: &Path) -> Result<Option<File>, StoreError> {
+    let directory = File::open(path).map_err(|e| super::open_error(path, &e))?;
+    match directory.try_lock() {
+        Ok(()) => Ok(Some(directory)),
+        Err(TryLockError::WouldBlock) => Err(StoreError::InUse { path: path.to_owned() }),
+        // Some file systems can't lock a directory. RocksDB's lock still protects the data.
+        Err(TryLockError::Error(_)) => Ok(None),
+    }
 }
 
 impl Disk {
@@ -128,6 +143,7 @@ impl Disk {
 
     fn try_open(path: &Path) -> Result<Self, StoreError> {
         std::fs::create_dir_all(path).map_err(|e| super::open_error(path, &e))?;
+        let _lock = lock(path)?;
         let mut options = Options::default();
         options.create_if_missing(true);
         options.create_missing_column_families(true);
@@ -156,7 +172,7 @@ impl Disk {
         }
         // Everything that was recovered is in synced tables now.
         mark.persist(path, recovered).map_err(opening)?;
-        Ok(Self { engine: Engine::RocksDb(db), mark: Some(mark) })
+        Ok(Self { engine: Engine::RocksDb(db), mark: Some(mark), _lock })
     }
 
     /// Uses a simulated disk, which can lose writes that were not synced.
@@ -164,7 +180,7 @@ impl Disk {
     pub fn simulated(disk: SimDisk) -> Self {
         // RocksDB syncs recovered writes when it opens. Raft relies on that, because it treats the log as durable.
         disk.sync();
-        Self { engine: Engine::Simulated(disk), mark: None }
+        Self { engine: Engine::Simulated(disk), mark: None, _lock: None }
     }
 
     /// Returns the simulated disk, if this is one.

@@ -95,6 +95,9 @@ fn open_waits_for_closing_store() {
     });
     std::thread::sleep(Duration::from_millis(300));
     assert!(!next.is_finished());
+    let names = std::fs::read_dir(dir.path().join(super::DIRECTORY)).unwrap().map(|entry| entry.unwrap().file_name());
+    let rotated: Vec<_> = names.filter(|name| name.to_string_lossy().starts_with("LOG.old")).collect();
+    assert!(rotated.is_empty(), "waiting should not touch the open store: {rotated:?}");
     drop(machine);
     store.close();
     next.join().unwrap().unwrap();
