@@ -325,9 +325,11 @@ async fn system_policy_selects_the_tailnet() {
     let mut runner = std::process::Command::new("sh");
     let file = cluster.file("syspolicy.json", r#"{"Tailnet": "required:acme"}"#);
     runner.args(["-c", r#"program=$1; shift; exec "$program" --syspolicy-file "$0" "$@""#, &file]);
-    let client = Tailscaled::start_through(runner).await;
+    let mut client = Tailscaled::start_through(runner).await;
     let refusal = client.up(&cluster.url(1), &[&format!("--auth-key={}", key_in(&cluster, "default"))]).unwrap_err();
     assert!(refusal.contains("requires the tailnet acme"), "{refusal}");
+    // A refused client keeps retrying, and could report that error for the next login.
+    client.restart().await;
     let up = client.start_up(&cluster.url(1), &["--hostname=laptop"]);
     let page = request("GET", &login_url(&up).await, &[], b"").await.unwrap().body;
     let command = page.split("<code>quorumscale ").nth(1).unwrap().split("</code>").next().unwrap();
