@@ -504,6 +504,10 @@ fn corrupt_table_fails_scrub_and_start() {
     // Startup flushes the write-ahead log to tables.
     let (store, machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     assert_eq!(machine.record_checker().audit(|_| true).unwrap(), RecordCheck::default());
+    // The end of an audit starts a compaction, which could replace the table with a correct copy.
+    drop(machine);
+    store.close();
+    let (store, machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     let tables = std::fs::read_dir(dir.path().join("store")).unwrap().map(|file| file.unwrap().path());
     let largest = tables.filter(|path| path.extension().is_some_and(|e| e == "sst"));
     let largest = largest.max_by_key(|path| path.metadata().unwrap().len()).unwrap();

@@ -164,9 +164,9 @@ async fn refused_or_revoked_callers_change_nothing() {
                 let before = world.cluster.view();
                 let response = secret.call(&api, &method, &path, body).await;
                 let changed = before.state_hash().differences(world.cluster.view().state_hash());
-                // A key's last use is recorded in the background.
+                // A key's last use is recorded in the background. Like any write, that updates the replica's incarnation.
                 let is_use = |kind: &str| {
-                    ["clock", "request", "apikey"]
+                    ["clock", "request", "incarnation", "apikey"]
                         .iter()
                         .any(|word| kind.to_lowercase().replace(['_', ' '], "").contains(word))
                 };
