@@ -8,6 +8,7 @@ Quick tests fill the gaps that remain.
 import argparse
 import contextlib
 import json
+import math
 import os
 import signal
 import subprocess
@@ -31,8 +32,8 @@ RUN_ALONE = {
     "streams::graceful_stop_drains_1000_streams",
     "streams::stopping_all_replicas_is_fast",
 }
-# The expected seconds for a test that has not run here yet. These programs start clusters, and the others are quick.
-FIRST_GUESSES = {"quorumscale_simulation": 10, "e2e": 10, "quorumscale_cluster": 10, "quorumscale_api": 1, "quorumscale": 1}
+# The seconds that each test takes, except for quick ones. They only affect the order, so they needn't be current.
+ESTIMATES = Path(__file__).with_name("durations.json")
 # Quick tests are over before they could make another test miss a deadline.
 QUICK_SECONDS = 0.5
 ADJUST_INTERVAL_SECONDS = 0.25
@@ -161,7 +162,7 @@ def run(tests: list[Test], durations: dict[str, float], max_jobs: int) -> dict[s
     """Runs the tests, longest first, and returns the output of those that failed."""
 
     def expected_seconds(test: Test) -> float:
-        return durations.get(str(test), FIRST_GUESSES.get(test.program, 0))
+        return durations.get(str(test), 0)
 
     # The tests of one module tend to be all busy or all waiting, so mix them.
     queue = sorted(tests, key=lambda test: zlib.crc32(str(test).encode()))
@@ -200,6 +201,7 @@ def main() -> None:
     parser.add_argument("--jobs", type=int, default=MAX_LONG_JOBS + CORES, help="the maximum number of concurrent tests")
     parser.add_argument("--also", default="", help="the function names of ignored tests to run")
     parser.add_argument("--durations", type=Path, required=True, help="the file that remembers how long each test took")
+    parser.add_argument("--update-estimates", action="store_true", help=f"afterward, rewrite {ESTIMATES.name} from that file")
     options = parser.parse_args()
     if options.jobs < 1:
         parser.error(f"--jobs must be at least 1, not {options.jobs}")
@@ -210,9 +212,15 @@ def main() -> None:
     tests, ignored = find_tests(options.filters, options.also.split())
     if not tests:
         sys.exit(f"error: no test matches {' '.join(options.filters)!r}, except for {ignored} ignored ones (see --also)")
-    durations = json.loads(options.durations.read_text()) if options.durations.exists() else {}
+    durations = json.loads(ESTIMATES.read_text())
+    if options.durations.exists():
+        durations |= json.loads(options.durations.read_text())
     failures = run(tests, durations, options.jobs)
     options.durations.write_text(json.dumps(durations))
+    if options.update_estimates:
+        names = sorted(durations if options.filters else map(str, tests))
+        slow = {name: math.ceil(durations[name]) for name in names if durations[name] >= QUICK_SECONDS}
+        ESTIMATES.write_text(json.dumps(slow, indent=0) + "\n")
     # Thousands of lines can follow a failure, so its message is repeated here.
     for name, output in failures.items():
         start = output.find(" panicked at ")
