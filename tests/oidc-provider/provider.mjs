@@ -32,8 +32,13 @@ server.listen(Number(process.argv[2] ?? 0), "127.0.0.1", () => {
 });
 
 function createProvider(issuer) {
-  const { privateKey } = crypto.generateKeyPairSync("rsa", { modulusLength: 2048 });
-  const key = { ...privateKey.export({ format: "jwk" }), alg: "RS256", use: "sig", kid: crypto.randomUUID() };
+  // Node.js can deadlock while it exports a generated key object as a JWK, so the key goes through PEM.
+  const { privateKey } = crypto.generateKeyPairSync("rsa", {
+    modulusLength: 2048,
+    publicKeyEncoding: { type: "spki", format: "pem" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+  const key = { ...crypto.createPrivateKey(privateKey).export({ format: "jwk" }), alg: "RS256", use: "sig", kid: crypto.randomUUID() };
   const provider = new Provider(issuer, {
     clients: [{ client_id: "quorumscale", client_secret: "a secret: with + signs", grant_types: ["authorization_code", "refresh_token"], redirect_uris: ["http://127.0.0.1/oidc/callback"] }],
     claims: { openid: ["sub"], email: ["email", "email_verified"], profile: ["name", "preferred_username", "picture"], groups: ["groups"] },
