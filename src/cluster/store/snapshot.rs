@@ -73,7 +73,7 @@ impl Snapshots {
         self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Returns true if no snapshot has replaced `file`. Paths don't tell, because a rebuilt snapshot has the same one.
+    /// Returns true if no snapshot has replaced `file`. Compares handles, because a rebuild reuses the path.
     pub(crate) fn is_current(&self, file: &SnapshotFile) -> bool {
         self.current().is_some_and(|current| Arc::ptr_eq(&current.file, &file.file))
     }
