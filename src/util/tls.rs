@@ -8,6 +8,8 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
@@ -43,7 +45,7 @@ pub struct TrustStore {
 /// `SSL_CERT_FILE` or `SSL_CERT_DIR` names something unusable.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot use {variable} {}: {error}: correct or unset the variable", path.display())]
-pub struct TrustError {
+pub(crate) struct TrustError {
     variable: &'static str,
     path: PathBuf,
     error: io::Error,
@@ -60,32 +62,23 @@ impl Default for TrustStore {
 }
 
 impl TrustStore {
-    /// Returns [`TrustStore::load`]'s store, and logs its problems.
+    /// Adds `SSL_CERT_DIR`, and `SSL_CERT_FILE` or else the system bundle, to Mozilla's CAs. Logs unusable variables.
     pub fn system() -> Self {
-        let (store, problems) = Self::load();
-        static LOGGED: Once = Once::new();
-        LOGGED.call_once(|| problems.iter().for_each(|problem| tracing::warn!("{problem}")));
-        store
+        log_problems();
+        Self::with_local(variable("SSL_CERT_FILE"), variable("SSL_CERT_DIR"))
     }
 
-    /// Adds `SSL_CERT_DIR`, and `SSL_CERT_FILE` or else the system bundle, to Mozilla's CAs.
-    pub fn load() -> (Self, Vec<TrustError>) {
-        let (mut store, mut problems) = (Self::default(), Vec::new());
-        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
-        if let Some(path) = variable("SSL_CERT_FILE").map(PathBuf::from) {
-            problems.extend(store.add(&path).err().map(|error| TrustError { variable: "SSL_CERT_FILE", path, error }));
-        } else {
-            // A minimal container has no bundle.
-            SYSTEM_BUNDLES.iter().find(|bundle| store.add(bundle.as_ref()).is_ok());
-        }
-        for path in variable("SSL_CERT_DIR").iter().flat_map(std::env::split_paths) {
-            match path.read_dir() {
-                // Such directories also hold other files.
-                Ok(entries) => entries.flatten().for_each(|entry| drop(store.add(&entry.path()))),
-                Err(error) => problems.push(TrustError { variable: "SSL_CERT_DIR", path, error }),
-            }
-        }
-        (store, problems)
+    fn with_local(file: Option<OsString>, directories: Option<OsString>) -> Self {
+        // A minimal container has no bundle.
+        let bundle = || SYSTEM_BUNDLES.into_iter().map(PathBuf::from).find(|bundle| check_file(bundle).is_ok());
+        let directories = directories.iter().flat_map(std::env::split_paths);
+        let entries = directories.flat_map(|directory| directory.read_dir()).flatten().flatten();
+        let files = file.map(PathBuf::from).or_else(bundle).into_iter().chain(entries.map(|entry| entry.path()));
+        // OpenSSL's directories have two links to each certificate, and also hold other files.
+        let files: BTreeSet<_> = files.flat_map(|file| file.canonicalize()).collect();
+        let mut store = Self::default();
+        files.iter().for_each(|file| drop(store.add(file)));
+        store
     }
 
     /// Returns Mozilla's CAs plus the certificates in `file`.
@@ -96,12 +89,9 @@ impl TrustStore {
 
     fn add(&mut self, file: &Path) -> io::Result<()> {
         let text = crate::text_file::read_bytes(file)?;
+        check_bundle(&text)?;
         let certificates: Vec<_> = CertificateDer::pem_slice_iter(&text).flatten().collect();
-        // Bundles often contain a few certificates that cannot be parsed as roots.
-        let (added, _) = self.roots.add_parsable_certificates(certificates.iter().cloned());
-        if added == 0 && !text.is_empty() {
-            return Err(io::Error::other("the file contains no PEM certificate"));
-        }
+        self.roots.add_parsable_certificates(certificates.iter().cloned());
         self.local.extend(certificates);
         Ok(())
     }
@@ -115,6 +105,41 @@ impl TrustStore {
             .with_custom_certificate_verifier(Arc::new(self))
             .with_no_client_auth()
     }
+}
+
+/// Returns the problems with `SSL_CERT_FILE` and `SSL_CERT_DIR`, without loading their certificates.
+pub(crate) fn problems() -> Vec<TrustError> {
+    problems_with(variable("SSL_CERT_FILE"), variable("SSL_CERT_DIR"))
+}
+
+fn problems_with(file: Option<OsString>, directories: Option<OsString>) -> Vec<TrustError> {
+    let file = file.map(PathBuf::from).map(|path| ("SSL_CERT_FILE", check_file(&path), path));
+    let directories = directories.iter().flat_map(std::env::split_paths);
+    let results = file.into_iter().chain(directories.map(|path| ("SSL_CERT_DIR", path.read_dir().map(drop), path)));
+    results.filter_map(|(variable, result, path)| Some(TrustError { variable, path, error: result.err()? })).collect()
+}
+
+/// Logs [`problems`] once for each process.
+pub(crate) fn log_problems() {
+    static LOGGED: Once = Once::new();
+    LOGGED.call_once(|| problems().iter().for_each(|problem| tracing::warn!("{problem}")));
+}
+
+fn variable(name: &str) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !value.is_empty())
+}
+
+fn check_file(file: &Path) -> io::Result<()> {
+    check_bundle(&crate::text_file::read_bytes(file)?)
+}
+
+/// Accepts a bundle that is empty or has at least one root. Bundles often contain a few that cannot be parsed.
+fn check_bundle(text: &[u8]) -> io::Result<()> {
+    let is_root = |certificate| RootCertStore::empty().add(certificate).is_ok();
+    if text.is_empty() || CertificateDer::pem_slice_iter(text).flatten().any(is_root) {
+        return Ok(());
+    }
+    Err(io::Error::other("the file contains no PEM certificate"))
 }
 
 /// Describes a failed handshake.
@@ -238,6 +263,28 @@ pub(crate) mod tests {
         for seconds in [0, 1 << 40] {
             assert!(!accepts(&plain, &plain, "hooks.test", UnixTime::since_unix_epoch(Duration::from_secs(seconds))));
         }
+    }
+
+    #[test]
+    fn local_certificates_are_loaded_once_and_problems_are_named() {
+        let dir = tempfile::tempdir().unwrap();
+        let [root, link, notes, missing] =
+            ["root.pem", "1a2b3c4d.0", "notes", "missing"].map(|name| dir.path().join(name));
+        let certificate = rcgen::generate_simple_self_signed(["ca.test".into()]).unwrap().cert;
+        std::fs::write(&root, certificate.pem()).unwrap();
+        std::os::unix::fs::symlink(&root, link).unwrap();
+        std::fs::write(&notes, "not a certificate").unwrap();
+        let directories = std::env::join_paths([missing.as_path(), dir.path()]).ok();
+
+        for file in [&root, &notes, &missing] {
+            let store = TrustStore::with_local(Some(file.into()), directories.clone());
+            assert_eq!(store.local, [certificate.der().clone()], "{file:?}");
+        }
+        assert_eq!(TrustStore::with_local(Some(root.clone().into()), None).local, [certificate.der().clone()]);
+        assert!(problems_with(Some(root.into()), Some(dir.path().into())).is_empty());
+        let problems = problems_with(Some(notes.clone().into()), directories);
+        let named: Vec<_> = problems.iter().map(|problem| (problem.variable, &problem.path)).collect();
+        assert_eq!(named, [("SSL_CERT_FILE", &notes), ("SSL_CERT_DIR", &missing)]);
     }
 
     #[tokio::test]

@@ -6,7 +6,7 @@ mod proxy;
 mod tests;
 
 use crate::outbound::{Outbound, RestrictedAddress};
-use crate::tls::TrustStore;
+use crate::tls::{self, TrustStore};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
@@ -21,7 +21,7 @@ use hyper::body::{Body, Incoming};
 use proxy::Proxies;
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -39,11 +39,22 @@ struct Origin<'u> {
 
 /// An HTTP client that verifies servers against a set of CAs.
 pub struct HttpClient {
-    tls: Arc<rustls::ClientConfig>,
+    tls: ClientTls,
     limits: RequestLimits,
     /// Restricts the addresses that the client connects to.
     guard: Option<Outbound>,
     proxies: Proxies,
+}
+
+/// A TLS configuration that clones share. The default loads [`TrustStore::system`] for its first handshake, because
+/// that reads hundreds of certificates, and many clients are never used.
+#[derive(Clone, Default)]
+pub(crate) struct ClientTls(Arc<OnceLock<Arc<rustls::ClientConfig>>>);
+
+impl ClientTls {
+    fn connector(&self) -> TlsConnector {
+        self.0.get_or_init(|| http1_tls(TrustStore::system())).clone().into()
+    }
 }
 
 /// Per-request limits.
@@ -141,12 +152,14 @@ impl HttpClient {
     /// Creates a client that trusts Mozilla's CAs. It also trusts the local ones (`SSL_CERT_FILE` or the system
     /// bundle), because many servers use a private CA.
     pub fn new(limits: RequestLimits) -> Self {
-        Self::with_roots(TrustStore::system(), limits)
+        tls::log_problems();
+        Self { tls: ClientTls::default(), limits, guard: None, proxies: Proxies::from_env() }
     }
 
     /// Returns a client that trusts these CAs.
     pub fn with_roots(roots: TrustStore, limits: RequestLimits) -> Self {
-        Self { tls: http1_tls(roots), limits, guard: None, proxies: Proxies::from_env() }
+        let tls = ClientTls(Arc::new(http1_tls(roots).into()));
+        Self { tls, limits, guard: None, proxies: Proxies::from_env() }
     }
 
     /// Ignores the proxy variables, for services that only this machine can reach.
@@ -154,7 +167,7 @@ impl HttpClient {
         Self { proxies: Proxies::read(|_| None), ..self }
     }
 
-    pub(crate) fn guarded(tls: Arc<rustls::ClientConfig>, limits: RequestLimits, guard: Outbound) -> Self {
+    pub(crate) fn guarded(tls: ClientTls, limits: RequestLimits, guard: Outbound) -> Self {
         Self { tls, limits, guard: Some(guard), proxies: Proxies::from_env() }
     }
 
@@ -274,17 +287,13 @@ impl<'u> Origin<'u> {
     }
 
     /// Starts TLS if the URL requires it.
-    async fn secure(
-        &self,
-        stream: Box<dyn Stream>,
-        tls: &Arc<rustls::ClientConfig>,
-    ) -> Result<Box<dyn Stream>, RequestError> {
+    async fn secure(&self, stream: Box<dyn Stream>, tls: &ClientTls) -> Result<Box<dyn Stream>, RequestError> {
         if !self.is_https {
             return Ok(stream);
         }
         let name = ServerName::try_from(self.host.to_owned())
             .map_err(|error| RequestError::InvalidServerName { host: self.host.into(), error })?;
-        Ok(Box::new(TlsConnector::from(tls.clone()).connect(name, stream).await.map_err(RequestError::Tls)?))
+        Ok(Box::new(tls.connector().connect(name, stream).await.map_err(RequestError::Tls)?))
     }
 }
 
@@ -324,13 +333,8 @@ impl HttpError {
 
 /// Returns the problems with the environment variables that clients use.
 pub fn environment_warnings() -> Vec<String> {
-    let certificates = TrustStore::load().1.into_iter().map(|problem| problem.to_string());
+    let certificates = tls::problems().into_iter().map(|problem| problem.to_string());
     certificates.chain(Proxies::from_env().problems().map(|problem| problem.to_string())).collect()
-}
-
-/// Returns the TLS configuration of [`HttpClient::new`].
-pub(crate) fn local_tls() -> Arc<rustls::ClientConfig> {
-    http1_tls(TrustStore::system())
 }
 
 fn http1_tls(roots: TrustStore) -> Arc<rustls::ClientConfig> {

@@ -1,6 +1,6 @@
 //! Selects a proxy from the standard environment variables, and connects through it.
 
-use super::{Origin, RequestError, Stream, exchange};
+use super::{ClientTls, Origin, RequestError, Stream, exchange};
 use bytes::Bytes;
 use http::{HeaderValue, Request, Uri, header};
 use http_body_util::Empty;
@@ -9,7 +9,6 @@ use hyper_util::client::legacy::connect::proxy::SocksV5;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioIo;
 use std::net::IpAddr;
-use std::sync::Arc;
 use tower::ServiceExt;
 
 /// The name and value of an environment variable.
@@ -96,11 +95,7 @@ impl Proxy {
     }
 
     /// Connects to the proxy. For HTTPS and SOCKS, also opens a tunnel to `destination`.
-    pub async fn connect(
-        &self,
-        destination: &Origin<'_>,
-        tls: &Arc<rustls::ClientConfig>,
-    ) -> Result<Box<dyn Stream>, RequestError> {
+    pub async fn connect(&self, destination: &Origin<'_>, tls: &ClientTls) -> Result<Box<dyn Stream>, RequestError> {
         let proxy = self.origin()?;
         let connecting = async {
             if self.is_socks() {

@@ -6,12 +6,11 @@
 #[cfg(test)]
 mod tests;
 
-use crate::http_client::{HttpClient, RequestError, RequestLimits, connect_to_any, local_tls};
+use crate::http_client::{ClientTls, HttpClient, RequestError, RequestLimits, connect_to_any};
 use crate::live::Live;
 use http::Uri;
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpStream;
 
@@ -36,8 +35,7 @@ pub struct Outbound {
     allowed: Live<Vec<IpNet>>,
     /// Whether private networks are restricted too.
     is_public_only: bool,
-    /// Loaded on first use, because parsing the system's CA bundle is slow.
-    tls: Arc<OnceLock<Arc<rustls::ClientConfig>>>,
+    tls: ClientTls,
 }
 
 /// Why a URL was rejected. The message never includes the path or the query, which may contain a token.
@@ -74,7 +72,7 @@ pub enum RestrictedAddress {
 impl Outbound {
     /// Creates a guard that allows the restricted addresses in `allowed`, which is read for each connection.
     pub fn new(allowed: Live<Vec<IpNet>>) -> Self {
-        Self { allowed, is_public_only: false, tls: Arc::default() }
+        Self { allowed, is_public_only: false, tls: ClientTls::default() }
     }
 
     /// Returns a guard for the admins of a hosted tailnet, who must not reach the replicas' private networks.
@@ -90,7 +88,7 @@ impl Outbound {
 
     /// Returns a client that checks the addresses of every connection.
     pub fn client(&self, limits: RequestLimits) -> HttpClient {
-        HttpClient::guarded(self.tls.get_or_init(local_tls).clone(), limits, self.clone())
+        HttpClient::guarded(self.tls.clone(), limits, self.clone())
     }
 
     /// Validates a URL before it is stored, so that mistakes are reported early. Host names are not resolved: only the
