@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Runs each test of the programs in Cargo's JSON messages, which are read from standard input, in its own process.
+"""Runs the tests of the programs in Cargo's JSON messages, which are read from standard input.
 
-Most tests wait for elections or clients, so more of them start for as long as the processors have idle time.
-Quick tests fill the gaps that remain.
+Slow tests run in their own processes. Most of them wait for elections or clients, so more of them start for as long as
+the processors have idle time. Batches of quick tests fill the gaps that remain.
 """
 
 import argparse
@@ -10,6 +10,7 @@ import contextlib
 import json
 import math
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -17,6 +18,7 @@ import tempfile
 import time
 import zlib
 from dataclasses import dataclass
+from itertools import groupby
 from pathlib import Path
 
 ISOLATED = str(Path(__file__).resolve().parents[2] / "tools/isolated")
@@ -36,6 +38,9 @@ RUN_ALONE = {
 ESTIMATES = Path(__file__).with_name("durations.json")
 # Quick tests are over before they could make another test miss a deadline.
 QUICK_SECONDS = 0.5
+# Creating a process and a network namespace takes longer than most quick tests do.
+BATCH_SIZE = 16
+POLL_INTERVAL_SECONDS = 0.05
 ADJUST_INTERVAL_SECONDS = 0.25
 TIMEOUT_SECONDS = 900
 
@@ -93,17 +98,21 @@ def isolate() -> list[str]:
 
 
 class Job:
-    def __init__(self, test: Test, prefix: list[str], fills_gap: bool = False) -> None:
-        self.test, self.fills_gap = test, fills_gap
+    """A process that runs tests of one program, one after another."""
+
+    def __init__(self, tests: list[Test], prefix: list[str], fills_gap: bool = False) -> None:
+        self.tests, self.fills_gap = tests, fills_gap
         self.started, self.log = time.monotonic(), tempfile.TemporaryFile()
+        options = ["--include-ignored", "--nocapture", "--test-threads=1", "--exact"]
         self.process = subprocess.Popen(
-            [*prefix, test.executable, "--include-ignored", "--exact", test.name, "--nocapture"],
-            cwd=test.directory,
+            [*prefix, tests[0].executable, *options, *(test.name for test in tests)],
+            cwd=tests[0].directory,
             stdin=subprocess.DEVNULL,
             stdout=self.log,
             stderr=self.log,
             start_new_session=True,
         )
+        self.pidfd = os.pidfd_open(self.process.pid)
         if fills_gap:
             # Its time then counts as idle, so it does not keep longer tests from starting.
             os.setpriority(os.PRIO_PGRP, self.process.pid, min(os.nice(0) + 1, 19))
@@ -111,21 +120,24 @@ class Job:
     def seconds(self) -> float:
         return time.monotonic() - self.started
 
-    def is_over(self) -> bool:
-        return self.process.poll() is not None or self.seconds() > TIMEOUT_SECONDS
-
-    def finish(self) -> str | None:
-        """Kills the test's remaining processes, and returns its output if it failed."""
+    def finish(self) -> dict[str, str]:
+        """Kills the remaining processes, and returns the output of the tests that failed."""
         status = self.process.poll()
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
+        os.close(self.pidfd)
         with self.log:
             self.log.seek(0)
             output = self.log.read().decode(errors="replace")
+        if status == 0 and f"test result: ok. {len(self.tests)} passed" in output:
+            return {}
         if status is None:
-            return f"{output}\ntimed out after {TIMEOUT_SECONDS} s"
-        return None if status == 0 and "test result: ok. 1 passed" in output else output
+            output += f"\ntimed out after {TIMEOUT_SECONDS} s"
+        named = output.rpartition("\nfailures:\n")[2].split() if "\ntest result: FAILED." in output else []
+        # If the process crashed or hung, there is no summary, and none of its tests counts as passed.
+        failed = [test for test in self.tests if test.name in named] or self.tests
+        return {str(test): output[max(output.find(f"test {test.name} ... "), 0) :] for test in failed}
 
 
 class JobLimit:
@@ -158,37 +170,50 @@ def has_idle_processor() -> bool:
     return runnable - 1 < CORES
 
 
-def run(tests: list[Test], durations: dict[str, float], max_jobs: int) -> dict[str, str]:
+def in_batches(tests: list[Test], size: int) -> list[list[Test]]:
+    programs = (list(group) for _, group in groupby(tests, key=lambda test: test.executable))
+    return [program[start : start + size] for program in programs for start in range(0, len(program), size)]
+
+
+def run(tests: list[Test], durations: dict[str, float], max_jobs: int, batch_size: int) -> dict[str, str]:
     """Runs the tests, longest first, and returns the output of those that failed."""
 
     def expected_seconds(test: Test) -> float:
         return durations.get(str(test), 0)
 
+    def is_quick(test: Test) -> bool:
+        return expected_seconds(test) < QUICK_SECONDS and test.name not in RUN_ALONE
+
+    quick = in_batches([test for test in tests if is_quick(test)], batch_size)
     # The tests of one module tend to be all busy or all waiting, so mix them.
-    queue = sorted(tests, key=lambda test: zlib.crc32(str(test).encode()))
-    queue.sort(key=expected_seconds)
-    queue.sort(key=lambda test: test.name in RUN_ALONE)
+    slow = sorted((test for test in tests if not is_quick(test)), key=lambda test: zlib.crc32(str(test).encode()))
+    slow.sort(key=lambda test: (test.name in RUN_ALONE, expected_seconds(test)))
     prefix, limit = isolate(), JobLimit(min(max_jobs, MAX_LONG_JOBS))
     jobs: list[Job] = []
-    failures = {}
+    failures, finished = {}, 0
     try:
-        while queue or jobs:
-            counted = [job.test.name for job in jobs if not job.fills_gap]
+        while slow or quick or jobs:
+            counted = [job.tests[0].name for job in jobs if not job.fills_gap]
             has_gap = len(jobs) < max_jobs and len(jobs) - len(counted) < CORES
-            if queue and len(counted) < limit.current(len(counted)) and RUN_ALONE.isdisjoint(counted):
-                jobs.append(Job(queue.pop(), prefix))
+            if (slow or quick) and len(counted) < limit.current(len(counted)) and RUN_ALONE.isdisjoint(counted):
+                jobs.append(Job([slow.pop()] if slow else quick.pop(), prefix))
                 continue
-            if queue and has_gap and expected_seconds(queue[0]) < QUICK_SECONDS and has_idle_processor():
-                jobs.append(Job(queue.pop(0), prefix, fills_gap=True))
-            time.sleep(0.005)
-            for job in [job for job in jobs if job.is_over()]:
+            if quick and has_gap and has_idle_processor():
+                jobs.append(Job(quick.pop(), prefix, fills_gap=True))
+            exited, _, _ = select.select([job.pidfd for job in jobs], [], [], POLL_INTERVAL_SECONDS)
+            for job in [job for job in jobs if job.pidfd in exited or job.seconds() > TIMEOUT_SECONDS]:
                 jobs.remove(job)
-                durations[str(job.test)] = job.seconds()
-                if (output := job.finish()) is not None:
-                    failures[str(job.test)] = output
-                    print(output)
-                progress = f"{len(tests) - len(queue) - len(jobs)}/{len(tests)}, {job.test.program}, {job.seconds():.1f} s"
-                print(f"test {job.test.name} ... {'ok' if output is None else 'FAILED'} ({progress})", flush=True)
+                # The tests of a slow batch run separately next time, which shows which of them are slow.
+                seconds = job.seconds() / len(job.tests)
+                failed = job.finish()
+                failures |= failed
+                if failed:
+                    print(max(failed.values(), key=len))
+                for test in job.tests:
+                    durations[str(test)], finished = seconds, finished + 1
+                    progress = f"{finished}/{len(tests)}, {test.program}, {seconds:.1f} s"
+                    print(f"test {test.name} ... {'FAILED' if str(test) in failed else 'ok'} ({progress})")
+                sys.stdout.flush()
     finally:
         for job in jobs:
             job.finish()
@@ -215,7 +240,8 @@ def main() -> None:
     durations = json.loads(ESTIMATES.read_text())
     if options.durations.exists():
         durations |= json.loads(options.durations.read_text())
-    failures = run(tests, durations, options.jobs)
+    # Only a test that has its own process can be timed.
+    failures = run(tests, durations, options.jobs, 1 if options.update_estimates else BATCH_SIZE)
     options.durations.write_text(json.dumps(durations))
     if options.update_estimates:
         names = sorted(durations if options.filters else map(str, tests))
