@@ -58,7 +58,8 @@ async fn go_pprof_reads_cpu_profile() {
     let tool = tokio::task::spawn_blocking(move || {
         let dir = tempfile::tempdir().expect("a directory");
         let mut tool = Command::new(program("pprof"));
-        tool.args(["-top", &url]).current_dir(&dir).env("PPROF_TMPDIR", dir.path()).output()
+        // By default, pprof allows only a few seconds for reading the symbols, which a busy machine exceeds.
+        tool.args(["-top", "-timeout=60", &url]).current_dir(&dir).env("PPROF_TMPDIR", dir.path()).output()
     });
     while !tool.is_finished() {
         // Keep the server busy.
