@@ -237,15 +237,19 @@ async fn concurrent_certificate_orders() {
     let cluster = cluster().await;
 
     cluster.set_policy(1, r#"{"acls": []}"#);
-    let mut machines = Vec::new();
+    // The CAs take long to generate their keys, so they start before the nodes, which are busy even while they wait.
+    let mut pebbles = Vec::new();
     for n in 0..50 {
         // Pebble hangs under many concurrent orders, so each node gets its own. It queries a different replica than the
         // node uses.
-        let pebble = Pebble::with_resolver((cluster.address((n + 1) % 3 + 1), DNS_PORT).into()).await;
-        machines.push((machine(&pebble, &cluster, n % 3 + 1, &format!("web{n}")).await, pebble));
+        pebbles.push(Pebble::with_resolver((cluster.address((n + 1) % 3 + 1), DNS_PORT).into()).await);
+    }
+    let mut machines = Vec::new();
+    for (n, pebble) in (0..).zip(&pebbles) {
+        machines.push(machine(pebble, &cluster, n % 3 + 1, &format!("web{n}")).await);
     }
     std::thread::scope(|scope| {
-        for (n, (daemon, _)) in machines.iter().enumerate() {
+        for (n, daemon) in machines.iter().enumerate() {
             scope.spawn(move || {
                 let dir = tempfile::tempdir().expect("a directory");
                 let output = cert(daemon, dir.path(), &format!("web{n}.net.example.com"));

@@ -2,7 +2,7 @@
 
 use super::http::{request, request_within};
 use super::process::Process;
-use super::wait::eventually_some;
+use super::wait::{Polling, eventually_some};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -10,7 +10,6 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
-use tokio::time::Instant;
 
 /// Debian's build of Chromium without the browser's own interface, which needs a quarter less CPU time.
 const HEADLESS_SHELL: &str = "/usr/lib/chromium/chromium-headless-shell";
@@ -34,10 +33,9 @@ impl Chromium {
         command.env("LD_PRELOAD", super::preload::compile("stable_network", dir.path()));
         let process = Process::start(&mut command, &dir.path().join("log"));
         let driver = format!("http://127.0.0.1:{port}");
-        let deadline = Instant::now() + START_TIMEOUT;
+        let polling = Polling::within(START_TIMEOUT);
         while !request("GET", &format!("{driver}/status"), &[], b"").await.is_ok_and(|reply| reply.status == 200) {
-            assert!(Instant::now() < deadline, "chromedriver did not start: {}", process.output());
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            assert!(polling.pause().await, "chromedriver did not start: {}", process.output());
         }
         let arguments = [
             "--headless=new",
@@ -49,6 +47,11 @@ impl Chromium {
             "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess",
             "--disable-component-update",
             "--disable-extensions",
+            // Only pages get their own processes, which saves the messages between the browser's other parts.
+            "--enable-features=NetworkServiceInProcess2",
+            "--in-process-gpu",
+            "--disable-software-rasterizer",
+            "--no-zygote",
             &format!("--user-data-dir={}", dir.path().join("profile").display()),
         ];
         let wanted = if Path::new(HEADLESS_SHELL).exists() {
@@ -91,10 +94,9 @@ impl Chromium {
 
     /// Waits until a JavaScript expression is true.
     pub async fn until(&self, condition: &str, timeout: Duration) {
-        let deadline = Instant::now() + timeout;
+        let polling = Polling::within(timeout);
         while self.run(&format!("return Boolean({condition})")).await != true {
-            assert!(Instant::now() < deadline, "timed out waiting for {condition}: {}", self.text().await);
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            assert!(polling.pause().await, "timed out waiting for {condition}: {}", self.text().await);
         }
     }
 
@@ -111,10 +113,9 @@ impl Chromium {
 
     /// Repeats a script until it returns true.
     async fn retry(&self, script: &str, target: &str) {
-        let deadline = Instant::now() + ELEMENT_TIMEOUT;
+        let polling = Polling::within(ELEMENT_TIMEOUT);
         while self.run(script).await != true {
-            assert!(Instant::now() < deadline, "found no usable {target:?}: {}", self.text().await);
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            assert!(polling.pause().await, "found no usable {target:?}: {}", self.text().await);
         }
     }
 
@@ -233,14 +234,13 @@ impl Chromium {
     }
 
     pub async fn shows(&self, text: &str, timeout: Duration) {
-        let deadline = Instant::now() + timeout;
+        let polling = Polling::within(timeout);
         loop {
             let shown = self.text().await;
             if shown.contains(text) {
                 return;
             }
-            assert!(Instant::now() < deadline, "expected the page to contain {text:?}, got: {shown}");
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            assert!(polling.pause().await, "expected the page to contain {text:?}, got: {shown}");
         }
     }
 }

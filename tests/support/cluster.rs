@@ -461,17 +461,16 @@ impl Cluster {
         for id in running {
             // A replica that serves TLS fails this plain HTTP request, so only its CLI status counts.
             let ready = request("GET", &format!("{}/readyz", self.url(*id)), &[], b"").await;
-            if ready.is_ok_and(|reply| reply.status == 503) || !self.is_healthy(*id, running) {
+            if ready.is_ok_and(|reply| reply.status == 503) {
                 return false;
             }
         }
-        true
+        // These run the CLI, so the check that passes last comes first.
+        running.iter().all(|id| self.sees_healthy_members(*id, running))
+            && running.iter().all(|id| self.run(*id, &["health"]).status.success())
     }
 
-    fn is_healthy(&self, id: u64, running: &[u64]) -> bool {
-        if !self.run(id, &["health"]).status.success() {
-            return false;
-        }
+    fn sees_healthy_members(&self, id: u64, running: &[u64]) -> bool {
         let Some(status) = self.status(id) else { return false };
         let members = status["members"].as_array().cloned().unwrap_or_default();
         let is_ok = |member: &Value| member["healthy"] == true || !running.iter().any(|id| member["id"] == *id);

@@ -27,6 +27,8 @@ impl Provider {
     pub async fn start_at(port: u16) -> Provider {
         let dir = tempfile::Builder::new().prefix("quorumscale-provider-").tempdir().expect("a directory");
         let mut command = Command::new("node");
+        // Most of the provider's CPU time goes into loading modules, which is faster with fewer garbage collections.
+        command.args(["--single-threaded", "--min-semi-space-size=32", "--max-semi-space-size=64"]);
         command.arg(program("oidc-provider/provider.mjs")).arg(port.to_string());
         let process = Process::start(&mut command, &dir.path().join("log"));
         let find = || process.output().lines().find(|line| line.starts_with("http://")).map(String::from);

@@ -3,7 +3,7 @@
 use super::network::Network;
 use super::process::Process;
 use super::programs::program;
-use super::wait::eventually_some;
+use super::wait::{Polling, eventually_some};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::time::Duration;
@@ -150,18 +150,14 @@ impl Tailscaled {
     }
 
     async fn wait_for(&self, arguments: &[&str], text: &str, expected: bool) {
-        let deadline = std::time::Instant::now() + JOIN_TIMEOUT;
+        let polling = Polling::within(JOIN_TIMEOUT);
         loop {
             let Output { stdout, stderr, .. } = self.tailscale(arguments);
             let printed = String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned();
             if !printed.is_empty() && printed.contains(text) == expected {
                 return;
             }
-            assert!(
-                std::time::Instant::now() < deadline,
-                "{arguments:?}: expected contains({text:?}) to be {expected}:\n{printed}"
-            );
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            assert!(polling.pause().await, "{arguments:?}: expected contains({text:?}) to be {expected}:\n{printed}");
         }
     }
 
