@@ -95,6 +95,11 @@ impl Cluster {
             cluster.start_replica(id);
         }
         cluster.healthy().await;
+        // Replicas discover their identity provider in the background, and refuse logins until then.
+        if cluster.settings.config.contains("oidc:\n  issuer:") {
+            let has_tried = || (1..=size).all(|id| cluster.log(id).contains("OIDC discovery"));
+            eventually("the replicas try to discover the provider", HEALTHY_TIMEOUT, has_tried).await;
+        }
         cluster
     }
 
