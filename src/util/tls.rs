@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Once};
+use std::sync::{Arc, Mutex, Once, PoisonError};
 
 /// The CA bundles of Debian, Red Hat (two), SUSE and Alpine.
 const SYSTEM_BUNDLES: [&str; 5] = [
@@ -42,13 +42,13 @@ pub struct TrustStore {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-/// `SSL_CERT_FILE` or `SSL_CERT_DIR` names something unusable.
+/// A file or directory of CAs that could not be loaded.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot use {variable} {}: {error}: correct or unset the variable", path.display())]
-pub(crate) struct TrustError {
-    variable: &'static str,
-    path: PathBuf,
-    error: io::Error,
+pub(crate) enum TrustError {
+    #[error("cannot use {variable} {}: {error}: correct or unset the variable", path.display())]
+    Variable { variable: &'static str, path: PathBuf, error: io::Error },
+    #[error("cannot read the CAs in {}: {error}: repair the file, or set SSL_CERT_FILE to another", path.display())]
+    SystemBundle { path: PathBuf, error: io::Error },
 }
 
 impl Default for TrustStore {
@@ -62,23 +62,40 @@ impl Default for TrustStore {
 }
 
 impl TrustStore {
-    /// Adds `SSL_CERT_DIR`, and `SSL_CERT_FILE` or else the system bundle, to Mozilla's CAs. Logs unusable variables.
+    /// Adds `SSL_CERT_DIR`, and `SSL_CERT_FILE` or else the system bundle, to Mozilla's CAs. Logs what is unusable.
     pub fn system() -> Self {
-        log_problems();
+        let (store, problems) = Self::load_system();
+        log(&problems);
+        store
+    }
+
+    /// Like [`TrustStore::system`], but returns what is missing from the store.
+    pub(crate) fn load_system() -> (Self, Vec<TrustError>) {
         Self::with_local(variable("SSL_CERT_FILE"), variable("SSL_CERT_DIR"))
     }
 
-    fn with_local(file: Option<OsString>, directories: Option<OsString>) -> Self {
-        // A minimal container has no bundle.
-        let bundle = || SYSTEM_BUNDLES.into_iter().map(PathBuf::from).find(|bundle| check_file(bundle).is_ok());
-        let directories = directories.iter().flat_map(std::env::split_paths);
-        let entries = directories.flat_map(|directory| directory.read_dir()).flatten().flatten();
-        let files = file.map(PathBuf::from).or_else(bundle).into_iter().chain(entries.map(|entry| entry.path()));
-        // OpenSSL's directories have two links to each certificate, and also hold other files.
-        let files: BTreeSet<_> = files.flat_map(|file| file.canonicalize()).collect();
-        let mut store = Self::default();
-        files.iter().for_each(|file| drop(store.add(file)));
-        store
+    pub(crate) fn with_local(file: Option<OsString>, directories: Option<OsString>) -> (Self, Vec<TrustError>) {
+        let (mut store, mut problems, mut loaded) = (Self::default(), Vec::new(), BTreeSet::new());
+        // OpenSSL's directories have two links to each certificate.
+        let mut add = |file: &Path| if loaded.insert(file.canonicalize()?) { store.add(file) } else { Ok(()) };
+        let unusable = |variable, path, error| TrustError::Variable { variable, path, error };
+        if let Some(path) = file.map(PathBuf::from) {
+            problems.extend(add(&path).err().map(|error| unusable("SSL_CERT_FILE", path, error)));
+        } else {
+            // A minimal container has no bundle.
+            for path in SYSTEM_BUNDLES.into_iter().map(PathBuf::from).filter(|bundle| bundle.exists()) {
+                let Err(error) = add(&path) else { break };
+                problems.push(TrustError::SystemBundle { path, error });
+            }
+        }
+        for directory in directories.iter().flat_map(std::env::split_paths) {
+            let errors = match directory.read_dir() {
+                Ok(entries) => entries.filter_map(|entry| add(&entry.ok()?.path()).err()).filter(is_outage).collect(),
+                Err(error) => vec![error],
+            };
+            problems.extend(errors.into_iter().next().map(|error| unusable("SSL_CERT_DIR", directory, error)));
+        }
+        (store, problems)
     }
 
     /// Returns Mozilla's CAs plus the certificates in `file`.
@@ -116,13 +133,32 @@ fn problems_with(file: Option<OsString>, directories: Option<OsString>) -> Vec<T
     let file = file.map(PathBuf::from).map(|path| ("SSL_CERT_FILE", check_file(&path), path));
     let directories = directories.iter().flat_map(std::env::split_paths);
     let results = file.into_iter().chain(directories.map(|path| ("SSL_CERT_DIR", path.read_dir().map(drop), path)));
-    results.filter_map(|(variable, result, path)| Some(TrustError { variable, path, error: result.err()? })).collect()
+    let problem = |(variable, result, path): (_, io::Result<()>, _)| {
+        result.err().map(|error| TrustError::Variable { variable, path, error })
+    };
+    results.filter_map(problem).collect()
 }
 
 /// Logs [`problems`] once for each process.
 pub(crate) fn log_problems() {
-    static LOGGED: Once = Once::new();
-    LOGGED.call_once(|| problems().iter().for_each(|problem| tracing::warn!("{problem}")));
+    static CHECKED: Once = Once::new();
+    CHECKED.call_once(|| log(&problems()));
+}
+
+/// Logs the problems that are new, because they are found again for every connection until they are fixed.
+pub(crate) fn log(problems: &[TrustError]) {
+    static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut logged = LOGGED.lock().unwrap_or_else(PoisonError::into_inner);
+    for problem in problems.iter().filter(|problem| logged.insert(problem.to_string())) {
+        tracing::warn!("{problem}");
+    }
+}
+
+/// Tells a failure such as running out of file descriptors from the keys, subdirectories and stale links that OpenSSL's
+/// directories also hold.
+fn is_outage(error: &io::Error) -> bool {
+    use io::ErrorKind::{IsADirectory, NotFound, PermissionDenied};
+    error.raw_os_error().is_some() && !matches!(error.kind(), IsADirectory | NotFound | PermissionDenied)
 }
 
 fn variable(name: &str) -> Option<OsString> {
@@ -225,6 +261,7 @@ pub(crate) mod tests {
     /// A server with a certificate like those from `openssl req -x509 -subj /CN=hooks.test`.
     pub struct SelfSigned {
         certificate: CertificateDer<'static>,
+        pub pem: String,
         pub trust: TrustStore,
         pub acceptor: TlsAcceptor,
     }
@@ -244,6 +281,7 @@ pub(crate) mod tests {
             .with_single_cert(vec![certificate.der().clone()], key.serialize_der().try_into().unwrap());
         SelfSigned {
             certificate: certificate.der().clone(),
+            pem: certificate.pem(),
             trust: TrustStore::with_file(file.path()).unwrap(),
             acceptor: Arc::new(config.unwrap()).into(),
         }
@@ -277,14 +315,19 @@ pub(crate) mod tests {
         let directories = std::env::join_paths([missing.as_path(), dir.path()]).ok();
 
         for file in [&root, &notes, &missing] {
-            let store = TrustStore::with_local(Some(file.into()), directories.clone());
+            let (store, _) = TrustStore::with_local(Some(file.into()), directories.clone());
             assert_eq!(store.local, [certificate.der().clone()], "{file:?}");
         }
-        assert_eq!(TrustStore::with_local(Some(root.clone().into()), None).local, [certificate.der().clone()]);
-        assert!(problems_with(Some(root.into()), Some(dir.path().into())).is_empty());
-        let problems = problems_with(Some(notes.clone().into()), directories);
-        let named: Vec<_> = problems.iter().map(|problem| (problem.variable, &problem.path)).collect();
-        assert_eq!(named, [("SSL_CERT_FILE", &notes), ("SSL_CERT_DIR", &missing)]);
+        assert_eq!(TrustStore::with_local(Some(root.clone().into()), None).0.local, [certificate.der().clone()]);
+        let while_loading = |file, directories| TrustStore::with_local(file, directories).1;
+        for find_problems in [problems_with, while_loading] {
+            assert!(find_problems(Some(root.clone().into()), Some(dir.path().into())).is_empty());
+            let problems = find_problems(Some(notes.clone().into()), directories.clone());
+            let named: Vec<_> = problems.iter().map(|problem| problem.to_string()).collect();
+            assert_eq!(named.len(), 2, "{named:?}");
+            assert!(named[0].starts_with(&format!("cannot use SSL_CERT_FILE {}: ", notes.display())), "{named:?}");
+            assert!(named[1].starts_with(&format!("cannot use SSL_CERT_DIR {}: ", missing.display())), "{named:?}");
+        }
     }
 
     #[tokio::test]

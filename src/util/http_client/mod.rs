@@ -6,7 +6,7 @@ mod proxy;
 mod tests;
 
 use crate::outbound::{Outbound, RestrictedAddress};
-use crate::tls::{self, TrustStore};
+use crate::tls::{self, TrustError, TrustStore};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
@@ -53,7 +53,18 @@ pub(crate) struct ClientTls(Arc<OnceLock<Arc<rustls::ClientConfig>>>);
 
 impl ClientTls {
     fn connector(&self) -> TlsConnector {
-        self.0.get_or_init(|| http1_tls(TrustStore::system())).clone().into()
+        self.config(TrustStore::load_system).into()
+    }
+
+    /// An incomplete store is used only once, so that a file that was briefly unreadable doesn't need a restart.
+    fn config(&self, load: impl FnOnce() -> (TrustStore, Vec<TrustError>)) -> Arc<rustls::ClientConfig> {
+        if let Some(config) = self.0.get() {
+            return config.clone();
+        }
+        let (roots, problems) = load();
+        tls::log(&problems);
+        let config = http1_tls(roots);
+        if problems.is_empty() { self.0.get_or_init(|| config).clone() } else { config }
     }
 }
 

@@ -111,3 +111,21 @@ async fn all_proxy_may_name_a_socks_server() {
     result.unwrap();
     assert!(head.starts_with("GET /a "), "{head}");
 }
+
+#[tokio::test]
+async fn a_ca_file_that_was_unreadable_is_loaded_for_the_next_connection() {
+    let server = crate::tls::tests::self_signed(vec![]);
+    let dir = tempfile::tempdir().unwrap();
+    let (file, tls) = (dir.path().join("ca.pem"), ClientTls::default());
+    let connects = async || {
+        let connector = TlsConnector::from(tls.config(|| TrustStore::with_local(Some(file.clone().into()), None)));
+        let (near, far) = tokio::io::duplex(1 << 16);
+        tokio::try_join!(connector.connect("hooks.test".try_into().unwrap(), near), server.acceptor.accept(far)).is_ok()
+    };
+
+    assert!(!connects().await);
+    std::fs::write(&file, &server.pem).unwrap();
+    assert!(connects().await);
+    std::fs::remove_file(&file).unwrap();
+    assert!(connects().await, "a complete store is kept");
+}
