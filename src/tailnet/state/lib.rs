@@ -82,8 +82,6 @@ pub mod tailnets;
 mod takeover;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
-#[cfg(test)]
-mod tests;
 mod user;
 mod user_access;
 mod view;

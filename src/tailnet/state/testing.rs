@@ -1,8 +1,25 @@
 //! Fixtures shared by the tests of this and other crates.
 
-use super::{COMMAND_FORMAT, Replica, ReplicaId, Standing, Time};
+use super::{COMMAND_FORMAT, Replica, ReplicaId, Standing, State, Time, table};
 use super::{Command, FUNNEL_PORTS, FunnelEdit, IngressReport, LoginDecision, PendingLogin};
 use quorumscale_tailcfg::{CapVer, MachineKey, NodeKey};
+use std::collections::BTreeMap;
+
+/// Returns the stored keys of a table in `table.rs`, without the table's number.
+pub fn keys_in(state: &State, name: &str) -> Vec<Vec<u8>> {
+    let number = (0..=u8::MAX).find(|number| table::kind(&[*number]) == name).expect("the table should exist");
+    state.rows().filter_map(|row| row.key.strip_prefix(&[number]).map(<[u8]>::to_vec)).collect()
+}
+
+/// Asserts that `stored` has exactly the state's rows.
+pub fn assert_stored(state: &State, stored: &BTreeMap<Vec<u8>, Vec<u8>>) {
+    let mut stored = stored.iter();
+    for row in state.rows() {
+        let live = (&row.key, row.value.as_ref().expect("a live row should have a value"));
+        assert_eq!(stored.next(), Some(live), "the stored rows should match the state");
+    }
+    assert_eq!(stored.next(), None, "only the state's rows should be stored");
+}
 
 /// Returns the report of a ready ingress at `192.0.2.ID`.
 pub fn ingress_report(id: u8, incarnation: u64) -> IngressReport {

@@ -17,6 +17,6 @@ fn update_runs_until_the_version_changes_or_ten_minutes_pass() {
     assert!(!world.state.is_updating_client(&node, after(0)));
 
     world.ok(Command::DeleteNode { id });
-    assert!(world.state.tables.client_updates.is_empty());
+    assert!(keys_in(&world.state, "client_updates").is_empty());
     assert_eq!(world.refused(command), Refused::NodeNotFound);
 }

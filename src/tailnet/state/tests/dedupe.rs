@@ -31,7 +31,7 @@ fn acknowledged_request_is_rejected() {
     world.apply(&first).expect("creating carol should succeed");
     world.ok(Command::Tick);
     assert_eq!(world.apply(&first), Err(Refused::TooLate));
-    assert_eq!(world.state.tables.requests.len(), 1);
+    assert_eq!(keys_in(&world.state, "requests").len(), 1);
 }
 
 #[test]
@@ -53,9 +53,9 @@ fn idle_proposer_is_forgotten() {
     assert_eq!(world.state.next_due(), Some(world.now + Duration::from_secs(600)));
     world.wait(600);
     world.tick();
-    let known: Vec<u64> = world.state.tables.incarnations.keys().copied().collect();
-    assert_eq!(known, [1], "only the proposer of the tick should remain");
-    assert_eq!(world.state.tables.requests.len(), 1);
+    let known = keys_in(&world.state, "incarnations");
+    assert_eq!(known, [1u64.to_be_bytes()], "only the proposer of the tick should remain");
+    assert_eq!(keys_in(&world.state, "requests").len(), 1);
 }
 
 #[test]
@@ -137,8 +137,8 @@ fn idempotency_limit_evicts_oldest() {
         let applied = world.state.apply(index, &Proposal { time, ..proposal });
         assert_eq!(applied.outcome, Ok(Done::Nothing));
     }
-    let kept = &world.state.tables.remembered_requests;
-    assert_eq!((kept.len(), kept.contains_key("k0"), kept.contains_key("k1")), (10_000, false, true));
+    let kept = keys_in(&world.state, "remembered_requests");
+    assert_eq!((kept.len(), kept.contains(&"k0".into()), kept.contains(&"k1".into())), (10_000, false, true));
 }
 
 #[test]

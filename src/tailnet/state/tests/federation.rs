@@ -56,9 +56,9 @@ fn deleting_client_removes_update_time() {
     let (hash, note) = (SecretHash::of("s"), KeyNote::default());
     world.ok(Command::CreateOauthClient { id: id.clone(), hash, scopes, tags, note });
     world.ok(Command::UpdateOauthClient { id: id.clone(), settings: settings("auth_keys") });
-    assert_eq!(world.state.tables.oauth_client_updates.len(), 1);
+    assert_eq!(keys_in(&world.state, "oauth_client_updates").len(), 1);
     world.ok(Command::DeleteOauthClient { id });
-    assert!(world.state.tables.oauth_client_updates.is_empty());
+    assert!(keys_in(&world.state, "oauth_client_updates").is_empty());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Funnel's switch, and the lifecycle and health of ingress nodes.
 
 use super::*;
-use crate::testing::{ingress_report, join_ingress};
+use quorumscale_state::testing::{ingress_report, join_ingress};
 
 const REPLICA: ReplicaId = ReplicaId(2);
 

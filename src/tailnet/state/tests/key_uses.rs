@@ -19,7 +19,7 @@ fn counts_each_node_once() {
     }
     assert_eq!((uses(&world, "once"), uses(&world, "alice")), (Some(1), Some(2)));
     world.ok(Command::DeleteUserWithNodes { id: UserId(1) });
-    assert!(world.state.tables.auth_key_uses.is_empty());
+    assert!(keys_in(&world.state, "auth_key_uses").is_empty());
 }
 
 #[test]
@@ -31,5 +31,5 @@ fn keys_from_before_the_upgrade_have_no_count() {
     world.format = COMMAND_FORMAT;
     world.node(2);
     assert_eq!((uses(&world, "alice"), world.state.auth_key_node_count(AuthKeyId(1))), (None, 2));
-    assert!(world.state.tables.auth_key_uses.is_empty());
+    assert!(keys_in(&world.state, "auth_key_uses").is_empty());
 }

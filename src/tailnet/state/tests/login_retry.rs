@@ -173,7 +173,7 @@ fn retries_start_after_the_upgrade() {
     world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
     world.ok(create_user("alice"));
     let mut world = registered(world);
-    assert!(world.state.tables.login_retry_deadlines.is_empty());
+    assert!(keys_in(&world.state, "login_retry_deadlines").is_empty());
     assert_eq!(world.refused(with_key("once", restarted(9))), Refused::AuthKeyUsed);
 
     world.format = STRICT_ACCESS_FORMAT;

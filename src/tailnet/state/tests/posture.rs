@@ -124,7 +124,7 @@ fn only_changes_are_audited() {
         let edit = PostureEdit { comment: "INC-7".into(), ..edit(changes) };
         let proposal = world.proposal(Command::EditPostureAttributes { edit });
         world.apply(&Proposal { origin: Some(Origin::new("carol", "socket")), ..proposal }).expect("a valid edit");
-        let entry = world.state.tables.audit.values().find(|entry| entry.id == world.state.index());
+        let entry = world.state.audit().find(|entry| entry.id == world.state.index());
         entry.map(|entry| format!("{} | {} | {}", entry.action, entry.subject, entry.detail))
     };
     let grant = [(a, "custom:a", setting(1, Some(Time(1_800_000_000_000))))];

@@ -279,8 +279,9 @@ fn check(world: &World, deleted: &HashSet<NodeId>) {
         state.sessions().all(|session| state.node(session.node).is_some()),
         "a session belongs to a nonexistent node"
     );
+    let node_id = |key: Vec<u8>| NodeId(u64::from_be_bytes(key.try_into().expect("a node ID")));
     assert!(
-        state.tables.login_retry_deadlines.keys().all(|node| state.node(node).is_some()),
+        keys_in(state, "login_retry_deadlines").into_iter().all(|key| state.node(node_id(key)).is_some()),
         "a retry deadline belongs to a nonexistent node"
     );
 }

@@ -1,5 +1,5 @@
 use super::*;
-use crate::restoration::RestorationEdit;
+use quorumscale_state::restoration::RestorationEdit;
 use std::net::IpAddr;
 
 /// Returns the first node to join a cluster that was restored after `delay` seconds, or that was not restored.
@@ -40,7 +40,7 @@ fn next_addresses(prefix: &str, v4_pools: &[ipnet::Ipv4Net], deleted: &[u64], is
     };
     (1..=40).for_each(|n| _ = join(&mut world, n));
     deleted.iter().for_each(|&id| _ = world.ok(Command::DeleteNode { id: NodeId(id) }));
-    world.edit(FeatureEdit::Trash(crate::trash::TrashEdit::Empty)).unwrap();
+    world.edit(FeatureEdit::Trash(quorumscale_state::trash::TrashEdit::Empty)).unwrap();
     world.wait(1);
     if is_restored {
         let begin = RestorationEdit::Begin { replica: ReplicaId(1), source: "a".into() };

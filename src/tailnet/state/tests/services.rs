@@ -403,9 +403,9 @@ fn removes_the_records_of_former_hosts() {
     });
     assert_eq!(world.get(retagged).owner, Owner::User(UserId(1)));
     world.close(retagged, 1);
-    let tables = &world.state.tables;
-    assert!(tables.advertisements.is_empty() && tables.service_approvals.is_empty());
-    assert!(tables.service_routings.is_empty() && tables.online_since.is_empty());
+    for table in ["advertisements", "service_approvals", "service_routings", "online_since"] {
+        assert!(keys_in(&world.state, table).is_empty(), "{table}");
+    }
 }
 
 #[test]
@@ -456,7 +456,7 @@ fn hosts_publish_challenges_together() {
     assert_eq!(world.published(), [1]);
     world.wait(60);
     world.tick();
-    assert!(world.state.tables.acme_challenges.is_empty());
+    assert!(keys_in(&world.state, "acme_challenges").is_empty());
 }
 
 #[test]

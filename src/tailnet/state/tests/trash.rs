@@ -1,7 +1,7 @@
 use super::*;
-use crate::people::PeopleEdit;
-use crate::people::access::AccessEdit;
-use crate::trash::{self, TrashEdit, TrashLimits};
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::access::AccessEdit;
+use quorumscale_state::trash::{self, TrashEdit, TrashLimits};
 
 fn restore(world: &mut World, target: &str) -> Outcome {
     world.edit(FeatureEdit::Trash(TrashEdit::Restore(vec![target.into()])))

@@ -121,7 +121,7 @@ fn forwarding_is_reported_once_a_day() {
     world.ok(report(false));
     assert_eq!(deliver(&mut world, 1), ["subnetIPForwardingNotEnabled"]);
     world.ok(Command::DeleteNode { id: node });
-    assert!(world.state.tables.forwarding_reports.is_empty());
+    assert!(keys_in(&world.state, "forwarding_reports").is_empty());
 }
 
 #[test]

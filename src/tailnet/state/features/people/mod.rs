@@ -10,8 +10,6 @@ pub mod offboarding;
 pub mod throttle;
 
 mod merge;
-#[cfg(test)]
-mod tests;
 
 use crate::apply::{Edited, Transaction, alerts, audit};
 use crate::index::Indexes;

@@ -1,8 +1,8 @@
 //! Updating and disabling the lock.
 
 use super::*;
-use crate::tka::testing::{SECRET, aum, checkpoint};
-use crate::tka::{Checkpoint, Disablement};
+use quorumscale_state::tka::testing::{SECRET, aum, checkpoint};
+use quorumscale_state::tka::{Checkpoint, Disablement};
 
 #[test]
 fn append_is_atomic_and_idempotent() {
@@ -15,7 +15,7 @@ fn append_is_atomic_and_idempotent() {
     assert_eq!(entry, Some(format!("lock.update: added {}, head {}", signer(2).key(), add.hash())));
     assert_eq!(world.changes, [Change::LockChanged]);
     assert_eq!(world.audited(append(&[&add])), None);
-    assert_eq!((world.changes.len(), world.state.tables.lock_entries.len()), (0, 2));
+    assert_eq!((world.changes.len(), keys_in(&world.state, "lock_entries").len()), (0, 2));
 }
 
 #[test]

@@ -5,8 +5,8 @@ mod log;
 mod nodes;
 
 use super::*;
-use crate::tka::testing::{Signer, disablement};
-use crate::tka::{Action, Aum, LogError, NodeKeySignature};
+use quorumscale_state::tka::testing::{Signer, disablement};
+use quorumscale_state::tka::{Action, Aum, LogError, NodeKeySignature};
 
 /// The node that runs `tailscale lock`.
 const CALLER: NodeId = NodeId(1);

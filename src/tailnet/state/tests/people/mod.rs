@@ -6,11 +6,10 @@ mod provisioning;
 mod signing_in;
 mod temporary_access;
 
-use super::access::AccessEdit;
-use super::invites::{InviteEdit, NewInvite};
 use super::*;
-use crate::tests::World;
-use std::time::Duration;
+use quorumscale_state::people::access::AccessEdit;
+use quorumscale_state::people::invites::{InviteEdit, NewInvite};
+use quorumscale_state::people::*;
 
 const ALICE: UserId = UserId(1);
 const BOB: UserId = UserId(2);

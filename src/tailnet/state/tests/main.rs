@@ -1,6 +1,7 @@
 //! Tests of the state machine's rules.
 //!
-//! Tests apply commands through [`World`], which checks after each one that the stored rows match the state.
+//! Tests apply commands through [`World`], which checks after each one that the stored rows match the state. They
+//! are a separate program so that they can use the optimized library.
 
 mod access;
 mod acme_challenge;
@@ -25,6 +26,7 @@ mod login_retry;
 mod node_defaults;
 mod nodes;
 mod owner;
+mod people;
 mod policy;
 mod posture;
 mod properties;
@@ -42,14 +44,14 @@ mod trash;
 mod users;
 mod webhooks;
 
-use super::testing::replica;
-use super::*;
+use quorumscale_state::testing::{keys_in, replica};
+use quorumscale_state::*;
 use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A state, the rows that a replica would have stored for it, and a clock.
-pub(super) struct World {
+struct World {
     pub state: State,
     pub rows: BTreeMap<Vec<u8>, Vec<u8>>,
     pub now: Time,
@@ -110,19 +112,14 @@ impl World {
     pub fn apply(&mut self, proposal: &Proposal) -> Outcome {
         let before = self.state.clone();
         let applied = self.state.apply(self.state.index() + 1, proposal);
-        let mut difference = self.state.rows_since(&before);
-        difference.sort_by(|a, b| a.key.cmp(&b.key));
-        let changed = applied.rows.iter().filter(|row| self.rows.get(&row.key) != row.value.as_ref());
-        assert!(changed.eq(&difference), "the archive should get exactly the changed rows");
-        self.store(applied)
+        self.store(&before, applied)
     }
 
     /// Applies a command like the leader, whose deadlines allow for cluster time being ahead.
     pub fn feature(&mut self, command: FeatureCommand) {
         let mut proposal = self.proposal(Command::Tick).with_command(command).0.into_any();
         proposal.deadline = proposal.deadline.max(self.state.clock());
-        let applied = self.state.apply_any(self.state.index() + 1, proposal);
-        assert_eq!(self.store(applied), Ok(Done::Nothing));
+        assert_eq!(self.apply_any(proposal), Ok(Done::Nothing));
     }
 
     /// Applies a feature's own command as an admin.
@@ -130,8 +127,7 @@ impl World {
         let origin = Some(Origin { actor: Some(Actor::Operator("root".into())), ..Origin::new("root", "socket") });
         let proposal = Proposal { origin, ..self.proposal(Command::Tick) };
         let proposal = proposal.with_command(FeatureCommand::Edit { credential: None, edit }).0.into_any();
-        let applied = self.state.apply_any(self.state.index() + 1, proposal);
-        self.store(applied)
+        self.apply_any(proposal)
     }
 
     /// Lets a user's login take over a tagged node.
@@ -140,7 +136,17 @@ impl World {
         self.feature(FeatureCommand::PermitTakeover { node, permit });
     }
 
-    fn store(&mut self, applied: Applied) -> Outcome {
+    fn apply_any(&mut self, proposal: AnyProposal) -> Outcome {
+        let before = self.state.clone();
+        let applied = self.state.apply_any(self.state.index() + 1, proposal);
+        self.store(&before, applied)
+    }
+
+    fn store(&mut self, before: &State, applied: Applied) -> Outcome {
+        let mut difference = self.state.rows_since(before);
+        difference.sort_by(|a, b| a.key.cmp(&b.key));
+        let changed = applied.rows.iter().filter(|row| self.rows.get(&row.key) != row.value.as_ref());
+        assert!(changed.eq(&difference), "a command should store exactly the rows that it changed");
         for Row { key, value } in applied.rows {
             match value {
                 Some(value) => drop(self.rows.insert(key, value)),
@@ -154,9 +160,10 @@ impl World {
         applied.outcome
     }
 
-    /// Runs many or large commands. An unoptimized build compares the rows with the state only once, at the end.
+    /// Runs many or large commands. Each one's rows are still compared with its changes to the state, but the rows that
+    /// did not change are compared only once, at the end.
     pub fn in_bulk(&mut self, commands: impl FnOnce(&mut Self)) {
-        self.checks_rows = !cfg!(debug_assertions);
+        self.checks_rows = false;
         commands(self);
         self.checks_rows = true;
         self.check_rows();
@@ -164,9 +171,7 @@ impl World {
 
     /// Asserts that the stored rows match the state exactly.
     fn check_rows(&self) {
-        let rows: Vec<_> = self.state.rows().map(|row| (row.key, row.value.expect("a live row"))).collect();
-        let stored: Vec<_> = self.rows.clone().into_iter().collect();
-        assert_eq!(rows, stored, "the stored rows should match the state");
+        quorumscale_state::testing::assert_stored(&self.state, &self.rows);
     }
 
     pub fn run(&mut self, command: Command) -> Outcome {
@@ -280,7 +285,7 @@ impl World {
     }
 }
 
-pub(super) fn settings() -> Settings {
+fn settings() -> Settings {
     Settings {
         prefix_v4: Some("100.64.0.0/10".parse().expect("a prefix")),
         prefix_v6: Some("fd7a:115c:a1e0::/48".parse().expect("a prefix")),
@@ -291,7 +296,7 @@ pub(super) fn settings() -> Settings {
     }
 }
 
-pub(super) fn server_keys() -> ServerKeys {
+fn server_keys() -> ServerKeys {
     ServerKeys {
         cluster_id: "cluster".into(),
         noise_public: MachineKey([1; 32]),
@@ -302,7 +307,7 @@ pub(super) fn server_keys() -> ServerKeys {
     }
 }
 
-pub(super) fn create_user(name: &str) -> Command {
+fn create_user(name: &str) -> Command {
     Command::CreateUser {
         name: name.into(),
         display_name: String::new(),
@@ -311,16 +316,16 @@ pub(super) fn create_user(name: &str) -> Command {
     }
 }
 
-pub(super) fn tags(tags: &[&str]) -> BTreeSet<Tag> {
+fn tags(tags: &[&str]) -> BTreeSet<Tag> {
     tags.iter().map(|tag| tag.parse().expect("a tag")).collect()
 }
 
-pub(super) fn hostinfo(hostname: &str) -> Hostinfo {
+fn hostinfo(hostname: &str) -> Hostinfo {
     Hostinfo { hostname: hostname.into(), json: format!("{{\"Hostname\":{hostname:?}}}"), ..Default::default() }
 }
 
 /// Returns a registration with machine key `n`, node key `n` and host name `host-n`.
-pub(super) fn registration(n: u8) -> Registration {
+fn registration(n: u8) -> Registration {
     let hostinfo = hostinfo(&format!("host-{n}"));
     Registration {
         seed: u64::from(n),
@@ -328,32 +333,32 @@ pub(super) fn registration(n: u8) -> Registration {
     }
 }
 
-pub(super) fn with_key(prefix: &str, registration: Registration) -> Command {
+fn with_key(prefix: &str, registration: Registration) -> Command {
     Command::RegisterWithKey { prefix: prefix.into(), hash: SecretHash::of(prefix), registration }
 }
 
-pub(super) fn session(node: NodeId, number: u64) -> SessionId {
+fn session(node: NodeId, number: u64) -> SessionId {
     SessionId { node, replica: ReplicaId(1), incarnation: 1, number }
 }
 
-pub(super) fn online() -> NodeChange {
+fn online() -> NodeChange {
     NodeChange { online: true, ..Default::default() }
 }
 
-pub(super) fn record() -> NodeChange {
+fn record() -> NodeChange {
     NodeChange { record: true, ..Default::default() }
 }
 
-pub(super) fn key_change() -> NodeChange {
+fn key_change() -> NodeChange {
     NodeChange { key: true, ..Default::default() }
 }
 
-pub(super) fn disco(n: u8) -> Option<DiscoKey> {
+fn disco(n: u8) -> Option<DiscoKey> {
     Some(DiscoKey([n; 32]))
 }
 
 /// Returns a pending login for machine `n` that expires in 15 minutes.
-pub(super) fn login(now: Time, n: u8, id: &str) -> PendingLogin {
+fn login(now: Time, n: u8, id: &str) -> PendingLogin {
     PendingLogin {
         id: format!("hskey-authreq-{id:0>24}").parse().expect("an id"),
         machine_key: MachineKey([n; 32]),

@@ -1,6 +1,5 @@
 use super::*;
-use crate::people::offboarding::{Asset, Offboarding};
-use crate::tests::{registration, tags};
+use quorumscale_state::people::offboarding::{Asset, Offboarding};
 
 fn ids(assets: Vec<Asset>) -> Vec<String> {
     assets.iter().map(|asset| asset.id.to_string()).collect()
@@ -39,7 +38,7 @@ fn offboarding_revokes_keys_and_invitations_that_the_user_created_for_others() {
     offboard(&mut world, BOB, &[]).unwrap();
     assert!(assets(&world).is_empty() && world.state.pre_auth_keys().all(|key| key.revoked.is_some()));
     world.ok(Command::DeletePreAuthKey { id: AuthKeyId(1) });
-    assert_eq!(world.state.tables.auth_key_creators.len(), 1);
+    assert_eq!(keys_in(&world.state, "auth_key_creators").len(), 1);
 }
 
 #[test]
@@ -66,7 +65,7 @@ fn tagged_nodes_are_listed_and_revoked_only_on_request() {
     let Ok(Done::Changes(results)) = offboard(&mut world, BOB, &["node:2"]) else { panic!("no results") };
     assert!(results.contains(&"Kept node:1 (host-1), which is tagged".to_owned()), "{results:?}");
     assert!(world.state.node(server).is_some() && world.state.node(laptop).is_none());
-    assert_eq!(world.state.tables.tagged_node_creators.len(), 1);
+    assert_eq!(keys_in(&world.state, "tagged_node_creators").len(), 1);
 }
 
 #[test]

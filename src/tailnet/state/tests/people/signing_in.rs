@@ -1,5 +1,5 @@
 use super::*;
-use crate::people::accounts::{AccountEdit, CHALLENGE_LIFETIME, Challenge, MethodChange, Passkey, Proof};
+use quorumscale_state::people::accounts::{AccountEdit, CHALLENGE_LIFETIME, Challenge, MethodChange, Passkey, Proof};
 
 fn session(world: &World) -> ConsoleSession {
     ConsoleSession {

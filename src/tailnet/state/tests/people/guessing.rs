@@ -1,5 +1,5 @@
 use super::*;
-use crate::people::throttle::Attempt;
+use quorumscale_state::people::throttle::Attempt;
 use std::hash::{DefaultHasher, Hasher};
 
 /// Returns true if an attempt for bob is allowed, and counts it.

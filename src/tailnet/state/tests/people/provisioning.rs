@@ -1,5 +1,5 @@
 use super::*;
-use crate::people::directory::{Directory, DirectoryEdit, LinkBy, Profile, Provision, Revision};
+use quorumscale_state::people::directory::{Directory, DirectoryEdit, LinkBy, Profile, Provision, Revision};
 
 fn connected() -> World {
     let mut world = World::new();
