@@ -80,8 +80,20 @@ pub mod types;
 mod users;
 mod v2;
 
-#[cfg(test)]
-mod tests;
+/// The declarations that `tests/` compares the API's behavior with. Those tests are a separate program, so that they can
+/// use the optimized library.
+#[doc(hidden)]
+pub mod declarations {
+    pub use crate::auth::Permission;
+    pub use crate::auth::outage::COOKIE as OUTAGE_COOKIE;
+    pub use crate::auth::request_limits::EXPENSIVE;
+    pub use crate::console::SIGN_IN_PATH;
+    pub use crate::openapi::Version;
+    pub use crate::rest::body::MAX_POLICY_BODY;
+    pub use crate::rest::operation::{Operation, Reach};
+    pub use crate::routing::{declared, declared_method, limit_by_address, open_endpoint, permissions};
+    pub use crate::v2::{ROOT as V2_ROOT, operations as v2_operations};
+}
 
 use auth::Permission;
 pub use auth::{OutageSessions, limited};
@@ -91,8 +103,6 @@ use openapi::Version;
 use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
-#[cfg(test)]
-use rest::operation::Operation;
 use rest::operation::{Permitted, Reach, group, within};
 pub use rest::request::{SocketUser, parse_timestamp};
 pub use routing::{authenticated, router};
@@ -136,7 +146,8 @@ pub enum PolicyMode {
     File,
 }
 
-static VERSION: Version = Version {
+#[doc(hidden)]
+pub static VERSION: Version = Version {
     root: ROOT,
     title: "Quorumscale API",
     description: "The Headscale-compatible API, with additional operations for managing the cluster. Every replica \
@@ -148,10 +159,12 @@ static VERSION: Version = Version {
     document: OnceLock::new(),
 };
 
-static VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
+#[doc(hidden)]
+pub static VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
 
 /// Returns the operations under [`ROOT`], with the default permissions of each group.
-fn operations() -> Permitted {
+#[doc(hidden)]
+pub fn operations() -> Permitted {
     use Permission::*;
     let admin = |operations| group(operations, ReadTailnet, Administer);
     let groups = [

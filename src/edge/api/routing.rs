@@ -60,7 +60,7 @@ pub fn authenticated(options: Options) -> Router {
 }
 
 /// Returns every operation with its full path.
-pub(crate) fn declared() -> impl Iterator<Item = (String, Operation)> {
+pub fn declared() -> impl Iterator<Item = (String, Operation)> {
     let of_version = |version: &'static Version| {
         (version.operations)().into_iter().map(|operation| (format!("{}{}", version.root, operation.path), operation))
     };
@@ -68,13 +68,13 @@ pub(crate) fn declared() -> impl Iterator<Item = (String, Operation)> {
 }
 
 /// Returns the method of the operation that serves a request.
-pub(crate) fn declared_method(method: &Method) -> Method {
+pub fn declared_method(method: &Method) -> Method {
     if method == Method::HEAD { Method::GET } else { method.clone() }
 }
 
 /// Returns the permissions that allow a request. The caller needs any one of them. Only admins learn that a path does
 /// not support a method.
-pub(crate) fn permissions(method: &Method, path: &str) -> &'static [Permission] {
+pub fn permissions(method: &Method, path: &str) -> &'static [Permission] {
     static TABLE: LazyLock<HashMap<(String, Method), Vec<Permission>>> = LazyLock::new(|| {
         let events = ((format!("{ROOT}{}", events::PATH), Method::GET), vec![Permission::ReadNodes]);
         declared().map(|(path, operation)| ((path, operation.method), operation.permissions)).chain([events]).collect()
@@ -118,12 +118,12 @@ fn self_authenticating(default: Arc<TailnetApi>) -> Router {
 }
 
 /// Gives each address an operator's limits, because a whole CI fleet or identity provider can share an address.
-pub(crate) fn limit_by_address(routes: Router) -> Router {
+pub fn limit_by_address(routes: Router) -> Router {
     routes.route_layer(from_fn_with_state(Arc::new(RequestLimiter::new(request_limits::OPERATOR)), admit_address))
 }
 
 /// Returns the declaration that covers a route without a permission.
-pub(crate) fn open_endpoint(path: &str) -> Option<(&'static str, Audit)> {
+pub fn open_endpoint(path: &str) -> Option<(&'static str, Audit)> {
     OPEN.into_iter().find(|(declared, _)| path == *declared || declared.ends_with('/') && path.starts_with(declared))
 }
 

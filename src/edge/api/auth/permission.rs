@@ -22,7 +22,6 @@ macro_rules! permissions {
         }
 
         impl Permission {
-            #[cfg(test)]
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
             /// Returns the resources for which a role has this permission, if any.

@@ -50,12 +50,12 @@ fn mac(cluster: &Cluster, claims: &str) -> Sensitive<[u8; 32]> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::World;
+    use quorumscale_cluster::testing::settings;
     use quorumscale_state::Time;
 
     #[tokio::test]
     async fn token_rejects_tampering_and_other_clusters() {
-        let (cluster, other_cluster) = (World::new().cluster, World::new().cluster);
+        let (cluster, other_cluster) = (Cluster::in_memory(settings()), Cluster::in_memory(settings()));
         let token = Token {
             client: "0123456789ab".into(),
             until: Time(7),

@@ -2,8 +2,6 @@
 
 mod playback;
 mod storage;
-#[cfg(test)]
-mod tests;
 
 use super::READS;
 use crate::Options;

@@ -1,10 +1,11 @@
 //! Authentication and role checks on the network API.
 
 use super::*;
-use crate::auth::Permission;
-use crate::routing::permissions;
-use crate::{Operation, operations};
 use axum::http::Method;
+use quorumscale_api::declarations::Operation;
+use quorumscale_api::declarations::Permission;
+use quorumscale_api::declarations::permissions;
+use quorumscale_api::operations;
 use quorumscale_state::Role;
 
 /// Fills a path template with example values.

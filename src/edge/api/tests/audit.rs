@@ -101,7 +101,7 @@ async fn entry_has_actor_and_origin_but_no_secret() {
 #[tokio::test]
 async fn socket_entries_name_the_os_user() {
     let world = World::new();
-    let request = request("POST", "/user").extension(crate::SocketUser(0));
+    let request = request("POST", "/user").extension(quorumscale_api::SocketUser(0));
     send(&world.api, request.body(json!({"name": "bob"}).to_string().into()).unwrap()).await;
     let record = world.ok("GET", "/audit", Value::Null).await["records"][0].clone();
     assert_eq!((&record["by"], &record["from"]), (&"root on replica 1".into(), &"socket of replica 1".into()));

@@ -3,7 +3,8 @@
 mod outage;
 
 use super::*;
-use crate::{Operation, VERSIONS};
+use quorumscale_api::VERSIONS;
+use quorumscale_api::declarations::Operation;
 use quorumscale_cluster::RequestContext;
 use quorumscale_operations::session::{COOKIE, sign_in_from_provider};
 use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};

@@ -1,11 +1,11 @@
 //! Compares the audit entries of every request in these tests with the declaration of its route.
 
-use crate::routing;
 use axum::Router;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::Method;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
+use quorumscale_api::declarations;
 use quorumscale_cluster::Cluster;
 use quorumscale_operations::audit::Audit;
 use std::cell::Cell;
@@ -40,8 +40,8 @@ async fn check(State(cluster): State<Cluster>, request: Request, next: Next) -> 
 /// Returns the declaration of a route.
 fn declared(method: &Method, path: &str) -> Audit {
     static TABLE: LazyLock<HashMap<(String, Method), Audit>> = LazyLock::new(|| {
-        routing::declared().map(|(path, operation)| ((path, operation.method), operation.audit)).collect()
+        declarations::declared().map(|(path, operation)| ((path, operation.method), operation.audit)).collect()
     });
-    let of_operation = TABLE.get(&(path.to_owned(), routing::declared_method(method))).copied();
-    of_operation.or(routing::open_endpoint(path).map(|(_, audit)| audit)).unwrap_or(Audit::ChangesNothing)
+    let of_operation = TABLE.get(&(path.to_owned(), declarations::declared_method(method))).copied();
+    of_operation.or(declarations::open_endpoint(path).map(|(_, audit)| audit)).unwrap_or(Audit::ChangesNothing)
 }

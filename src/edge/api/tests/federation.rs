@@ -3,9 +3,9 @@
 use super::oauth::{create_client, create_key, policy, token_client};
 use super::v2::Client;
 use super::*;
-use crate::limited;
 use axum::Json;
 use axum::routing::get;
+use quorumscale_api::limited;
 use quorumscale_jwt::SigningKey;
 use quorumscale_limits::Limits;
 use quorumscale_util::outbound::Outbound;

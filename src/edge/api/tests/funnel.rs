@@ -1,7 +1,7 @@
 //! Funnel's status and its list of nodes.
 
 use super::*;
-use crate::types::LocalSettings;
+use quorumscale_api::types::LocalSettings;
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_state::testing::ingress_report;
 use quorumscale_state::{FunnelEdit, IngressReport};

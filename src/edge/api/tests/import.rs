@@ -1,7 +1,7 @@
 //! Imports through the API.
 
 use super::*;
-use crate::limited;
+use quorumscale_api::limited;
 use quorumscale_limits::Limits;
 use quorumscale_state::{
     ApiKey, ApiKeyId, Import, KeyHash, KeyNote, LastNumbers, OauthClient, PackedImport, Role, User,

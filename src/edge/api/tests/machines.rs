@@ -176,7 +176,7 @@ async fn details_extend_the_plain_node() {
     let world = tailnet().await;
     let details = world.ok("GET", "/node/2/details", Value::Null).await;
     let plain = world.ok("GET", "/node/2", Value::Null).await;
-    let expected = crate::types::Machine {
+    let expected = quorumscale_api::types::Machine {
         node: serde_json::from_value(plain["node"].clone()).unwrap(),
         client_version: "1.102.5-tdb".into(),
         dns_name: "web-10.example.com".into(),

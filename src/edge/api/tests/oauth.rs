@@ -2,8 +2,8 @@
 
 use super::v2::Client;
 use super::*;
-use crate::limited;
 use base64::Engine;
+use quorumscale_api::limited;
 use quorumscale_limits::Limits;
 use quorumscale_web::ClientIp;
 
@@ -104,8 +104,8 @@ async fn token_errors_follow_rfc_6749() {
 #[tokio::test]
 async fn token_is_limited_to_its_scopes() {
     let client = Client::new().await;
-    let operations = crate::v2::operations();
-    let needed = |operation: &crate::Operation| {
+    let operations = quorumscale_api::declarations::v2_operations();
+    let needed = |operation: &quorumscale_api::declarations::Operation| {
         let (path, is_get) = (operation.path, operation.method == "GET");
         let last = path.rsplit('/').find(|part| !part.starts_with('{')).unwrap();
         let areas: &[&str] = match last {

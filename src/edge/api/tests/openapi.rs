@@ -1,7 +1,7 @@
 //! Checks that the OpenAPI document is complete and is served at the expected paths.
 
 use super::*;
-use crate::{VERSION, VERSIONS};
+use quorumscale_api::{VERSION, VERSIONS};
 use std::collections::BTreeSet;
 
 /// The operations in Headscale's OpenAPI document (`openapi/v1`, from its `gen-openapi`). Generated clients depend on
@@ -51,7 +51,7 @@ fn every_operation_is_described() {
     VERSIONS.into_iter().for_each(check_operations);
 }
 
-fn check_operations(version: &crate::Version) {
+fn check_operations(version: &quorumscale_api::declarations::Version) {
     let (operations, document) = ((version.operations)(), version.document());
     let mut ids = BTreeSet::new();
     for operation in operations.iter() {

@@ -193,7 +193,7 @@ async fn policy_over_the_body_limit_gets_a_remedy() {
     let world = World::new();
     let large = format!("{{}}{}", "\n".repeat(quorumscale_policy::MAX_TEXT - 2));
     world.ok("PUT", "/policy", json!({"policy": large})).await;
-    let text = " ".repeat(crate::rest::body::MAX_POLICY_BODY + 1);
+    let text = " ".repeat(quorumscale_api::declarations::MAX_POLICY_BODY + 1);
     for (method, path) in [("PUT", "/policy"), ("POST", "/policy/check"), ("POST", "/policy/test")] {
         let (status, error) = world.error(method, path, json!({"policy": text})).await;
         assert!(status == 413 && error.contains("shorten the policy"), "{path}: {error}");

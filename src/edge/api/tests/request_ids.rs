@@ -31,7 +31,7 @@ async fn errors_include_the_request_id() {
 
 #[test]
 fn request_id_is_documented_as_optional() {
-    let document = crate::VERSION.document();
+    let document = quorumscale_api::VERSION.document();
     let problem = &document["components"]["schemas"]["Problem"];
     assert_eq!(problem["properties"]["requestId"]["type"], "string");
     assert_eq!(problem["required"], json!(["title", "status", "detail", "code", "message"]));

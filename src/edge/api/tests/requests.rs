@@ -1,6 +1,6 @@
 //! Generates requests from the OpenAPI documents, so that a test covers a new operation as soon as it is declared.
 
-use crate::VERSIONS;
+use quorumscale_api::VERSIONS;
 use quorumscale_operations::audit::Audit;
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -23,7 +23,7 @@ pub struct Generator {
 
 impl Generator {
     /// Returns one request for each included operation, in random order.
-    pub fn round(&mut self, is_included: fn(&crate::Operation) -> bool) -> Vec<Call> {
+    pub fn round(&mut self, is_included: fn(&quorumscale_api::declarations::Operation) -> bool) -> Vec<Call> {
         let mut calls = Vec::new();
         for version in VERSIONS {
             for operation in (version.operations)().into_iter().filter(is_included) {

@@ -2,9 +2,9 @@
 
 use super::callers::{Secret, text};
 use super::*;
-use crate::auth::request_limits::EXPENSIVE;
 use axum::body::Bytes;
 use futures::FutureExt;
+use quorumscale_api::declarations::EXPENSIVE;
 use quorumscale_cluster::{WriteError, with_credential};
 use quorumscale_state::{Credential, Origin, Refused, Role};
 use tokio::sync::mpsc;
@@ -45,8 +45,9 @@ async fn busy_principal_delays_only_its_own_expensive_requests() {
 #[tokio::test]
 async fn route_that_is_not_declared_is_not_served() {
     let open = || axum::routing::post(async || "served");
-    let routes = Router::new().route("/api/v1/forgotten", open()).route(crate::console::SIGN_IN_PATH, open());
-    let api = crate::routing::limit_by_address(routes);
+    let routes =
+        Router::new().route("/api/v1/forgotten", open()).route(quorumscale_api::declarations::SIGN_IN_PATH, open());
+    let api = quorumscale_api::declarations::limit_by_address(routes);
     for (path, status) in [("/forgotten", 404), ("/console/signin", 200)] {
         assert_eq!(send(&api, request("POST", path).body(Body::empty()).unwrap()).await.status, status);
     }

@@ -75,7 +75,10 @@ async fn only_admins_manage_webhooks() {
         let key = admin.world.ok("POST", "/apikey", json!({"role": role})).await;
         let reader = admin.with(key["apiKey"].as_str().unwrap());
         assert_eq!(reader.ok("GET", "/webhooks/1", Value::Null).await["endpointUrl"], "https://Hooks.example.com/***");
-        for operation in crate::v2::operations().iter().filter(|operation| operation.path.contains("webhooks")) {
+        for operation in quorumscale_api::declarations::v2_operations()
+            .iter()
+            .filter(|operation| operation.path.contains("webhooks"))
+        {
             let path = operation.path.replace("{tailnet}", "-").replace("{id}", "1");
             let response = reader.call(operation.method.as_str(), &path, &[], "").await;
             assert_eq!(response.status, if operation.method == "GET" { 200 } else { 403 }, "{}", operation.id);

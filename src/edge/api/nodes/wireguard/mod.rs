@@ -3,8 +3,6 @@
 pub mod description;
 pub mod file;
 mod parse;
-#[cfg(test)]
-mod tests;
 pub(super) mod warnings;
 
 use super::{NodeJson, node_id};

@@ -1,9 +1,9 @@
 //! Read-only console sessions and cluster events while there is no quorum.
 
 use super::*;
-use crate::auth::outage;
-use crate::tests::access::example;
-use crate::tests::callers::{Secret, sign_in, text};
+use crate::access::example;
+use crate::callers::{Secret, sign_in, text};
+use quorumscale_api::declarations::OUTAGE_COOKIE;
 use quorumscale_state::{ClusterEvent, ClusterEventKind};
 
 /// A browser with an outage session, on a replica that has no quorum.
@@ -22,7 +22,7 @@ impl Survivor {
         let Ok(Secret::Cookie(key)) = sign_in(&api, &link(&world).await).await else {
             panic!("expected a session cookie")
         };
-        Self { world, api, cookie: format!("{}={key}", outage::COOKIE) }
+        Self { world, api, cookie: format!("{}={key}", OUTAGE_COOKIE) }
     }
 
     async fn call(&self, method: &str, path: &str) -> TestResponse {
@@ -81,6 +81,8 @@ async fn only_socket_starts_outage_session() {
     let world = World::new();
     let (api, key) = (world.network(), text(&world.ok("POST", "/apikey", json!({})).await, "/apiKey"));
     let (session, unused) = (sign_in(&api, &key).await.unwrap(), link(&world).await);
+    let sessions = async || world.ok("GET", "/console/sessions?stale=true", Value::Null).await;
+    let before = sessions().await;
     world.cluster.set_quorum(false);
     for caller in [Secret::Bearer(key.clone()), session] {
         assert_eq!(caller.call(&api, "POST", "/console/links", json!({})).await.status, 503);
@@ -89,14 +91,14 @@ async fn only_socket_starts_outage_session() {
     for key in [key, unused] {
         assert_eq!(sign_in(&api, &key).await.unwrap_err(), 503);
     }
-    assert_eq!(world.options.outage_sessions.list(Time::now()), []);
+    assert_eq!(sessions().await, before);
 }
 
 #[tokio::test]
 async fn link_works_once_on_one_replica() {
     let mut survivor = Survivor::new().await;
     let key = link(&survivor.world).await;
-    survivor.cookie = format!("{}={key}", outage::COOKIE);
+    survivor.cookie = format!("{}={key}", OUTAGE_COOKIE);
     assert_eq!(survivor.call("GET", "/api/v1/user").await.status, 401, "a link is not a session");
     let wrong_secret = format!("{}-{}", key.rsplit_once('-').unwrap().0, "0".repeat(64));
     assert_eq!(sign_in(&survivor.api, &wrong_secret).await.unwrap_err(), 401);

@@ -1,8 +1,8 @@
 //! Calls every declared operation as every role and scope. A new operation fails this test until it is listed here.
 
 use super::*;
-use crate::tests::access::example;
-use crate::tests::requests::{Call, Generator};
+use crate::access::example;
+use crate::requests::{Call, Generator};
 use quorumscale_state::Role::{Admin, Auditor, Member, NetworkAdmin};
 
 /// The lowest role that may call each group of operations, and the scopes that allow it.
@@ -131,8 +131,9 @@ async fn every_operation_matches_the_model() {
     for rights in Role::ALL.map(Rights::Role).into_iter().chain(scopes.into_iter().map(Rights::Scope)) {
         let world = World::new();
         let (secret, api) = (credential(&world, rights).await, world.network());
-        let all =
-            crate::VERSIONS.iter().flat_map(|version| (version.operations)().into_iter().map(|op| (version.root, op)));
+        let all = quorumscale_api::VERSIONS
+            .iter()
+            .flat_map(|version| (version.operations)().into_iter().map(|op| (version.root, op)));
         let mut all: Vec<_> = all.collect();
         all.sort_by_key(|(_, operation)| (operation.id == "signOut", operation.method == "DELETE"));
         for (root, operation) in all {
@@ -142,7 +143,9 @@ async fn every_operation_matches_the_model() {
             let request = secret.request(operation.method.as_str(), &format!("{root}{path}")).body(Body::from("["));
             let status = api.clone().oneshot(request.unwrap()).await.unwrap().status();
             let is_refused = status == 403 && world.cluster.view().audit().count() == entries;
-            if status == 401 || is_refused == allows(rights, root == crate::v2::ROOT, operation.id) {
+            if status == 401
+                || is_refused == allows(rights, root == quorumscale_api::declarations::V2_ROOT, operation.id)
+            {
                 wrong.push(format!("{} as {rights:?}: {status}", operation.id));
             }
         }
@@ -176,7 +179,8 @@ async fn refused_or_revoked_callers_change_nothing() {
                 }
             }
         };
-        check(403, &|call| !allows(rights, call.path.starts_with(crate::v2::ROOT), call.id)).await;
+        check(403, &|call| !allows(rights, call.path.starts_with(quorumscale_api::declarations::V2_ROOT), call.id))
+            .await;
         revoke_everything(&world).await;
         check(401, &|_| true).await;
     }

@@ -1,7 +1,7 @@
 //! Non-interference: a tailnet's observations don't depend on what other tailnets do.
 
 use super::*;
-use crate::tests::requests::{Call, Generator};
+use crate::requests::{Call, Generator};
 use quorumscale_dns::DnsSettings;
 use quorumscale_netmap::{Environment, Hub, StreamOptions};
 use quorumscale_operations::audit::Audit;
@@ -17,8 +17,8 @@ const DELETE_TAILNET: &str = "deleteOwnTailnet";
 /// These can revoke the caller's own key, which the tailnet then replaces.
 const REVOKE_KEY: [&str; 3] = ["expireApiKey", "deleteApiKey", "deleteApiKeyById"];
 
-fn is_in_rounds(operation: &crate::Operation) -> bool {
-    operation.reach == crate::Reach::Any && operation.id != DELETE_TAILNET
+fn is_in_rounds(operation: &quorumscale_api::declarations::Operation) -> bool {
+    operation.reach == quorumscale_api::declarations::Reach::Any && operation.id != DELETE_TAILNET
 }
 
 async fn populate(tenant: &Tenant) {

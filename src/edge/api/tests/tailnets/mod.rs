@@ -5,8 +5,8 @@ mod sharing;
 
 use super::callers::{Secret, sign_in, text, token};
 use super::*;
-use crate::gateway::{HEADER, HostedApis, TailnetApi};
 use futures::FutureExt;
+use quorumscale_api::gateway::{HEADER, HostedApis, TailnetApi};
 #[allow(clippy::disallowed_types, reason = "sets up several tailnets")]
 use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_state::TailnetId;
@@ -164,7 +164,7 @@ async fn admins_cannot_reach_the_cluster() {
     let host = Host::new();
     let acme = host.create("acme").await;
     let is_allowed = |path: &str| ["/cluster", "/cluster/stranded"].contains(&path);
-    for operation in crate::operations().into_iter().filter(|operation| !is_allowed(operation.path)) {
+    for operation in quorumscale_api::operations().into_iter().filter(|operation| !is_allowed(operation.path)) {
         if ["/cluster", "/tailnets", "/import", "/funnel", "/settings/"]
             .iter()
             .any(|start| operation.path.starts_with(start))

@@ -10,7 +10,9 @@ async fn tailnet_has_a_name_and_an_id() {
     for tailnet in ["-", "example.com", "Example.COM", id.as_str().unwrap()] {
         client.ok("GET", &format!("/tailnet/{tailnet}/devices"), Value::Null).await;
     }
-    for operation in crate::v2::operations().iter().filter(|operation| operation.path.contains("{tailnet}")) {
+    for operation in
+        quorumscale_api::declarations::v2_operations().iter().filter(|operation| operation.path.contains("{tailnet}"))
+    {
         let path = operation.path.replace("{tailnet}", "example.org").replace("{id}", "1").replace(['{', '}'], "");
         let (status, text) = client.error(operation.method.as_str(), &path, "{}").await;
         assert!(status == 404 && text.starts_with("tailnet not found: \"example.org\""), "{path}: {status} {text}");
@@ -20,7 +22,7 @@ async fn tailnet_has_a_name_and_an_id() {
 #[tokio::test]
 async fn no_operation_ignores_a_parameter() {
     let client = Client::new().await;
-    for operation in crate::v2::operations() {
+    for operation in quorumscale_api::declarations::v2_operations() {
         let path = operation.path.replace("{tailnet}", "-").replace("{id}", "1").replace(['{', '}'], "");
         let (status, text) = client.error(operation.method.as_str(), &format!("{path}?page=1"), "{}").await;
         assert!(status == 400 && text.contains("unknown query parameter \"page\""), "{path}: {status} {text}");

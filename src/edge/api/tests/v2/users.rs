@@ -88,7 +88,7 @@ async fn admins_cannot_lock_themselves_out() {
         let expected = format!("you cannot {action} yourself: ask another admin");
         assert_eq!(client.error("POST", &format!("/users/1/{action}"), "").await, (409, expected));
     }
-    let key = crate::tests::callers::Secret::Bearer(format!("hskey-api-{prefix}-{secret}"));
+    let key = crate::callers::Secret::Bearer(format!("hskey-api-{prefix}-{secret}"));
     let response = key.call(&client.world.network(), "DELETE", "/user/1", Value::Null).await;
     assert_eq!(response.problem(), (409, "you cannot delete yourself: ask another admin".into()));
 }

@@ -4,6 +4,7 @@ mod access;
 mod activity;
 mod attributes;
 mod audit;
+mod backups;
 mod callers;
 mod clients;
 mod console;
@@ -14,6 +15,7 @@ mod federation;
 mod funnel;
 mod import;
 mod inbox;
+mod invalid_keys;
 mod invitations;
 mod key_search;
 mod keys;
@@ -23,11 +25,13 @@ mod logins;
 mod machines;
 mod model;
 mod names;
+mod network;
 mod nodes;
 mod oauth;
 mod offboarding;
 mod openapi;
 mod policy;
+mod recordings;
 mod request_ids;
 mod requests;
 mod revocation;
@@ -41,12 +45,13 @@ mod token_limits;
 mod users;
 mod v2;
 mod webhooks;
+mod wireguard;
 
-use crate::types::Problem;
-use crate::{Options, PolicyMode, authenticated, router};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, StatusCode};
+use quorumscale_api::types::Problem;
+use quorumscale_api::{Options, PolicyMode, authenticated, router};
 use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::testing::replica;
@@ -62,14 +67,14 @@ use tower::ServiceExt;
 
 /// An in-memory cluster and its socket API.
 #[derive(Clone)]
-pub struct World {
+pub(crate) struct World {
     pub cluster: Cluster,
     pub api: Router,
     pub options: Options,
 }
 
 /// A response.
-pub struct TestResponse {
+pub(crate) struct TestResponse {
     pub status: StatusCode,
     pub headers: HeaderMap,
     pub text: String,
@@ -238,11 +243,11 @@ impl World {
     }
 }
 
-pub fn request(method: &str, path: &str) -> axum::http::request::Builder {
+pub(crate) fn request(method: &str, path: &str) -> axum::http::request::Builder {
     Request::builder().method(method).uri(format!("/api/v1{path}"))
 }
 
-pub async fn send(api: &Router, request: Request<Body>) -> TestResponse {
+pub(crate) async fn send(api: &Router, request: Request<Body>) -> TestResponse {
     let response = api.clone().oneshot(request).await.unwrap();
     let (parts, body) = response.into_parts();
     let bytes = axum::body::to_bytes(body, 16 << 20).await.unwrap();

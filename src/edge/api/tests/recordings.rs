@@ -1,6 +1,6 @@
 //! Listing and playing stored recordings.
 
-use crate::tests::World;
+use crate::World;
 use serde_json::{Value, json};
 
 const RECORDINGS: &str = "/session-recording/recordings";

@@ -1,4 +1,4 @@
-use crate::tests::World;
+use crate::World;
 use base64::Engine;
 use quorumscale_state::Owner;
 use serde_json::{Value, json};
