@@ -88,14 +88,17 @@ apt_install() {
 }
 
 # npm_install DIRECTORY: installs the locked packages in DIRECTORY/node_modules, unless they are up to date.
-npm_install() {
-  local directory=$root/$1
+npm_install() (
+  directory=$root/$1
+  # CI lints and builds at the same time.
+  exec 9<"$directory/package-lock.json"
+  flock 9
   have npm || apt_install nodejs npm
   ! cmp -s "$directory/package-lock.json" "$directory/node_modules/.installed" || return 0
   say "installing the npm packages of $1"
   npm ci --prefix "$directory" --ignore-scripts --no-audit --no-fund >&2 || die "npm could not install the packages in $1"
   cp "$directory/package-lock.json" "$directory/node_modules/.installed"
-}
+)
 
 # Installs the console's formatter, linters and accessibility checker.
 install_console_checks() { npm_install tests/console; }

@@ -132,19 +132,13 @@ async fn inspect(browser: &Chromium, name: &str, viewport: &str) {
     }
     let fits = "return document.documentElement.scrollWidth <= document.documentElement.clientWidth";
     assert_eq!(browser.run(fits).await, true, "{name} overflows its window ({viewport})");
-    let axe = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console/node_modules/axe-core/axe.min.js");
-    if let Ok(axe) = std::fs::read_to_string(axe) {
-        if browser.run("return 'axe' in window").await == false {
-            browser.run(&axe).await;
-        }
-        let script = "return axe.run({resultTypes: ['violations']}).then(({violations}) => violations.map((one) =>
-            one.id + ': ' + one.nodes.map((node) => node.target + ' ' + node.failureSummary).join('; ')))";
-        assert_eq!(
-            browser.run(script).await,
-            serde_json::json!([]),
-            "axe-core found violations on {name} ({viewport})"
-        );
+    if browser.run("return 'axe' in window").await == false {
+        let axe = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console/node_modules/axe-core/axe.min.js");
+        browser.run(&std::fs::read_to_string(axe).expect("axe-core is missing: run `npm ci` in tests/console")).await;
     }
+    let script = "return axe.run({resultTypes: ['violations']}).then(({violations}) => violations.map((one) =>
+        one.id + ': ' + one.nodes.map((node) => node.target + ' ' + node.failureSummary).join('; ')))";
+    assert_eq!(browser.run(script).await, serde_json::json!([]), "axe-core found violations on {name} ({viewport})");
 }
 
 /// Inspects the page on a phone, and on a desktop in both color schemes.
