@@ -387,12 +387,8 @@ impl Cluster {
         self.kill(leader);
         let survivor = leader % 3 + 1;
         for id in [survivor, survivor % 3 + 1] {
-            let has_next =
-                || self.status(id).is_some_and(|status| status["leader"].as_u64().is_some_and(|next| next != leader));
-            eventually("a new leader", Duration::from_secs(60), || {
-                has_next() && self.run(id, &["health"]).status.success()
-            })
-            .await;
+            let has_next = || self.known_leader(id).is_some_and(|next| next != leader) && self.serves_reads(id);
+            eventually("a new leader", Duration::from_secs(60), has_next).await;
         }
         survivor
     }
@@ -464,19 +460,26 @@ impl Cluster {
 
     async fn all_ready(&self, running: &[u64]) -> bool {
         for id in running {
-            // A replica that serves TLS fails this plain HTTP request, so only its CLI status counts.
+            // A replica that serves TLS fails this plain HTTP request, so only its socket counts.
             let ready = request("GET", &format!("{}/readyz", self.url(*id)), &[], b"").await;
             if ready.is_ok_and(|reply| reply.status == 503) {
                 return false;
             }
         }
-        // These run the CLI, so the check that passes last comes first.
         running.iter().all(|id| self.sees_healthy_members(*id, running))
-            && running.iter().all(|id| self.run(*id, &["health"]).status.success())
+            && running.iter().all(|id| self.serves_reads(*id))
+    }
+
+    fn serves_reads(&self, id: u64) -> bool {
+        self.replica(id).get("/api/v1/health").is_some()
+    }
+
+    fn known_leader(&self, id: u64) -> Option<u64> {
+        self.replica(id).get("/api/v1/cluster")?["leader"].as_u64()
     }
 
     fn sees_healthy_members(&self, id: u64, running: &[u64]) -> bool {
-        let Some(status) = self.status(id) else { return false };
+        let Some(status) = self.replica(id).get("/api/v1/cluster") else { return false };
         let members = status["members"].as_array().cloned().unwrap_or_default();
         let is_ok = |member: &Value| member["healthy"] == true || !running.iter().any(|id| member["id"] == *id);
         status["leader"].is_u64() && !members.is_empty() && members.iter().all(is_ok)
@@ -507,7 +510,7 @@ impl Cluster {
     /// Waits until replica `id` reports a leader, and returns it.
     pub async fn leader(&self, id: u64) -> u64 {
         // A killed leader is still reported until its successor is elected.
-        let leader = || self.status(id)?["leader"].as_u64().filter(|leader| self.is_running(*leader));
+        let leader = || self.known_leader(id).filter(|leader| self.is_running(*leader));
         eventually_some("a leader", HEALTHY_TIMEOUT, leader).await
     }
 

@@ -4,15 +4,22 @@ use super::cluster::Settings;
 use super::disk::Disk;
 use super::failing_disk::FailingDisk;
 use super::process::Process;
+use serde_json::Value;
+use std::io::Write;
 use std::net::Ipv4Addr;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 /// The server under test.
 use crate::support::BINARY;
 
 /// The path at which Debian installs libfaketime.
 const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
+
+/// The same as the CLI's default.
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub struct Replica {
     pub id: u64,
@@ -29,6 +36,7 @@ pub struct Replica {
     pub fake_clock: bool,
     /// The injector for write and sync errors, if enabled.
     pub failing_disk: Option<FailingDisk>,
+    socket_name: &'static str,
     environment: Vec<(String, String)>,
     process: Option<Process>,
     disk: Option<Disk>,
@@ -45,6 +53,7 @@ impl Replica {
             release: None,
             fake_clock: false,
             failing_disk: None,
+            socket_name: "server.sock",
             environment: Vec::new(),
             process: None,
             disk: None,
@@ -82,6 +91,9 @@ impl Replica {
         std::fs::write(self.dir.join("secret"), secret).expect("the secret is writable");
         std::fs::write(self.dir.join("policy.hujson"), &settings.policy).expect("the policy is writable");
         self.set_clock(0);
+        if settings.headscale_example {
+            self.socket_name = "headscale.sock";
+        }
         self.environment.clone_from(&settings.environment);
         let Replica { id, address, peer, .. } = self;
         let Settings { config, cluster_config, insecure_relay, .. } = settings;
@@ -147,6 +159,17 @@ impl Replica {
 
     pub fn config(&self) -> PathBuf {
         self.dir.join("config.yaml")
+    }
+
+    /// Returns the JSON of a successful GET through the Unix socket, which takes far less CPU time than the CLI.
+    pub fn get(&self, path: &str) -> Option<Value> {
+        let mut socket = UnixStream::connect(self.dir.join(self.socket_name)).ok()?;
+        socket.set_read_timeout(Some(SOCKET_TIMEOUT)).ok()?;
+        // In HTTP/1.0, the body is not chunked and ends with the connection.
+        socket.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes()).ok()?;
+        let response = std::io::read_to_string(socket).ok()?;
+        let (head, body) = response.split_once("\r\n\r\n")?;
+        serde_json::from_str(body).ok().filter(|_| head.split(' ').nth(1) == Some("200"))
     }
 
     pub fn url(&self) -> String {

@@ -2,7 +2,7 @@
 """Runs the tests of the programs in Cargo's JSON messages, which are read from standard input.
 
 Slow tests run in their own processes. Most of them wait for elections or clients, so more of them start for as long as
-the processors have idle time. Batches of quick tests fill the gaps that remain.
+the processors have idle time. Tests without deadlines and batches of quick tests fill the gaps that remain.
 """
 
 import argparse
@@ -34,6 +34,8 @@ RUN_ALONE = {
     "streams::graceful_stop_drains_1000_streams",
     "streams::stopping_all_replicas_is_fast",
 }
+# These only compute, so they can wait for idle time however long they take.
+NO_DEADLINES = ("state_rules ", "quorumscale_policy ", "quorumscale_simulation runner::", "quorumscale_simulation world::")
 # The seconds that each test takes, except for quick ones. They only affect the order, so they needn't be current.
 ESTIMATES = Path(__file__).with_name("durations.json")
 # Quick tests are over before they could make another test miss a deadline.
@@ -115,7 +117,8 @@ class Job:
         self.pidfd = os.pidfd_open(self.process.pid)
         if fills_gap:
             # Its time then counts as idle, so it does not keep longer tests from starting.
-            os.setpriority(os.PRIO_PGRP, self.process.pid, min(os.nice(0) + 1, 19))
+            niceness = 10 if all(str(test).startswith(NO_DEADLINES) for test in tests) else 1
+            os.setpriority(os.PRIO_PGRP, self.process.pid, min(os.nice(0) + niceness, 19))
 
     def seconds(self) -> float:
         return time.monotonic() - self.started
@@ -184,22 +187,24 @@ def run(tests: list[Test], durations: dict[str, float], max_jobs: int, batch_siz
     def is_quick(test: Test) -> bool:
         return expected_seconds(test) < QUICK_SECONDS and test.name not in RUN_ALONE
 
-    quick = in_batches([test for test in tests if is_quick(test)], batch_size)
+    fillers = in_batches([test for test in tests if is_quick(test)], batch_size)
     # The tests of one module tend to be all busy or all waiting, so mix them.
     slow = sorted((test for test in tests if not is_quick(test)), key=lambda test: zlib.crc32(str(test).encode()))
     slow.sort(key=lambda test: (test.name in RUN_ALONE, expected_seconds(test)))
+    fillers += [[test] for test in slow if str(test).startswith(NO_DEADLINES)]
+    slow = [test for test in slow if not str(test).startswith(NO_DEADLINES)]
     prefix, limit = isolate(), JobLimit(min(max_jobs, MAX_LONG_JOBS))
     jobs: list[Job] = []
     failures, finished = {}, 0
     try:
-        while slow or quick or jobs:
+        while slow or fillers or jobs:
             counted = [job.tests[0].name for job in jobs if not job.fills_gap]
             has_gap = len(jobs) < max_jobs and len(jobs) - len(counted) < CORES
-            if (slow or quick) and len(counted) < limit.current(len(counted)) and RUN_ALONE.isdisjoint(counted):
-                jobs.append(Job([slow.pop()] if slow else quick.pop(), prefix))
+            if (slow or fillers) and len(counted) < limit.current(len(counted)) and RUN_ALONE.isdisjoint(counted):
+                jobs.append(Job([slow.pop()] if slow else fillers.pop(), prefix))
                 continue
-            if quick and has_gap and has_idle_processor():
-                jobs.append(Job(quick.pop(), prefix, fills_gap=True))
+            if fillers and has_gap and has_idle_processor():
+                jobs.append(Job(fillers.pop(), prefix, fills_gap=True))
             exited, _, _ = select.select([job.pidfd for job in jobs], [], [], POLL_INTERVAL_SECONDS)
             for job in [job for job in jobs if job.pidfd in exited or job.seconds() > TIMEOUT_SECONDS]:
                 jobs.remove(job)

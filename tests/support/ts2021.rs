@@ -58,11 +58,10 @@ impl Registered {
 
 impl Machine {
     pub fn new(name: &str) -> Machine {
-        let node = x25519_dalek::PublicKey::from(&x25519_dalek::StaticSecret::from(rand::random::<[u8; 32]>()));
         Machine {
             name: name.into(),
             private: rand::random(),
-            node_key: format!("nodekey:{}", hex::encode(node.as_bytes())),
+            node_key: format!("nodekey:{}", hex::encode(rand::random::<[u8; 32]>())),
             lock_key: format!("nlpub:{}", hex::encode(rand::random::<[u8; 32]>())),
             disco_key: format!("discokey:{}", hex::encode(rand::random::<[u8; 32]>())),
         }
