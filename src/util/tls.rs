@@ -62,14 +62,14 @@ impl Default for TrustStore {
 }
 
 impl TrustStore {
-    /// Adds `SSL_CERT_DIR`, and `SSL_CERT_FILE` or else the system bundle, to Mozilla's CAs. Logs what is unusable.
+    /// Adds `SSL_CERT_DIR`, and `SSL_CERT_FILE` or else the system bundle, to Mozilla's CAs. Logs any errors.
     pub fn system() -> Self {
         let (store, problems) = Self::load_system();
         log(&problems);
         store
     }
 
-    /// Like [`TrustStore::system`], but returns what is missing from the store.
+    /// Like [`TrustStore::system`], but returns the errors instead of logging them.
     pub(crate) fn load_system() -> (Self, Vec<TrustError>) {
         Self::with_local(variable("SSL_CERT_FILE"), variable("SSL_CERT_DIR"))
     }
@@ -154,8 +154,8 @@ pub(crate) fn log(problems: &[TrustError]) {
     }
 }
 
-/// Tells a failure such as running out of file descriptors from the keys, subdirectories and stale links that OpenSSL's
-/// directories also hold.
+/// Returns true for a system error, such as running out of file descriptors. Other errors are expected, because
+/// OpenSSL's directories also contain keys, subdirectories and broken links.
 fn is_outage(error: &io::Error) -> bool {
     use io::ErrorKind::{IsADirectory, NotFound, PermissionDenied};
     error.raw_os_error().is_some() && !matches!(error.kind(), IsADirectory | NotFound | PermissionDenied)
