@@ -152,12 +152,7 @@ async fn inspect_all_viewports(browser: &Chromium, name: &str) {
 
 /// Opens a page of the console, and waits until it is loaded.
 pub async fn open_page(browser: &Chromium, fragment: &str) {
-    // The previous page stays visible until the event is handled.
-    let navigate = format!(
-        "const before = location.hash; location.hash = {fragment:?};
-         if (location.hash !== before) return new Promise((done) => addEventListener('hashchange', () => done()))"
-    );
-    browser.run(&navigate).await;
+    browser.run(&format!("location.hash = {fragment:?}")).await;
     wait_until_loaded(browser).await;
 }
 

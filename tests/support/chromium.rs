@@ -16,6 +16,12 @@ const HEADLESS_SHELL: &str = "/usr/lib/chromium/chromium-headless-shell";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const ELEMENT_TIMEOUT: Duration = Duration::from_secs(30);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// `location.hash` changes at once, but the old page stays visible until `hashchange` fires, and after a key press
+/// Chromium may run our scripts first. `hashChanged` resolves after the page has handled that event.
+const TRACK_HASH_CHANGES: &str = "navigation.addEventListener('navigate', ({hashChange, destination}) => {
+      if (hashChange) window.hashChanged = new Promise((done) =>
+        addEventListener('hashchange', ({newURL}) => newURL === destination.url && done()));
+    })";
 
 /// A browser window. The browser and its driver exit on drop.
 pub struct Chromium {
@@ -71,6 +77,7 @@ impl Chromium {
         let downloads = json!({ "behavior": "allow", "downloadPath": browser.dir.path().join("downloads") });
         browser.devtools("Browser.setDownloadBehavior", downloads).await;
         browser.devtools("Emulation.setFocusEmulationEnabled", json!({ "enabled": true })).await;
+        browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": TRACK_HASH_CHANGES })).await;
         browser
     }
 
@@ -100,8 +107,9 @@ impl Chromium {
         }
     }
 
-    /// Runs a function body in the page and returns its result.
+    /// Runs a function body in the page that the URL names, and returns its result.
     pub async fn run(&self, script: &str) -> Value {
+        let script = format!("await window.hashChanged;\n{script}");
         self.command("POST", "/execute/sync", json!({ "script": script, "args": [] })).await
     }
 
@@ -161,6 +169,12 @@ impl Chromium {
              return true",
             json!(text)
         );
+        self.retry(&script, selector).await;
+    }
+
+    /// Waits for an element that matches the selector, and focuses it.
+    pub async fn focus(&self, selector: &str) {
+        let script = format!("const one = document.querySelector({selector:?}); one?.focus(); return Boolean(one)");
         self.retry(&script, selector).await;
     }
 

@@ -88,5 +88,5 @@ async fn options_change_the_command(browser: &Chromium) {
     assert!(command(browser).await.ends_with(flags));
     browser.click("#field-system [value=iOS]").await;
     browser.hides("Create an auth key", PAGE_TIMEOUT).await;
-    browser.until("document.querySelector('.add-qr').naturalWidth > 0", PAGE_TIMEOUT).await;
+    browser.until("document.querySelector('.add-qr')?.naturalWidth > 0", PAGE_TIMEOUT).await;
 }

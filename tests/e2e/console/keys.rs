@@ -82,7 +82,7 @@ async fn creates_a_tagged_key(cluster: &Cluster, browser: &Chromium) {
         join(cluster, &Machine::new(name), &secret).await;
     }
     assert_eq!(cluster.nodes(1)[1]["tags"], json!(["tag:web"]));
-    browser.until("document.querySelector('[data-head=Uses]').innerText === '2'", PAGE_TIMEOUT).await;
+    browser.until("document.querySelector('[data-head=Uses]')?.innerText === '2'", PAGE_TIMEOUT).await;
     browser.shows("Ephemeral, Pre-approved", PAGE_TIMEOUT).await;
 
     browser.fill("main [type=search]", &secret).await;

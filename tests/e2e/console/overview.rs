@@ -142,7 +142,7 @@ async fn read_the_charts(browser: &Chromium) {
     browser.press("7 days").await;
     let requested = "performance.getEntriesByType('resource').some(({name}) => name.endsWith('activity?range=7d'))";
     browser.until(&format!("location.hash === '#/?range=7d' && {requested}"), PAGE_TIMEOUT).await;
-    browser.run("document.querySelector('.chart input').focus()").await;
+    browser.focus(".chart input").await;
     browser.key("Home").await;
     has(browser, ".chart", "not measured").await;
 }

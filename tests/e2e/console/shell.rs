@@ -48,6 +48,7 @@ async fn search_theme_and_navigation_work() {
     fleet.up("plotter", Up::at(cluster.url(1)).key(&key)).await.running().await;
     let browser = signed_in(&cluster, 1, "admin").await;
 
+    hash_change_is_awaited(&browser).await;
     search_opens_results(&browser).await;
     search_reports_failures(&browser).await;
     phone_menu_opens_and_closes(&browser).await;
@@ -77,6 +78,12 @@ async fn arrives_at(browser: &Chromium, fragment: &str) {
     super::wait_until_loaded(browser).await;
 }
 
+/// Every script starts by awaiting `hashChanged`, so that it cannot see the previous page.
+async fn hash_change_is_awaited(browser: &Chromium) {
+    let navigate = "location.hash = '#/users'; await window.hashChanged; return document.title.split(' - ')[0]";
+    assert_eq!(browser.run(navigate).await, "Users");
+}
+
 async fn search_opens_results(browser: &Chromium) {
     search(browser, "oncall").await;
     browser.click("dialog [href^='#/policy?find']").await;
@@ -100,7 +107,7 @@ async fn search_opens_results(browser: &Chromium) {
     arrives_at(browser, "#/machines").await;
 
     // In a text field, a slash is only a character.
-    browser.run("document.querySelector('main input[type=search]').focus()").await;
+    browser.focus("main input[type=search]").await;
     browser.type_text("10.0.0.0/8").await;
     assert_eq!(browser.run("return document.activeElement.value").await, "10.0.0.0/8");
 }

@@ -176,7 +176,7 @@ async fn forms_edit_the_policy_and_set_up_a_provider() {
 
     open(&admin, "settings/oidc.issuer", "Set up single sign-on").await;
     admin.press("Set up single sign-on").await;
-    admin.run("document.querySelector('#field-provider').value = 'Keycloak'").await;
+    admin.fill("#field-provider", "Keycloak").await;
     admin.press("Continue").await;
     assert_eq!(copyable(&admin).await, format!("{}/oidc/callback", cluster.url(1)));
     for (field, value) in

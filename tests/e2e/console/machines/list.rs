@@ -102,7 +102,7 @@ pub async fn updates_without_interrupting(browser: &Chromium, tailnet: &Tailnet)
         async |id: u32, name: &str| tailnet.call("POST", &format!("/node/{id}/rename/{name}"), Value::Null).await;
     open_list(browser, "", "machine-1").await;
     browser.click("[aria-label='Select machine-50']").await;
-    browser.run("document.querySelector('[aria-label=\"Select machine-50\"]').focus()").await;
+    browser.focus("[aria-label='Select machine-50']").await;
     browser.run("performance.clearResourceTimings(); window.started = performance.now()").await;
     // These would push the selected machine to the second page.
     for id in 101..=120 {

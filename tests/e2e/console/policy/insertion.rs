@@ -58,7 +58,7 @@ pub async fn form_adds_a_grant(browser: &Chromium) {
     set_text(browser, &windows(POLICY)).await;
     browser.press("Add rule").await;
     browser.fill("#field-comment", "<b>Reports */").await;
-    browser.run("document.querySelector('#field-src').focus()").await;
+    browser.focus("#field-src").await;
     browser.type_text("dev").await;
     browser.key("ArrowDown").await;
     browser.key("Enter").await;
