@@ -147,7 +147,7 @@ pub enum PolicyMode {
 }
 
 #[doc(hidden)]
-pub static VERSION: Version = Version {
+pub const VERSION: Version = Version {
     root: ROOT,
     title: "Quorumscale API",
     description: "The Headscale-compatible API, with additional operations for managing the cluster. Every replica \
@@ -156,11 +156,12 @@ pub static VERSION: Version = Version {
     operations,
     has_numeric_ids: true,
     common_errors: &[],
-    document: OnceLock::new(),
+    document: &DOCUMENT,
 };
+static DOCUMENT: OnceLock<serde_json::Value> = OnceLock::new();
 
 #[doc(hidden)]
-pub static VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
+pub const VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
 
 /// Returns the operations under [`ROOT`], with the default permissions of each group.
 #[doc(hidden)]

@@ -17,7 +17,7 @@ use quorumscale_limits::{RequestLimiter, SourceNetwork};
 use quorumscale_operations::audit::Audit;
 use quorumscale_web::ClientIp;
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, OnceLock};
 
 /// The endpoints that have no [`Permission`], because they are public, issue a credential or check one of their own. A
 /// path that ends with a slash covers the routes below it.
@@ -75,19 +75,21 @@ pub fn declared_method(method: &Method) -> Method {
 /// Returns the permissions that allow a request. The caller needs any one of them. Only admins learn that a path does
 /// not support a method.
 pub fn permissions(method: &Method, path: &str) -> &'static [Permission] {
-    static TABLE: LazyLock<HashMap<(String, Method), Vec<Permission>>> = LazyLock::new(|| {
+    static TABLE: OnceLock<HashMap<(String, Method), Vec<Permission>>> = OnceLock::new();
+    let table = TABLE.get_or_init(|| {
         let events = ((format!("{ROOT}{}", events::PATH), Method::GET), vec![Permission::ReadNodes]);
         declared().map(|(path, operation)| ((path, operation.method), operation.permissions)).chain([events]).collect()
     });
-    TABLE.get(&(path.to_owned(), declared_method(method))).map_or(&[Permission::Administer], Vec::as_slice)
+    table.get(&(path.to_owned(), declared_method(method))).map_or(&[Permission::Administer], Vec::as_slice)
 }
 
 /// Returns the reach of the operation that serves a request.
 pub(crate) fn reach(request: &Parts) -> Reach {
-    static TABLE: LazyLock<HashMap<(String, Method), Reach>> =
-        LazyLock::new(|| declared().map(|(path, operation)| ((path, operation.method), operation.reach)).collect());
+    static TABLE: OnceLock<HashMap<(String, Method), Reach>> = OnceLock::new();
+    let table =
+        TABLE.get_or_init(|| declared().map(|(path, operation)| ((path, operation.method), operation.reach)).collect());
     let path = request.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    TABLE.get(&(path.to_owned(), declared_method(&request.method))).copied().unwrap_or(Reach::Any)
+    table.get(&(path.to_owned(), declared_method(&request.method))).copied().unwrap_or(Reach::Any)
 }
 
 fn routes(version: &Version) -> Router {

@@ -109,7 +109,7 @@ impl Authorizer {
 
 /// Middleware for API requests that arrive over the network. Authenticates each request, applies its limits, checks its
 /// permissions, and aborts it if its credential is revoked before it completes.
-pub async fn authorize(
+pub(crate) async fn authorize(
     Extension(api): Extension<Arc<TailnetApi>>,
     request: Request,
     next: Next,
@@ -187,7 +187,7 @@ fn read_only(needed: &[Permission]) -> ApiError {
 
 /// Middleware for requests on the Unix socket. The socket's file permissions control access, so every caller is an
 /// admin.
-pub async fn trust_socket(State(replica): State<ReplicaId>, mut request: Request, next: Next) -> Response {
+pub(crate) async fn trust_socket(State(replica): State<ReplicaId>, mut request: Request, next: Next) -> Response {
     let user = request.extensions().get::<SocketUser>().map(|user| user.name());
     let name = user.as_ref().map_or("socket".into(), |user| format!("{user} on replica {replica}"));
     let origin = Origin {

@@ -6,7 +6,7 @@ use quorumscale_cluster::tailnets::is_operator;
 use quorumscale_limits::{OverLimit, Pacer, RequestLimiter, RequestLimits, RequestPermit};
 use quorumscale_state::{Actor, TailnetId};
 use std::collections::HashMap;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 /// Leaves room for bulk scripts, whose concurrent writes share a disk sync.
@@ -22,10 +22,13 @@ pub const EXPENSIVE: RequestLimits = RequestLimits { per_minute: 600, concurrent
 const HOSTED: RequestLimits = RequestLimits { per_minute: 12_000, concurrent: 16 };
 
 /// The operations that declare additional limits.
-static DECLARED: LazyLock<Vec<((String, Method), RequestLimits)>> = LazyLock::new(|| {
-    let declared = crate::routing::declared();
-    declared.filter_map(|(path, operation)| Some(((path, operation.method), operation.limits?))).collect()
-});
+fn declared() -> &'static [((String, Method), RequestLimits)] {
+    static DECLARED: OnceLock<Vec<((String, Method), RequestLimits)>> = OnceLock::new();
+    DECLARED.get_or_init(|| {
+        let declared = crate::routing::declared();
+        declared.filter_map(|(path, operation)| Some(((path, operation.method), operation.limits?))).collect()
+    })
+}
 
 /// Limits each principal, whichever of its sessions and tokens it uses.
 pub(super) struct PrincipalLimiter {
@@ -38,7 +41,7 @@ pub(super) struct PrincipalLimiter {
 
 impl PrincipalLimiter {
     pub fn new(is_hosted: bool) -> Self {
-        let limited = DECLARED.iter().map(|(operation, limits)| (operation.clone(), RequestLimiter::new(*limits)));
+        let limited = declared().iter().map(|(operation, limits)| (operation.clone(), RequestLimiter::new(*limits)));
         Self {
             tailnet: is_hosted.then(|| RequestLimiter::new(HOSTED)),
             operators: RequestLimiter::new(OPERATOR),
@@ -64,7 +67,7 @@ impl PrincipalLimiter {
 }
 
 /// Rate-limits a hosted tailnet's large bodies, because parsing them uses shared CPU time.
-pub async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Result<(), ApiError> {
+pub(crate) async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Result<(), ApiError> {
     /// Only the limit on requests covers smaller bodies, so a tailnet can always revoke access, and unauthenticated
     /// callers cannot use up its budget.
     const SMALL: usize = 32 << 10;

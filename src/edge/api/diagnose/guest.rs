@@ -13,7 +13,7 @@ const UDP: u8 = 17;
 
 /// Returns `None` unless the destination is the full name or an address of a guest. A member only learns about the
 /// source's own guests.
-pub async fn diagnose(
+pub(crate) async fn diagnose(
     options: &Options,
     view: &State,
     source: &Node,

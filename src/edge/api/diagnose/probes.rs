@@ -89,19 +89,19 @@ struct PingResponse {
     region: u32,
 }
 
-pub async fn preferences(cluster: &Cluster, node: &Node) -> Result<Preferences, C2nError> {
+pub(crate) async fn preferences(cluster: &Cluster, node: &Node) -> Result<Preferences, C2nError> {
     let response = cluster.query_node(node.id, NodeQuery::Preferences, TIME_LIMIT).await?;
     serde_json::from_slice(&response.body).map_err(|_| C2nError::Malformed)
 }
 
 /// Returns a client's warnings, or `None` if there is no client.
-pub async fn health(cluster: &Cluster, node: Option<&Arc<Node>>) -> Option<NodeHealth> {
+pub(crate) async fn health(cluster: &Cluster, node: Option<&Arc<Node>>) -> Option<NodeHealth> {
     let client = node.filter(|node| node.wireguard.is_none())?;
     Some(health::of_client(cluster, client.id, TIME_LIMIT).await)
 }
 
 /// Repeats both pings until the tunnel works over a direct path, or the time is up.
-pub async fn ping(cluster: &Cluster, order: Option<PingOrder>) -> Option<Pings> {
+pub(crate) async fn ping(cluster: &Cluster, order: Option<PingOrder>) -> Option<Pings> {
     let (order, started) = (order?, Instant::now());
     let mut best = Pings { path: Err(PingError::Silence), tunnel: Err(PingError::Silence) };
     for _ in 0..MAX_ROUNDS {

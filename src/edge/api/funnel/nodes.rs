@@ -29,7 +29,7 @@ pub struct FunnelPage {
     limit: String,
 }
 
-pub async fn list(
+pub(crate) async fn list(
     State(options): State<Arc<Options>>,
     Query(query): Query<FunnelPage>,
     ReadState(view): ReadState,

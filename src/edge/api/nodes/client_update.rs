@@ -50,7 +50,7 @@ pub struct StartUpdate {
     pub force: bool,
 }
 
-pub async fn show(
+pub(crate) async fn show(
     State(options): State<Arc<Options>>,
     Path(node): Path<String>,
     ReadState(view): ReadState,
@@ -72,7 +72,7 @@ pub async fn show(
     Ok(Json(ClientUpdate { client_version: safe_text(&node.hostinfo.ipn_version, MAX_VERSION), message, status }))
 }
 
-pub async fn create(
+pub(crate) async fn create(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(node): Path<String>,

@@ -66,7 +66,7 @@ struct HomeRelay {
     name: String,
 }
 
-pub async fn show(
+pub(crate) async fn show(
     axum::extract::State(options): axum::extract::State<Arc<Options>>,
     ReadState(view): ReadState,
     local: Option<Extension<LocalSettings>>,

@@ -91,7 +91,7 @@ struct ReportedWarning {
     impacts_connectivity: bool,
 }
 
-pub async fn show(
+pub(crate) async fn show(
     State(options): State<Arc<Options>>,
     Path(node): Path<String>,
     ReadState(view): ReadState,

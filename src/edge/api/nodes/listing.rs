@@ -64,7 +64,7 @@ pub fn search(words: &str) -> Result<Search, ApiError> {
 }
 
 /// Runs a scan on a blocking thread. A scan that is still waiting is dropped with its request.
-pub async fn scan<T: Send + 'static>(
+pub(crate) async fn scan<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     static ADMITTED: Semaphore = Semaphore::const_new(MAX_ADMITTED);

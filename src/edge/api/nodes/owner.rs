@@ -21,7 +21,7 @@ pub struct SetOwner {
     user: String,
 }
 
-pub async fn set(
+pub(crate) async fn set(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(node): Path<String>,

@@ -58,7 +58,7 @@ struct OpenPorts {
     last: u16,
 }
 
-pub async fn show(
+pub(crate) async fn show(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Path(id): Path<String>,

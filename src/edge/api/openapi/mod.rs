@@ -35,12 +35,12 @@ pub struct Version {
     /// The error statuses that any operation can return, besides those of all versions.
     pub common_errors: &'static [u16],
     /// The cache of [`Version::document`].
-    pub document: OnceLock<Value>,
+    pub document: &'static OnceLock<Value>,
 }
 
 impl Version {
     /// Returns the OpenAPI document.
-    pub fn document(&self) -> &Value {
+    pub fn document(&self) -> &'static Value {
         self.document.get_or_init(|| document::write(self))
     }
 }

@@ -20,7 +20,7 @@ pub const MAX_REASON: usize = 200;
 const EMAIL_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// Requests membership in a group for a duration such as `4h`, and notifies the admins.
-pub async fn request(
+pub(crate) async fn request(
     options: &Options,
     me: &Myself,
     ctx: WriteContext,
@@ -49,7 +49,12 @@ pub async fn request(
     Ok(())
 }
 
-pub async fn approve(options: &Options, principal: &Principal, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
+pub(crate) async fn approve(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    id: u64,
+) -> Result<(), ApiError> {
     let view = options.cluster.linearizable().await?;
     let (user, request) = find(&view, id)?;
     check(options, &view, &request.group, request.duration)?;
@@ -58,7 +63,12 @@ pub async fn approve(options: &Options, principal: &Principal, ctx: WriteContext
     Ok(())
 }
 
-pub async fn close(options: &Options, principal: &Principal, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
+pub(crate) async fn close(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    id: u64,
+) -> Result<(), ApiError> {
     let view = options.cluster.linearizable().await?;
     let (user, request) = find(&view, id)?;
     submit(options, ctx, "closing the request", AccessEdit::Close { id: request.id, by: principal.user(&view) })
@@ -68,7 +78,7 @@ pub async fn close(options: &Options, principal: &Principal, ctx: WriteContext, 
     Ok(())
 }
 
-pub async fn withdraw(options: &Options, me: &Myself, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
+pub(crate) async fn withdraw(options: &Options, me: &Myself, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
     let view = options.cluster.linearizable().await?;
     if people::person(&view, me.user.id).requests.iter().all(|request| request.id != id) {
         return Err(ApiError::not_found(format!("you have no access request with the ID {id}")));

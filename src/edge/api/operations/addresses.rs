@@ -13,7 +13,7 @@ use std::net::IpAddr;
 const MAX_COMMENT: usize = 200;
 
 /// Assigns addresses. An address that the policy names grants access, so the caller must be able to change the policy.
-pub async fn assign(
+pub(crate) async fn assign(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -35,7 +35,7 @@ pub async fn assign(
 }
 
 /// Assigns missing addresses, and returns a line for each change.
-pub async fn backfill(options: &Options, ctx: WriteContext) -> Result<Vec<String>, ApiError> {
+pub(crate) async fn backfill(options: &Options, ctx: WriteContext) -> Result<Vec<String>, ApiError> {
     const ACTION: &str = "backfilling node IPs";
     let seed = quorumscale_operations::secret::seed(&options.cluster, "backfillips", &ctx.0);
     match write(options, ctx, ACTION, Command::BackfillIps { seed }).await? {
@@ -45,7 +45,12 @@ pub async fn backfill(options: &Options, ctx: WriteContext) -> Result<Vec<String
     }
 }
 
-pub async fn reserve(options: &Options, ctx: WriteContext, prefix: IpNet, comment: String) -> Result<(), ApiError> {
+pub(crate) async fn reserve(
+    options: &Options,
+    ctx: WriteContext,
+    prefix: IpNet,
+    comment: String,
+) -> Result<(), ApiError> {
     if comment.chars().count() > MAX_COMMENT || comment.contains(char::is_control) {
         return Err(ApiError::conflict(format!(
             "the comment must be a single line of at most {MAX_COMMENT} characters"
@@ -54,6 +59,6 @@ pub async fn reserve(options: &Options, ctx: WriteContext, prefix: IpNet, commen
     write(options, ctx, "reserving addresses", Command::ReserveAddresses { prefix, comment }).await.map(drop)
 }
 
-pub async fn release(options: &Options, ctx: WriteContext, prefix: IpNet) -> Result<(), ApiError> {
+pub(crate) async fn release(options: &Options, ctx: WriteContext, prefix: IpNet) -> Result<(), ApiError> {
     write(options, ctx, "releasing addresses", Command::ReleaseAddresses { prefix }).await.map(drop)
 }

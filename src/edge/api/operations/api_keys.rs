@@ -18,7 +18,7 @@ pub const KEY_START: &str = "hskey-api-";
 /// such keys already expired.
 pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
-pub async fn create(
+pub(crate) async fn create(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -52,15 +52,15 @@ pub async fn create(
     }
 }
 
-pub async fn expire(options: &Options, ctx: WriteContext, action: &str, id: ApiKeyId) -> Result<(), ApiError> {
+pub(crate) async fn expire(options: &Options, ctx: WriteContext, action: &str, id: ApiKeyId) -> Result<(), ApiError> {
     revoke(options, ctx, action, Command::ExpireApiKey { id }).await.map(drop)
 }
 
-pub async fn delete(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<(), ApiError> {
+pub(crate) async fn delete(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<(), ApiError> {
     revoke(options, ctx, "getting api key", Command::DeleteApiKey { id }).await.map(drop)
 }
 
 /// Records that keys were used just now.
-pub async fn record_use(cluster: &Cluster, used: BTreeSet<ApiKeyId>) -> Result<(), WriteError> {
+pub(crate) async fn record_use(cluster: &Cluster, used: BTreeSet<ApiKeyId>) -> Result<(), WriteError> {
     cluster.write(Command::UseApiKeys(used)).await.map(drop)
 }

@@ -13,7 +13,7 @@ pub const ACTION: &str = "changing posture attributes";
 const MAX_COMMENT: usize = 200;
 
 /// Checks changes against the policy, and applies all of them or none.
-pub async fn change(
+pub(crate) async fn change(
     options: &Options,
     ctx: WriteContext,
     nodes: BTreeMap<NodeId, PostureUpdate>,
@@ -39,7 +39,7 @@ pub async fn change(
 }
 
 /// Deletes an attribute. A missing one is an error, so that a misspelled name does not look like a revocation.
-pub async fn delete_existing(
+pub(crate) async fn delete_existing(
     options: &Options,
     ctx: WriteContext,
     id: NodeId,

@@ -63,7 +63,7 @@ pub enum KeyExpiry {
     },
 }
 
-pub async fn create(
+pub(crate) async fn create(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -105,7 +105,7 @@ pub async fn create(
     }
 }
 
-pub async fn expire(
+pub(crate) async fn expire(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -121,11 +121,11 @@ pub async fn expire(
 }
 
 /// Revokes a key, which can still be read for some time.
-pub async fn revoke(options: &Options, ctx: WriteContext, id: AuthKeyId) -> Result<(), ApiError> {
+pub(crate) async fn revoke(options: &Options, ctx: WriteContext, id: AuthKeyId) -> Result<(), ApiError> {
     write(options, ctx, "revoking auth key", Command::RevokePreAuthKey { id }).await.map(drop)
 }
 
-pub async fn delete(options: &Options, ctx: WriteContext, id: AuthKeyId) -> Result<(), ApiError> {
+pub(crate) async fn delete(options: &Options, ctx: WriteContext, id: AuthKeyId) -> Result<(), ApiError> {
     write(options, ctx, "deleting pre-auth key", Command::DeletePreAuthKey { id }).await.map(drop)
 }
 

@@ -100,7 +100,7 @@ impl UpdateError {
 }
 
 /// Starts an update, unless one is already running. `view` must be linearizable.
-pub async fn start(
+pub(crate) async fn start(
     options: &Options,
     ctx: WriteContext,
     view: &View,
@@ -157,7 +157,7 @@ pub struct Updater {
 }
 
 /// Checks whether a client can be updated, without changing anything.
-pub async fn check(cluster: &Cluster, node: &Node) -> Result<Updater, UpdateError> {
+pub(crate) async fn check(cluster: &Cluster, node: &Node) -> Result<Updater, UpdateError> {
     if node.ingress {
         return Err(UpdateError::Ingress);
     }

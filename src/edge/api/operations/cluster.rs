@@ -14,19 +14,24 @@ use std::io;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-pub async fn add_member(options: &Options, ctx: WriteContext, id: ReplicaId, address: String) -> Result<(), ApiError> {
+pub(crate) async fn add_member(
+    options: &Options,
+    ctx: WriteContext,
+    id: ReplicaId,
+    address: String,
+) -> Result<(), ApiError> {
     let recorder = AdminActions::begin(options, ctx, "replica.add", format!("replica {id}"), &address).await?;
     recorder.end(options.cluster.add(id, address).await).await?;
     Ok(())
 }
 
-pub async fn promote_member(options: &Options, ctx: WriteContext, id: ReplicaId) -> Result<(), ApiError> {
+pub(crate) async fn promote_member(options: &Options, ctx: WriteContext, id: ReplicaId) -> Result<(), ApiError> {
     let recorder = AdminActions::begin(options, ctx, "replica.promote", format!("replica {id}"), "").await?;
     recorder.end(options.cluster.promote(id).await).await?;
     Ok(())
 }
 
-pub async fn remove_member(options: &Options, ctx: WriteContext, id: ReplicaId) -> Result<(), ApiError> {
+pub(crate) async fn remove_member(options: &Options, ctx: WriteContext, id: ReplicaId) -> Result<(), ApiError> {
     let recorder = AdminActions::begin(options, ctx, "replica.remove", format!("replica {id}"), "").await?;
     let removed = options.cluster.remove(id).await;
     match removed {
@@ -39,7 +44,7 @@ pub async fn remove_member(options: &Options, ctx: WriteContext, id: ReplicaId) 
 
 /// Transfers leadership. The transfer is audited afterward, under the new leader, because a leader that cannot write to
 /// its disk must still be able to step down.
-pub async fn transfer_leadership(
+pub(crate) async fn transfer_leadership(
     options: &Options,
     ctx: WriteContext,
     to: Option<ReplicaId>,
@@ -49,14 +54,14 @@ pub async fn transfer_leadership(
     Ok(leader)
 }
 
-pub async fn rotate_secret(options: &Options, ctx: WriteContext) -> Result<Rotation, ApiError> {
+pub(crate) async fn rotate_secret(options: &Options, ctx: WriteContext) -> Result<Rotation, ApiError> {
     let recorder = AdminActions::begin(options, ctx, "secret.rotate", "cluster secret".into(), "").await?;
     let rotated = options.cluster.rotate_secret().await;
     let secret = rotated.as_ref().map(|rotation| rotation.secret.to_string()).unwrap_or_default();
     Ok(recorder.details(format!("to {secret}")).end(rotated).await?)
 }
 
-pub async fn invite(
+pub(crate) async fn invite(
     options: &Options,
     ctx: WriteContext,
     request: InvitationRequest,
@@ -64,14 +69,14 @@ pub async fn invite(
     Ok(options.cluster.invite(ctx.0, request).await?)
 }
 
-pub async fn revoke_invitation(options: &Options, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
+pub(crate) async fn revoke_invitation(options: &Options, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
     let command = Command::AdvanceInvitation { id: id.to_string(), step: InvitationStep::Revoke };
     write(options, ctx, "revoking invitation", command).await.map(drop)
 }
 
 /// Returns the parts of a backup. It contains the server's keys, so it is audited first. If that fails (no quorum, or a
 /// full disk), only a stale backup continues, and is recorded in the server log instead.
-pub async fn take_backup(
+pub(crate) async fn take_backup(
     options: &Options,
     ctx: WriteContext,
     view: Arc<View>,
@@ -87,6 +92,6 @@ pub async fn take_backup(
 }
 
 /// Audits the viewing of an SSH recording, which must not start unless this succeeds.
-pub async fn start_playback(options: &Options, ctx: WriteContext, id: &RecordingId) -> Result<(), ApiError> {
+pub(crate) async fn start_playback(options: &Options, ctx: WriteContext, id: &RecordingId) -> Result<(), ApiError> {
     AdminActions::record_or_fail(options, &ctx, None, admin_action("playback.start", id.to_string(), "")).await
 }

@@ -17,7 +17,7 @@ use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, Record
 const MAX_ADDRESS: usize = 255;
 
 /// Adds a record, and returns it as it was stored. With `any_domain`, its name may be outside `zone`, the base domain.
-pub async fn add_record(
+pub(crate) async fn add_record(
     options: &Options,
     ctx: WriteContext,
     zone: &str,
@@ -37,7 +37,7 @@ pub async fn add_record(
     Ok(record)
 }
 
-pub async fn remove_records(
+pub(crate) async fn remove_records(
     options: &Options,
     ctx: WriteContext,
     name: DnsName,
@@ -47,7 +47,7 @@ pub async fn remove_records(
     edit(options, ctx, "removing records", DnsEdit::RemoveRecords { name, kind, value }).await
 }
 
-pub async fn add_nameserver(options: &Options, ctx: WriteContext, server: Nameserver) -> Result<(), ApiError> {
+pub(crate) async fn add_nameserver(options: &Options, ctx: WriteContext, server: Nameserver) -> Result<(), ApiError> {
     let address = &server.address;
     if address.len() > MAX_ADDRESS || !is_nameserver(address) {
         return Err(ApiError::conflict(format!(
@@ -61,7 +61,7 @@ pub async fn add_nameserver(options: &Options, ctx: WriteContext, server: Namese
 }
 
 /// Removes name servers, whether they are in the settings or were added with [`add_nameserver`].
-pub async fn remove_nameservers(
+pub(crate) async fn remove_nameservers(
     options: &Options,
     ctx: WriteContext,
     domain: Option<DnsName>,
@@ -81,7 +81,7 @@ pub async fn remove_nameservers(
 }
 
 /// Replaces parts of the DNS settings. For the inner error, see [`super::settings::change`].
-pub async fn update(
+pub(crate) async fn update(
     options: &Options,
     ctx: WriteContext,
     update: &Update,
@@ -91,7 +91,7 @@ pub async fn update(
     Ok(settings.update(&ctx.0, &|view| update.changes(settings, view)).await.map(drop))
 }
 
-pub async fn set_domain(
+pub(crate) async fn set_domain(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,

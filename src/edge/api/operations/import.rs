@@ -21,7 +21,7 @@ pub const POLICY_STAYS: &str = "the policy is not imported";
 const ACTION: &str = "importing";
 
 /// Validates an import, and applies it unless it is a dry run or has already been applied.
-pub async fn apply(
+pub(crate) async fn apply(
     options: &Options,
     author: RequestAuthor,
     ctx: WriteContext,

@@ -86,7 +86,7 @@ pub fn all(options: &Options, view: &View) -> Vec<UserInvite> {
 }
 
 /// Verifies the key in a link, and returns the invitation's ID and user.
-pub async fn open(options: &Options, text: &str) -> Result<(String, Arc<User>), ApiError> {
+pub(crate) async fn open(options: &Options, text: &str) -> Result<(String, Arc<User>), ApiError> {
     let (id, _) = text.strip_prefix(PREFIX).and_then(key_parts).ok_or_else(gone)?;
     let view = options.cluster.linearizable().await?;
     let invite = invites::get(&view, id, now(&options.cluster, &view)).map_err(|_| gone())?;
@@ -113,7 +113,7 @@ impl InviteRequest {
 }
 
 /// Creates all invitations or none, and emails them if possible.
-pub async fn create(
+pub(crate) async fn create(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -144,7 +144,7 @@ async fn deliver(options: &Options, id: String) -> Result<UserInvite, ApiError> 
     Ok(UserInvite { email_error, emailed_at: Some(options.cluster.now().to_string()), ..invite })
 }
 
-pub async fn email(options: &Options, invite: &UserInvite) -> Result<(), ApiError> {
+pub(crate) async fn email(options: &Options, invite: &UserInvite) -> Result<(), ApiError> {
     let UserInvite { id, user, email, url, expires_at, .. } = invite;
     let mailer = mail::mailer(options).filter(|_| !email.is_empty());
     let mailer = mailer
@@ -159,7 +159,7 @@ pub async fn email(options: &Options, invite: &UserInvite) -> Result<(), ApiErro
         .map_err(|error| ApiError::new(StatusCode::BAD_GATEWAY, error.to_string()))
 }
 
-pub async fn revoke(options: &Options, ctx: WriteContext, id: String) -> Result<(), ApiError> {
+pub(crate) async fn revoke(options: &Options, ctx: WriteContext, id: String) -> Result<(), ApiError> {
     edit_people(options, ctx.0, "revoking the invitation", PeopleEdit::Invite(InviteEdit::Revoke(id))).await?;
     Ok(())
 }

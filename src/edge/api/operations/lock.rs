@@ -7,7 +7,7 @@ use crate::rest::request::WriteContext;
 use quorumscale_state::{Command, LockEdit, NodeId};
 
 /// Allows `node`, or else any node, to enable the lock.
-pub async fn allow_init(
+pub(crate) async fn allow_init(
     options: &Options,
     ctx: WriteContext,
     node: Option<NodeId>,
@@ -22,6 +22,6 @@ pub async fn allow_init(
     Ok(())
 }
 
-pub async fn revoke_init(options: &Options, ctx: WriteContext) -> Result<(), ApiError> {
+pub(crate) async fn revoke_init(options: &Options, ctx: WriteContext) -> Result<(), ApiError> {
     write(options, ctx, "withdrawing consent", Command::EditLock { edit: LockEdit::RevokeInit }).await.map(drop)
 }

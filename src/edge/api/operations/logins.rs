@@ -24,7 +24,7 @@ use std::time::Duration;
 const DEBUG_LOGIN_LIFETIME: Duration = Duration::from_secs(15 * 60);
 
 /// Registers the node of a pending login for a user.
-pub async fn register(
+pub(crate) async fn register(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -79,7 +79,7 @@ fn find_user(view: &View, principal: &Principal, name: &str, id: Option<UserId>)
 }
 
 /// Approves or rejects a pending SSH session or login.
-pub async fn decide(
+pub(crate) async fn decide(
     options: &Options,
     author: RequestAuthor,
     ctx: WriteContext,
@@ -104,7 +104,7 @@ pub async fn decide(
 }
 
 /// Approves the caller's own login or SSH check, whatever their role.
-pub async fn approve_own(
+pub(crate) async fn approve_own(
     options: &Options,
     me: &Myself,
     author: RequestAuthor,
@@ -134,7 +134,7 @@ pub fn find_own<'v>(view: &'v View, me: &Myself, id: &str) -> Result<(AuthId, Op
 }
 
 /// Creates a pending login with throwaway keys, for testing.
-pub async fn start_fake(
+pub(crate) async fn start_fake(
     options: &Options,
     ctx: WriteContext,
     id: AuthId,

@@ -12,22 +12,27 @@ use quorumscale_state::{Command, Expiry, Node, NodeId, Refused, State as View, T
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub async fn delete(options: &Options, ctx: WriteContext, id: NodeId) -> Result<(), ApiError> {
+pub(crate) async fn delete(options: &Options, ctx: WriteContext, id: NodeId) -> Result<(), ApiError> {
     let written = options.cluster.write_once(ctx.0, Command::DeleteNode { id }).await;
     written.map(drop).map_err(|error| without_action("deleting node", error))
 }
 
-pub async fn rename(options: &Options, ctx: WriteContext, id: NodeId, given_name: String) -> Result<(), ApiError> {
+pub(crate) async fn rename(
+    options: &Options,
+    ctx: WriteContext,
+    id: NodeId,
+    given_name: String,
+) -> Result<(), ApiError> {
     apply(options, ctx, "renaming node", id, Command::RenameNode { id, given_name }).await
 }
 
 /// Makes a node's name follow its host name again.
-pub async fn reset_name(options: &Options, ctx: WriteContext, id: NodeId) -> Result<(), ApiError> {
+pub(crate) async fn reset_name(options: &Options, ctx: WriteContext, id: NodeId) -> Result<(), ApiError> {
     apply(options, ctx, "resetting the name", id, Command::ResetNodeName { id }).await
 }
 
 /// Sets a node's key expiry. Members can only make it earlier.
-pub async fn set_expiry(
+pub(crate) async fn set_expiry(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -65,11 +70,16 @@ fn shorten_expiry(node: &Node, expiry: Expiry, now: Time) -> Result<Option<Comma
     Ok((!node.expired).then_some(Command::ShortenExpiry { node_key, machine_key, expiry }))
 }
 
-pub async fn enable_expiry(options: &Options, ctx: WriteContext, action: &str, id: NodeId) -> Result<(), ApiError> {
+pub(crate) async fn enable_expiry(
+    options: &Options,
+    ctx: WriteContext,
+    action: &str,
+    id: NodeId,
+) -> Result<(), ApiError> {
     apply(options, ctx, action, id, Command::EnableNodeExpiry { id }).await
 }
 
-pub async fn set_approval(
+pub(crate) async fn set_approval(
     options: &Options,
     ctx: WriteContext,
     action: &str,
@@ -82,16 +92,16 @@ pub async fn set_approval(
 }
 
 /// Rejects a node that is awaiting approval.
-pub async fn reject(options: &Options, ctx: WriteContext, id: NodeId) -> Result<(), ApiError> {
+pub(crate) async fn reject(options: &Options, ctx: WriteContext, id: NodeId) -> Result<(), ApiError> {
     apply(options, ctx, "rejecting node", id, Command::RejectNode { id }).await
 }
 
-pub async fn set_owner(options: &Options, ctx: WriteContext, id: NodeId, user: UserId) -> Result<(), ApiError> {
+pub(crate) async fn set_owner(options: &Options, ctx: WriteContext, id: NodeId, user: UserId) -> Result<(), ApiError> {
     apply(options, ctx, &format!("assigning the node to user {user}"), id, Command::SetNodeOwner { id, user }).await
 }
 
 /// Replaces a node's tags. They are checked against the version of the policy that is active when they are applied.
-pub async fn set_tags(
+pub(crate) async fn set_tags(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -117,7 +127,12 @@ pub async fn set_tags(
 }
 
 /// Replaces a node's approved routes. Approving an exit route for one address family approves both.
-pub async fn set_routes(options: &Options, ctx: WriteContext, id: NodeId, routes: &[String]) -> Result<(), ApiError> {
+pub(crate) async fn set_routes(
+    options: &Options,
+    ctx: WriteContext,
+    id: NodeId,
+    routes: &[String],
+) -> Result<(), ApiError> {
     const ACTION: &str = "setting approved routes";
     if options.cluster.view_for_write(|view| view.node(id).is_some()).await?.node(id).is_none() {
         return Err(ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()));
@@ -128,7 +143,7 @@ pub async fn set_routes(options: &Options, ctx: WriteContext, id: NodeId, routes
 }
 
 /// Approves advertised routes, and leaves the node's other routes unchanged.
-pub async fn approve_routes(
+pub(crate) async fn approve_routes(
     options: &Options,
     ctx: WriteContext,
     id: NodeId,
@@ -150,7 +165,7 @@ pub async fn approve_routes(
     }
 }
 
-pub async fn reject_routes(
+pub(crate) async fn reject_routes(
     options: &Options,
     ctx: WriteContext,
     id: NodeId,

@@ -21,7 +21,7 @@ const MAX_CLAIM_RULES: usize = 32;
 /// The maximum length of a subject, an audience, a claim's name or a pattern, in bytes.
 const MAX_TEXT: usize = 512;
 
-pub async fn create(
+pub(crate) async fn create(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -46,7 +46,7 @@ pub async fn create(
     }
 }
 
-pub async fn update(
+pub(crate) async fn update(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -63,13 +63,18 @@ pub async fn update(
     }
 }
 
-pub async fn delete(options: &Options, principal: &Principal, ctx: WriteContext, id: String) -> Result<(), ApiError> {
+pub(crate) async fn delete(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    id: String,
+) -> Result<(), ApiError> {
     check_control(options, &*options.cluster.linearizable().await?, principal, &id)?;
     revoke(options, ctx, "deleting oauth client", Command::DeleteOauthClient { id }).await.map(drop)
 }
 
 /// Creates an identity. The issuer is not contacted until a workload presents a token.
-pub async fn create_identity(
+pub(crate) async fn create_identity(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -101,7 +106,7 @@ pub async fn create_identity(
 }
 
 /// Replaces an identity's rules and settings. Without an audience, it keeps its current one.
-pub async fn update_identity(
+pub(crate) async fn update_identity(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -127,7 +132,7 @@ pub async fn update_identity(
 }
 
 /// Deletes an identity, which revokes its tokens.
-pub async fn delete_identity(
+pub(crate) async fn delete_identity(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,

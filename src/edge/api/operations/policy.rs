@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// Sets the policy, and returns its warnings. The inner error explains why the policy is invalid. With `is_expected`,
 /// the change fails unless the active policy passes that check and is still active when the change is applied.
-pub async fn set(
+pub(crate) async fn set(
     options: &Options,
     author: RequestAuthor,
     ctx: WriteContext,
@@ -41,7 +41,7 @@ pub async fn set(
 }
 
 /// Restores an earlier version, and returns the number of the new version.
-pub async fn roll_back(
+pub(crate) async fn roll_back(
     options: &Options,
     author: RequestAuthor,
     ctx: WriteContext,

@@ -26,7 +26,7 @@ pub struct NewConnection {
 }
 
 /// Creates or replaces the token of a domain. Returns the token, and the issuer whose logins are linked.
-pub async fn connect(
+pub(crate) async fn connect(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -54,13 +54,13 @@ pub async fn connect(
     Ok((token(&write), issuer))
 }
 
-pub async fn disconnect(options: &Options, ctx: WriteContext, domain: &str) -> Result<(), ApiError> {
+pub(crate) async fn disconnect(options: &Options, ctx: WriteContext, domain: &str) -> Result<(), ApiError> {
     let edit = PeopleEdit::Directory(DirectoryEdit::Disconnect(domain.to_ascii_lowercase()));
     edit_people(options, ctx.0, "disconnecting SCIM", edit).await.map(drop)
 }
 
 /// Applies a client's change, and returns the ID of its resource. Returns `None` if the resource has since changed.
-pub async fn provision(
+pub(crate) async fn provision(
     options: &Options,
     origin: Origin,
     token: SecretHash,

@@ -35,7 +35,7 @@ pub enum Mode {
 
 /// Creates or changes a service. `define` derives the new definition from the current one, and is called again if the
 /// service changes before the write is applied.
-pub async fn put(
+pub(crate) async fn put(
     options: &Options,
     ctx: WriteContext,
     principal: &Principal,
@@ -96,20 +96,20 @@ fn check_added_tags(
 }
 
 /// Deletes a service, even if nodes still advertise it.
-pub async fn delete(options: &Options, ctx: WriteContext, name: ServiceName) -> Result<(), ApiError> {
+pub(crate) async fn delete(options: &Options, ctx: WriteContext, name: ServiceName) -> Result<(), ApiError> {
     let edit = ServiceEdit::Delete { name, expect: ServicePrecondition::Any };
     write(options, ctx, "deleting service", Command::EditServices { edit }).await.map(drop)
 }
 
 /// Spreads a service's clients over its hosts.
-pub async fn rebalance(options: &Options, ctx: WriteContext, name: ServiceName) -> Result<(), ApiError> {
+pub(crate) async fn rebalance(options: &Options, ctx: WriteContext, name: ServiceName) -> Result<(), ApiError> {
     write(options, ctx, "rebalancing service", Command::EditServices { edit: ServiceEdit::Rebalance { name } })
         .await
         .map(drop)
 }
 
 /// Records an admin's decision about a host.
-pub async fn decide_host(
+pub(crate) async fn decide_host(
     options: &Options,
     ctx: WriteContext,
     name: ServiceName,

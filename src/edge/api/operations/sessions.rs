@@ -36,7 +36,7 @@ pub struct SignedIn {
 }
 
 /// Creates a link. An empty `owner` defaults to the caller.
-pub async fn create_link(
+pub(crate) async fn create_link(
     options: &Options,
     principal: &Principal,
     author: RequestAuthor,
@@ -68,7 +68,7 @@ pub async fn create_link(
 }
 
 /// Starts a session from a sign-in link or an API key.
-pub async fn sign_in(
+pub(crate) async fn sign_in(
     options: &Options,
     authenticator: &Authenticator,
     text: &str,
@@ -106,7 +106,7 @@ pub async fn sign_in(
 }
 
 /// Revokes the caller's session and their outage session, `fallback`, so that the browser cannot fall back to it.
-pub async fn sign_out(
+pub(crate) async fn sign_out(
     options: &Options,
     ctx: WriteContext,
     session: &ConsoleSession,
@@ -118,7 +118,7 @@ pub async fn sign_out(
     end(options, ctx, session.id.clone()).await
 }
 
-pub async fn end(options: &Options, ctx: WriteContext, id: String) -> Result<(), ApiError> {
+pub(crate) async fn end(options: &Options, ctx: WriteContext, id: String) -> Result<(), ApiError> {
     if end_outage_session(options, origin_of(&ctx), &id).await {
         return Ok(());
     }

@@ -16,7 +16,7 @@ pub(crate) const BASE_DOMAIN: &str = "dns.base_domain";
 
 /// Applies changes atomically, and returns warnings about the new values. The inner error is left to the caller, because
 /// the API versions report an invalid value with different statuses.
-pub async fn change(
+pub(crate) async fn change(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -34,7 +34,7 @@ pub async fn change(
 }
 
 /// Stores the tailnet-wide values of this replica's configuration file.
-pub async fn import(options: &Options, ctx: WriteContext, dry_run: bool) -> Result<Imported, ApiError> {
+pub(crate) async fn import(options: &Options, ctx: WriteContext, dry_run: bool) -> Result<Imported, ApiError> {
     options.settings.import(&ctx.0, dry_run).await.map_err(refusal)
 }
 

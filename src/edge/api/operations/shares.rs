@@ -15,7 +15,7 @@ use quorumscale_state::{Done, FeatureEdit, State as View, TailnetId, UserId};
 use std::sync::{Arc, LazyLock};
 
 /// Creates invitations, and returns them with a view that contains them.
-pub async fn invite(
+pub(crate) async fn invite(
     options: &Options,
     ctx: WriteContext,
     all: Vec<Terms>,
@@ -41,7 +41,7 @@ pub async fn invite(
 }
 
 /// Accepts an invitation for a user.
-pub async fn redeem(options: &Options, ctx: WriteContext, code: &str, user: UserId) -> Result<Offer, ApiError> {
+pub(crate) async fn redeem(options: &Options, ctx: WriteContext, code: &str, user: UserId) -> Result<Offer, ApiError> {
     const ACTION: &str = "accepting the invitation";
     let offer = options.cluster.open_share(code).await?;
     let offer = offer.ok_or_else(|| ApiError::refused(ACTION, &sharing::invalid_invitation()))?;
@@ -52,7 +52,7 @@ pub async fn redeem(options: &Options, ctx: WriteContext, code: &str, user: User
 }
 
 /// Revokes one of this tailnet's invitations, or leaves another tailnet's share.
-pub async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<(), ApiError> {
+pub(crate) async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<(), ApiError> {
     let id = text.parse().map_err(|_| not_found(text))?;
     let is_own = TailnetId::owning(id) == options.cluster.tailnet();
     let edit = if is_own { ShareEdit::Revoke { id } } else { ShareEdit::Leave { id } };
@@ -62,7 +62,7 @@ pub async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<
 }
 
 /// Emails the link of an open invitation.
-pub async fn send(options: &Options, principal: &Principal, view: &View, share: &Share) -> Result<(), ApiError> {
+pub(crate) async fn send(options: &Options, principal: &Principal, view: &View, share: &Share) -> Result<(), ApiError> {
     static SENT: LazyLock<FailureLimiter<u64>> = LazyLock::new(|| FailureLimiter::new(1));
     let closed = || ApiError::conflict("this invitation has expired or was used: create another");
     let (_, url) = secrets(options, principal, view, share).ok_or_else(closed)?;

@@ -26,7 +26,7 @@ pub struct Draft {
 }
 
 /// Creates a tailnet, and returns its ID with the ID and the secret of its OAuth client.
-pub async fn add(
+pub(crate) async fn add(
     options: &Options,
     ctx: WriteContext,
     Draft { name, display_name, domain, quotas, has_client }: Draft,
@@ -48,7 +48,7 @@ pub async fn add(
     Ok((id, client.map(|id| (id.clone(), format!("{CLIENT_PREFIX}{id}-{}", secret(&id))))))
 }
 
-pub async fn update(
+pub(crate) async fn update(
     options: &Options,
     ctx: WriteContext,
     id: TailnetId,
@@ -60,12 +60,12 @@ pub async fn update(
 }
 
 /// Moves a tailnet to the trash.
-pub async fn delete(options: &Options, ctx: WriteContext, id: TailnetId, by: String) -> Result<(), ApiError> {
+pub(crate) async fn delete(options: &Options, ctx: WriteContext, id: TailnetId, by: String) -> Result<(), ApiError> {
     write(options, ctx, "deleting the tailnet", TailnetEdit::Delete { id, by }).await.map(drop)
 }
 
 /// Moves the request's own tailnet to the trash.
-pub async fn delete_own(options: &Options, ctx: WriteContext, by: String) -> Result<(), ApiError> {
+pub(crate) async fn delete_own(options: &Options, ctx: WriteContext, by: String) -> Result<(), ApiError> {
     let deleted = options.cluster.delete_own_tailnet(ctx.0, by).await;
     deleted.map_err(|error| ApiError::write("deleting the tailnet", error))?;
     revoked_everywhere(options).await;
@@ -73,7 +73,7 @@ pub async fn delete_own(options: &Options, ctx: WriteContext, by: String) -> Res
 }
 
 /// Audits an export, and returns the tailnet's records with the key for its secrets.
-pub async fn export(
+pub(crate) async fn export(
     options: &Options,
     ctx: WriteContext,
     root: &View,
@@ -90,7 +90,7 @@ pub async fn export(
     Ok((content, key))
 }
 
-pub async fn import(
+pub(crate) async fn import(
     options: &Options,
     ctx: WriteContext,
     content: PackedTailnet,

@@ -8,7 +8,7 @@ use quorumscale_state::trash::TrashEdit;
 use quorumscale_state::{Done, FeatureEdit};
 
 /// Restores or purges items, and returns the kind and name of each.
-pub async fn edit(options: &Options, ctx: WriteContext, edit: TrashEdit) -> Result<Vec<String>, ApiError> {
+pub(crate) async fn edit(options: &Options, ctx: WriteContext, edit: TrashEdit) -> Result<Vec<String>, ApiError> {
     let action = if matches!(edit, TrashEdit::Restore(_)) { "restoring" } else { "purging" };
     match edit_feature(options, ctx.0, action, FeatureEdit::Trash(edit)).await? {
         Done::Changes(items) => Ok(items),

@@ -18,17 +18,17 @@ pub struct NewUser {
     pub profile_pic_url: String,
 }
 
-pub async fn create(options: &Options, ctx: WriteContext, new: NewUser) -> Result<User, ApiError> {
+pub(crate) async fn create(options: &Options, ctx: WriteContext, new: NewUser) -> Result<User, ApiError> {
     let NewUser { name, display_name, email, profile_pic_url } = new;
     write_user(options, ctx, "creating user", Command::CreateUser { name, display_name, email, profile_pic_url }).await
 }
 
-pub async fn rename(options: &Options, ctx: WriteContext, id: UserId, name: String) -> Result<User, ApiError> {
+pub(crate) async fn rename(options: &Options, ctx: WriteContext, id: UserId, name: String) -> Result<User, ApiError> {
     write_user(options, ctx, "renaming user", Command::RenameUser { id, name }).await
 }
 
 /// Disables a user. `verb` and `action` are the API version's words for this, as in "suspend" and "suspending user".
-pub async fn disable(
+pub(crate) async fn disable(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -41,19 +41,19 @@ pub async fn disable(
     Ok(user)
 }
 
-pub async fn enable(options: &Options, ctx: WriteContext, action: &str, user: UserId) -> Result<User, ApiError> {
+pub(crate) async fn enable(options: &Options, ctx: WriteContext, action: &str, user: UserId) -> Result<User, ApiError> {
     write_user(options, ctx, action, Command::SetUserDisabled { user, disabled: false }).await
 }
 
 /// Enables a user who is waiting for approval, but not one who was disabled. `view` must be linearizable.
-pub async fn approve(options: &Options, ctx: WriteContext, view: &View, user: UserId) -> Result<(), ApiError> {
+pub(crate) async fn approve(options: &Options, ctx: WriteContext, view: &View, user: UserId) -> Result<(), ApiError> {
     if person(view, user).needs_approval {
         enable(options, ctx, "approving user", user).await?;
     }
     Ok(())
 }
 
-pub async fn delete(
+pub(crate) async fn delete(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -66,7 +66,7 @@ pub async fn delete(
 }
 
 /// Sets the role of a local user.
-pub async fn set_role(options: &Options, ctx: WriteContext, user: &User, role: Role) -> Result<(), ApiError> {
+pub(crate) async fn set_role(options: &Options, ctx: WriteContext, user: &User, role: Role) -> Result<(), ApiError> {
     if !user.provider_id.is_empty() {
         return Err(ApiError::conflict(format!(
             "{} comes from an identity provider: to set their role, add their email address or one of their groups \
@@ -81,7 +81,7 @@ pub async fn set_role(options: &Options, ctx: WriteContext, user: &User, role: R
 }
 
 /// Disables a user, and returns what happened to each of their assets.
-pub async fn offboard(
+pub(crate) async fn offboard(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -95,11 +95,11 @@ pub async fn offboard(
     Ok(results)
 }
 
-pub async fn merge(options: &Options, ctx: WriteContext, from: UserId, into: UserId) -> Result<(), ApiError> {
+pub(crate) async fn merge(options: &Options, ctx: WriteContext, from: UserId, into: UserId) -> Result<(), ApiError> {
     edit_people(options, ctx.0, "merging users", PeopleEdit::Merge { from, into }).await.map(drop)
 }
 
-pub async fn set_end_date(
+pub(crate) async fn set_end_date(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use quorumscale_state::{Command, Done, Webhook, WebhookEdit, WebhookProvider, WebhookSubscription, WebhookUrl};
 use quorumscale_webhooks::secrets;
 
-pub async fn create(
+pub(crate) async fn create(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
@@ -34,7 +34,7 @@ pub async fn create(
     write_record(options, ctx, "creating webhook", edit).await
 }
 
-pub async fn subscribe(
+pub(crate) async fn subscribe(
     options: &Options,
     ctx: WriteContext,
     id: u64,
@@ -43,16 +43,16 @@ pub async fn subscribe(
     write_record(options, ctx, "updating webhook", WebhookEdit::Subscribe { id, subscriptions }).await
 }
 
-pub async fn rotate_secret(options: &Options, ctx: WriteContext, id: u64) -> Result<Webhook, ApiError> {
+pub(crate) async fn rotate_secret(options: &Options, ctx: WriteContext, id: u64) -> Result<Webhook, ApiError> {
     write_record(options, ctx, "rotating webhook secret", WebhookEdit::RotateSecret { id }).await
 }
 
 /// Queues a test event.
-pub async fn test(options: &Options, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
+pub(crate) async fn test(options: &Options, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
     write(options, ctx, "testing webhook", Command::EditWebhooks { edit: WebhookEdit::Test { id } }).await.map(drop)
 }
 
-pub async fn delete(options: &Options, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
+pub(crate) async fn delete(options: &Options, ctx: WriteContext, id: u64) -> Result<(), ApiError> {
     write(options, ctx, "deleting webhook", Command::EditWebhooks { edit: WebhookEdit::Delete { id } }).await.map(drop)
 }
 

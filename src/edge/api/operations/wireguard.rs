@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub const MAX_PEERS: usize = 1000;
 
 /// Adds all peers or none. With `replace`, they update the peers that have the same names.
-pub async fn add_peers(
+pub(crate) async fn add_peers(
     options: &Options,
     ctx: WriteContext,
     new: &[PeerDescription],

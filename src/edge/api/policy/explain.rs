@@ -228,7 +228,7 @@ async fn rules(ReadState(view): ReadState, Body(body): Body<Preview>) -> Result<
 }
 
 /// Lists the rules of the given policy, or else the active one, that apply to a subject.
-pub async fn preview(
+pub(crate) async fn preview(
     view: Arc<View>,
     policy: Option<String>,
     subject: PreviewSubject,

@@ -122,7 +122,7 @@ fn diagnosis(view: &View, text: &str, budget: &Budget) -> Diagnosis {
 }
 
 /// Returns all errors and warnings of a policy, without applying it.
-pub async fn diagnose(view: Arc<View>, text: String) -> Result<Diagnosis, ApiError> {
+pub(crate) async fn diagnose(view: Arc<View>, text: String) -> Result<Diagnosis, ApiError> {
     READS.run(view, move |view, budget| diagnosis(view, &text, budget)).await
 }
 
@@ -133,7 +133,7 @@ pub fn validate(view: &View, text: &str, budget: &Budget) -> Result<Vec<Diagnost
 }
 
 /// Runs [`validate`] for a text that is about to be written.
-pub async fn validate_for_write(
+pub(crate) async fn validate_for_write(
     view: Arc<View>,
     text: String,
 ) -> Result<Result<Vec<Diagnostic>, PolicyError>, ApiError> {

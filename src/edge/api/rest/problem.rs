@@ -160,7 +160,7 @@ impl Display for ApiError {
 ///   earlier cannot read any other.
 /// - Headplane gets 400 for rejected tags, because it displays the reason only for that status (see its
 ///   `machine-actions.ts`).
-pub async fn adapt_for_client(request: Request, next: Next) -> Response {
+pub(crate) async fn adapt_for_client(request: Request, next: Next) -> Response {
     let agent = request.headers().get(header::USER_AGENT);
     let needs_400 = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Headplane/"))
         && request.uri().path().ends_with("/tags");

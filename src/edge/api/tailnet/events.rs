@@ -67,7 +67,7 @@ impl Streams {
 }
 
 /// Sends server-sent events ([`ChangeEvent`]) until the connection closes or the credential is revoked.
-pub async fn watch(
+pub(crate) async fn watch(
     Extension(api): Extension<Arc<TailnetApi>>,
     Extension(origin): Extension<Origin>,
     principal: Principal,

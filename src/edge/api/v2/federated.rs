@@ -16,7 +16,7 @@ pub fn is_id(id: &str) -> bool {
     id.starts_with(FederatedIdentity::ID_PREFIX)
 }
 
-pub async fn create(
+pub(crate) async fn create(
     options: &Options,
     ctx: WriteContext,
     principal: &Principal,
@@ -28,7 +28,7 @@ pub async fn create(
     Ok(Key::federated(&created))
 }
 
-pub async fn update(
+pub(crate) async fn update(
     options: &Options,
     ctx: WriteContext,
     principal: &Principal,

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Middleware that rejects requests for another tailnet, and parameters that the operation would ignore.
-pub async fn check(
+pub(crate) async fn check(
     Extension(options): Extension<Arc<Options>>,
     path: MatchedPath,
     segments: Result<RawPathParams, axum::extract::rejection::RawPathParamsRejection>,

@@ -45,7 +45,7 @@ use std::sync::OnceLock;
 /// The base path of this API.
 pub const ROOT: &str = "/api/v2";
 
-pub static VERSION: Version = Version {
+pub const VERSION: Version = Version {
     root: ROOT,
     title: "Quorumscale API v2",
     description: "Tailscale's API, for its Terraform provider and other tools. Every replica serves all operations, and \
@@ -54,8 +54,9 @@ pub static VERSION: Version = Version {
     operations,
     has_numeric_ids: false,
     common_errors: &[400, 403, 404],
-    document: OnceLock::new(),
+    document: &DOCUMENT,
 };
+static DOCUMENT: OnceLock<serde_json::Value> = OnceLock::new();
 
 /// Returns all operations.
 pub fn operations() -> Permitted {

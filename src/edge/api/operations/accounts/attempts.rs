@@ -28,7 +28,7 @@ pub fn hasher(is_known: bool) -> Result<Hasher, ApiError> {
 
 /// Counts an attempt before its password is checked, which keeps parallel guesses at different replicas within the
 /// limits. Returns the buckets that it was counted in.
-pub async fn admit(options: &Options, attempt: &Attempt<'_>) -> Result<(Vec<Bucket>, Hasher), ApiError> {
+pub(crate) async fn admit(options: &Options, attempt: &Attempt<'_>) -> Result<(Vec<Bucket>, Hasher), ApiError> {
     let cluster = &options.cluster;
     for _ in 0..MAX_TRIES {
         let view = cluster.view();

@@ -61,7 +61,7 @@ pub enum SignInOutcome {
 }
 
 /// Creates the account for an invitation, and signs in to it.
-pub async fn accept_invitation(
+pub(crate) async fn accept_invitation(
     options: &Options,
     browser: &Browser,
     key: &str,
@@ -81,7 +81,7 @@ pub async fn accept_invitation(
 }
 
 /// Signs in to an account. `totp_secret` sets up an authenticator app at the same time.
-pub async fn sign_in(
+pub(crate) async fn sign_in(
     options: &Options,
     browser: &Browser,
     credentials: Credentials,
@@ -111,7 +111,7 @@ pub async fn sign_in(
     .map(SignInOutcome::Started)
 }
 
-pub async fn add_methods(
+pub(crate) async fn add_methods(
     options: &Options,
     me: &Myself,
     ctx: WriteContext,
@@ -140,7 +140,12 @@ pub async fn add_methods(
     Ok(Secrets { recovery_codes: new.recovery_codes(&write.secret("recovery")), browser })
 }
 
-pub async fn remove_method(options: &Options, me: &Myself, ctx: WriteContext, method: String) -> Result<(), ApiError> {
+pub(crate) async fn remove_method(
+    options: &Options,
+    me: &Myself,
+    ctx: WriteContext,
+    method: String,
+) -> Result<(), ApiError> {
     let account = editable(options, me).await?;
     let change = match method.as_str() {
         "password" => MethodChange::RemovePassword,
@@ -154,7 +159,7 @@ pub async fn remove_method(options: &Options, me: &Myself, ctx: WriteContext, me
     Ok(())
 }
 
-pub async fn end_session(options: &Options, me: &Myself, ctx: WriteContext, id: String) -> Result<(), ApiError> {
+pub(crate) async fn end_session(options: &Options, me: &Myself, ctx: WriteContext, id: String) -> Result<(), ApiError> {
     me.require_recent_sign_in(options)?;
     if options.cluster.linearizable().await?.console_session(&id).is_none_or(|other| other.kind != me.session.kind) {
         return Err(ApiError::not_found(format!("you have no session with the ID {id:?}")));
@@ -162,7 +167,12 @@ pub async fn end_session(options: &Options, me: &Myself, ctx: WriteContext, id: 
     super::sessions::end(options, ctx, id).await
 }
 
-pub async fn link(options: &Options, me: &Myself, ctx: WriteContext, credentials: Credentials) -> Result<(), ApiError> {
+pub(crate) async fn link(
+    options: &Options,
+    me: &Myself,
+    ctx: WriteContext,
+    credentials: Credentials,
+) -> Result<(), ApiError> {
     me.require_recent_sign_in(options)?;
     let edit = match credentials.verify(options, me.ip).await? {
         Verdict::Proven(_, Proof::Password { factor: SecondFactor::None, .. })

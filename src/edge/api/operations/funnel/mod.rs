@@ -12,7 +12,7 @@ use crate::rest::request::{RequestAuthor, WriteContext};
 use quorumscale_state::{Command, FunnelEdit};
 
 /// Sets up Funnel's requirements and enables it. Returns notes for the admin.
-pub async fn enable(
+pub(crate) async fn enable(
     options: &Options,
     author: RequestAuthor,
     ctx: WriteContext,
@@ -24,6 +24,6 @@ pub async fn enable(
     Ok(notes)
 }
 
-pub async fn disable(options: &Options, ctx: WriteContext) -> Result<(), ApiError> {
+pub(crate) async fn disable(options: &Options, ctx: WriteContext) -> Result<(), ApiError> {
     revoke(options, ctx, "disabling Funnel", Command::EditFunnel { edit: FunnelEdit::Disable }).await.map(drop)
 }

@@ -37,7 +37,7 @@ pub struct StreamedLog {
     filter: EntryFilter,
 }
 
-pub async fn list(filter: EntryFilter, ReadState(view): ReadState) -> StreamedLog {
+pub(crate) async fn list(filter: EntryFilter, ReadState(view): ReadState) -> StreamedLog {
     let records = view.audit_since(filter.start).take_while(|record| record.time < filter.end).cloned().collect();
     StreamedLog { view, records, filter }
 }

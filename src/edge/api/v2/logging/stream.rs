@@ -90,7 +90,10 @@ pub struct LogStreamStatus {
     rate_failed_requests: f64,
 }
 
-pub async fn show(principal: Principal, ReadState(view): ReadState) -> Result<Json<LogStreamConfiguration>, ApiError> {
+pub(crate) async fn show(
+    principal: Principal,
+    ReadState(view): ReadState,
+) -> Result<Json<LogStreamConfiguration>, ApiError> {
     let mut config = LogStreamConfiguration::from(configured(&view)?.config.clone());
     // Terraform must read back the URL that it wrote.
     if !principal.has(Permission::ManageLogStream) {
@@ -99,7 +102,7 @@ pub async fn show(principal: Principal, ReadState(view): ReadState) -> Result<Js
     Ok(Json(config))
 }
 
-pub async fn set(
+pub(crate) async fn set(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(request): Body<StreamRequest>,
@@ -109,12 +112,12 @@ pub async fn set(
     Ok(Json(config.into()))
 }
 
-pub async fn delete(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, ApiError> {
+pub(crate) async fn delete(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, ApiError> {
     log_stream::delete(&options, ctx).await?;
     Ok(Json(Empty {}))
 }
 
-pub async fn status(
+pub(crate) async fn status(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
 ) -> Result<Json<LogStreamStatus>, ApiError> {
