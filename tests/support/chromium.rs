@@ -36,7 +36,7 @@ impl Chromium {
         let port = std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("a port").port();
         let mut command = Command::new("chromedriver");
         command.arg(format!("--port={port}"));
-        command.env("LD_PRELOAD", super::preload::compile("stable_network", dir.path()));
+        command.env("LD_PRELOAD", super::preload::compile("stable_network"));
         let process = Process::start(&mut command, &dir.path().join("log"));
         let driver = format!("http://127.0.0.1:{port}");
         let polling = Polling::within(START_TIMEOUT);

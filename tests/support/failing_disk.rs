@@ -20,7 +20,7 @@ pub struct FailingDisk {
 impl FailingDisk {
     /// Creates an injector for the files under `data`. It keeps its own files in `dir`, which must be outside `data`.
     pub fn new(dir: &Path, data: &Path) -> FailingDisk {
-        let library = super::preload::compile("failing_disk", dir);
+        let library = super::preload::compile("failing_disk");
         FailingDisk { library, data: data.into(), switch: dir.join("failing-disk") }
     }
 

@@ -127,13 +127,13 @@ fn cited_sections_exist() {
     }
     let (mut broken, mut cited) = (Vec::new(), 0);
     for file in ["src", "tests"].iter().flat_map(|directory| files_under(&project().join(directory))) {
-        let Ok(text) = std::fs::read_to_string(&file) else { continue };
+        let Some(text) = std::fs::read_to_string(&file).ok().filter(|text| text.contains(".md,")) else { continue };
         // A citation may wrap onto the next line.
         let lines = text.lines().map(|line| line.trim().trim_start_matches(['/', '!']).trim_start());
         let text = lines.collect::<Vec<_>>().join(" ");
-        for (citation, titles) in &titles {
-            for (at, _) in text.match_indices(citation) {
-                let mut rest = &text[at + citation.len()..];
+        for (at, ending) in text.match_indices(".md, \"") {
+            let (before, mut rest) = text.split_at(at + ending.len());
+            if let Some((citation, titles)) = titles.iter().rfind(|(citation, _)| before.ends_with(citation)) {
                 while let Some((title, after)) = rest.split_once('"') {
                     cited += 1;
                     if !titles.contains(&anchor(title)) {
