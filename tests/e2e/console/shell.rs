@@ -38,6 +38,29 @@ async fn link_is_single_use_and_read_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn late_rejection_does_not_end_the_next_session() {
+    let cluster = Cluster::start(1).await;
+    let browser = signed_in(&cluster, 1, "admin").await;
+    let hold_rejections = "const send = fetch, released = new Promise((done) => window.release = done);
+        window.streams = [];
+        window.fetch = async (url, init) => {
+          const response = await send(url, init);
+          if (url === '/api/v1/events') streams.push(response.status);
+          if (response.status === 401) await released;
+          return response;
+        }";
+    browser.run(hold_rejections).await;
+    browser.press("Sign out").await;
+    browser.until("streams.at(-1) === 401", PAGE_TIMEOUT).await;
+    browser.visit(cluster.cli(1, "console --role admin").lines().next().expect("a link")).await;
+    browser.until("document.querySelector('#menu a')", PAGE_TIMEOUT).await;
+
+    browser.run("release()").await;
+    assert_eq!(browser.run("return document.querySelector('#menu a') !== null").await, true, "was signed out");
+    browser.until("streams.at(-1) === 200", PAGE_TIMEOUT).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn search_theme_and_navigation_work() {
     let cluster = Cluster::start(1).await;
     cluster.create_user(1, "carol");

@@ -1,6 +1,6 @@
 // The application shell: the session, navigation and connection status.
 
-import { ApiError, request, onChange, roleName, watch } from "./core/api.js";
+import { ApiError, request, onChange, recordSignIn, roleName, watch } from "./core/api.js";
 import { check, isReadable, monitor, onCheck } from "./core/connection.js";
 import { banner, readOnlyReason, remember, updateBanner } from "./core/replicas.js";
 import { currentTailnet, hostedTailnet, isVisiting, pinTailnet } from "./core/tailnet.js";
@@ -60,6 +60,7 @@ async function start() {
   session = null;
   try {
     isSignedIn = true;
+    recordSignIn();
     await check();
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) return signedOut(link ? error.message : "");

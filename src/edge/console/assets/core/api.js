@@ -23,6 +23,23 @@ function idempotencyKey() {
   return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
+let signIns = 0;
+
+/** Records that the browser may have a new session. */
+export function recordSignIn() {
+  signIns += 1;
+}
+
+/**
+ * Returns a function that tells whether the browser still has the session that it has now. Call this before sending a
+ * request, because a late rejection of the previous session must not end a new one.
+ * @returns {() => boolean}
+ */
+export function trackSession() {
+  const before = signIns;
+  return () => signIns === before;
+}
+
 const ATTEMPTS = 4;
 
 const TIMEOUT = 20000;
@@ -61,13 +78,14 @@ export async function request(method, path, body, headers = tailnetHeader()) {
   if (body !== undefined) headers["Content-Type"] = "application/json";
   if (method !== "GET") headers["Idempotency-Key"] = idempotencyKey();
   for (let attempt = 1; ; attempt += 1) {
+    const isSameSession = trackSession();
     try {
       return (
         await send(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) }, TIMEOUT)
       ).data;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (error.status === 401) document.dispatchEvent(new CustomEvent("signed-out"));
+      if (error.status === 401 && isSameSession()) document.dispatchEvent(new CustomEvent("signed-out"));
       if (error.isTemporary) document.dispatchEvent(new CustomEvent("request-failed"));
       if (!error.isTemporary || attempt === ATTEMPTS) throw error;
     }
@@ -223,6 +241,7 @@ export async function watch() {
   if (isWatching) return;
   isWatching = true;
   for (let delay = 500; ; delay = Math.min(delay * 2, 4000)) {
+    const isSameSession = trackSession();
     const abort = new AbortController();
     let timer = setTimeout(() => abort.abort(), IDLE_TIMEOUT);
     try {
@@ -231,7 +250,7 @@ export async function watch() {
         signal: abort.signal,
         cache: "no-store",
       });
-      if (response.status === 401) {
+      if (response.status === 401 && isSameSession()) {
         isWatching = false;
         document.dispatchEvent(new CustomEvent("signed-out"));
         return;

@@ -1,6 +1,6 @@
 // Checks whether the server responds and has a quorum, and how old the data on the page is.
 
-import { ApiError, probeSession, resync } from "./api.js";
+import { ApiError, probeSession, resync, trackSession } from "./api.js";
 
 /** @typedef {import("../types").Reachability} Reachability */
 
@@ -66,7 +66,9 @@ export function monitor(shouldCheck) {
   const run = async () => {
     if (isChecking || !shouldCheck()) return;
     isChecking = true;
+    const isSameSession = trackSession();
     await check().catch((error) => {
+      if (!isSameSession()) return;
       if (error.status === 401) document.dispatchEvent(new CustomEvent("signed-out"));
       if (error.isTailnetClosed) document.dispatchEvent(new CustomEvent("signed-out", { detail: error }));
     });
