@@ -26,8 +26,9 @@ CORES = len(os.sched_getaffinity(0))
 # Waiting tests can all become busy at once, and must still meet their deadlines.
 MAX_LONG_JOBS = min(6 * CORES, 32)
 MIN_IDLE_SHARE = 0.15
-# These handle thousands of nodes at once, and time out if other tests share the processors.
+# These handle thousands of nodes or dozens of stock clients at once, and time out if other tests share the processors.
 RUN_ALONE = {
+    "certificates::concurrent_certificate_orders",
     "import_large::imports_10k_nodes_atomically",
     "registrations::registrations_survive_leader_kill",
     "registrations::single_use_key_admits_one_of_1000",
