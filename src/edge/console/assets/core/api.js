@@ -31,8 +31,8 @@ export function recordSignIn() {
 }
 
 /**
- * Returns a function that tells whether the browser still has the session that it has now. Call this before sending a
- * request, because a late rejection of the previous session must not end a new one.
+ * Returns a predicate that is true until the next sign-in. Call this before sending a request, so that a late 401 for
+ * an old session does not end the new one.
  * @returns {() => boolean}
  */
 export function trackSession() {
