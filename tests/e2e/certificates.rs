@@ -1,6 +1,7 @@
 //! Nodes get certificates for their names from a CA that queries the replicas' name servers.
 
 use crate::support::{Cluster, Fleet, Knot, Pebble, Process, Settings, TSIG_SECRET, Tailscaled, Up, eventually};
+use futures::{StreamExt, stream};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -238,12 +239,10 @@ async fn concurrent_certificate_orders() {
 
     cluster.set_policy(1, r#"{"acls": []}"#);
     // The CAs take long to generate their keys, so they start before the nodes, which are busy even while they wait.
-    let mut pebbles = Vec::new();
-    for n in 0..50 {
-        // Pebble hangs under many concurrent orders, so each node gets its own. It queries a different replica than the
-        // node uses.
-        pebbles.push(Pebble::with_resolver((cluster.address((n + 1) % 3 + 1), DNS_PORT).into()).await);
-    }
+    // Pebble hangs under many concurrent orders, so each node gets its own. It queries a different replica than the
+    // node uses.
+    let start_ca = |n: u64| Pebble::with_resolver((cluster.address((n + 1) % 3 + 1), DNS_PORT).into());
+    let pebbles: Vec<_> = stream::iter(0..50).map(start_ca).buffered(4).collect().await;
     let mut machines = Vec::new();
     for (n, pebble) in (0..).zip(&pebbles) {
         machines.push(machine(pebble, &cluster, n % 3 + 1, &format!("web{n}")).await);
