@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// The newest command format that this release can apply. Increase it when adding a command or field that older
 /// releases do not support. See [`Command::format`].
-pub const COMMAND_FORMAT: u32 = 11;
+pub const COMMAND_FORMAT: u32 = 12;
 
 /// The first format with the access rules of 0.3.0. See [`State::has_strict_access`](super::State::has_strict_access).
 pub const STRICT_ACCESS_FORMAT: u32 = 10;
