@@ -198,3 +198,83 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is using more than 80% of its file descriptors."
           action: "Raise LimitNOFILE= in the systemd unit."
+
+      - alert: QuorumscaleClientsCannotJoin
+        expr: >-
+          max by (kind) (quorumscale_status_problem{job="quorumscale",
+          kind="joins-fail"}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "New and restarted clients cannot connect to server_url."
+          action: "\"cluster status\" shows the cause and the remedy. See docs/guides/client-access.md."
+
+      - alert: QuorumscaleClientAccessImpaired
+        expr: >-
+          max by (kind) (quorumscale_status_problem{job="quorumscale",
+          kind=~"joins-degraded|joins-unverified|client-port|probes|virtual-ip|plain-http|former-url"}) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Some clients may be unable to reach the cluster ({{ $labels.kind }})."
+          action: "\"cluster status\" shows the cause and the remedy. See docs/guides/client-access.md."
+
+      - alert: QuorumscalePolicyNotDelivered
+        expr: >-
+          max by (kind) (quorumscale_status_problem{job="quorumscale",
+          kind="policy-not-delivered"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Some nodes still enforce an earlier policy."
+          action: "\"cluster status\" names them. Restart Tailscale on each."
+
+      - alert: QuorumscaleReplicaImpaired
+        expr: >-
+          max by (kind) (quorumscale_status_problem{job="quorumscale",
+          kind=~"replica-unreachable|replica-unhealthy|cut-off|other-secret|outside|unstable|stateful-set-quorum"}) == 1
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "A replica is not participating fully in the cluster ({{ $labels.kind }})."
+          action: "\"cluster status\" shows the cause and the remedy. See docs/guides/operations.md."
+
+      - alert: QuorumscaleConfigurationProblem
+        expr: >-
+          max by (kind) (quorumscale_status_problem{job="quorumscale",
+          kind=~"settings|settings-differ|initial-settings|policy-file|preferred-leader|stateful-set-size|clock-off|other"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Part of the configuration is invalid or inconsistent ({{ $labels.kind }})."
+          action: "\"cluster status\" shows the cause and the remedy."
+
+      - alert: QuorumscaleFeatureFailing
+        expr: >-
+          max by (kind) (quorumscale_status_problem{job="quorumscale",
+          kind=~"archive|backup|certificate|delegation|identity-providers|oidc-refresh|log-stream|name-server|relay-maps|sharing"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "A feature is not working ({{ $labels.kind }})."
+          action: "\"cluster status\" shows the cause and the remedy."
+
+      - alert: QuorumscaleProcedureUnfinished
+        expr: >-
+          max by (kind) (quorumscale_status_problem{job="quorumscale",
+          kind=~"mixed-releases|two-secrets|invitation|snapshot-transfer|stateful-set-membership"}) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "An upgrade, a secret rotation or a membership change has not finished ({{ $labels.kind }})."
+          action: "\"cluster status\" shows the next step."
+
+      - alert: QuorumscaleNodesNeedAttention
+        expr: >-
+          max by (kind) (quorumscale_status_problem{job="quorumscale",
+          kind=~"nodes|stranded"}) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "Some nodes are cloned, use a former URL or must log in again ({{ $labels.kind }})."
+          action: "\"cluster status\" shows the next step."

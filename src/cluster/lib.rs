@@ -72,6 +72,7 @@ pub use peer::relay_link::{IncomingRelayLink, RelayLink};
 pub use quorumscale_util::process::end_process_after;
 pub use replica::initial_state::{InitialState, NEW_CLUSTER};
 pub use status::client_access::*;
+pub use status::concern::Concern;
 pub use status::{
     ClusterStatus, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, RoundTrip, Verification, VerifiedReplica,
 };
@@ -445,12 +446,6 @@ impl Cluster {
             None => self.replica.local_status.set_clients(count),
             Some(scope) => scope.clients.store(count, std::sync::atomic::Ordering::Relaxed),
         }
-    }
-
-    /// Sets a note that `cluster status` shows for this replica, or removes it with `None`. Each
-    /// topic (`about`) has one note.
-    pub fn set_note(&self, about: &'static str, note: Option<String>) {
-        self.scope.as_ref().map_or(&*self.replica.notes, |scope| &scope.notes).set(about, note);
     }
 
     /// Returns true if this replica was removed from its cluster. A removed replica never regains quorum.

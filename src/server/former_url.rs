@@ -7,7 +7,7 @@ use super::{listen, sockets};
 use axum::Router;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Redirect};
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{AcmeChallenge, Config, ServerUrl, Tls};
 use quorumscale_control::ViaFormerUrl;
 use quorumscale_util::live::Live;
@@ -111,7 +111,7 @@ impl FormerUrl {
                     }
                 }
             }
-            self.urls.cluster.set_note("former server_url", problem);
+            self.urls.cluster.report(Concern::FormerUrl, problem);
             self.urls.cluster.metronome().tick(CHECK_INTERVAL).await;
         }
     }

@@ -2,7 +2,7 @@
 
 use super::StartError;
 use futures::future::try_join_all;
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{LiveConfig, WhenUnavailable};
 use quorumscale_oidc::{DiscoveredProvider, Environment, Oidc};
 use quorumscale_settings::restart_on_change;
@@ -14,8 +14,6 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The key under which identity provider problems are reported in `cluster status`.
-const NOTE: &str = "identity providers";
 const RETRY: Duration = Duration::from_millis(500);
 
 /// Starts the configured identity providers and returns a handle that tracks changes to them. The handle holds `None`
@@ -38,13 +36,13 @@ pub(super) async fn start(
         while changes.wait_for(|config| config.oidc != rules).await.is_ok() {
             rules = changes.borrow().oidc.clone();
             std::mem::replace(&mut running, parent.child_token()).cancel();
-            cluster.set_note("oidc refresh", None);
+            cluster.report(Concern::OidcRefresh, None);
             // After startup, don't wait for an unavailable provider.
             let lenient = |rules| quorumscale_config::Oidc { when_unavailable: WhenUnavailable::Serve, ..rules };
             let lenient: Vec<_> = rules.iter().cloned().map(lenient).collect();
             let next = launch(&lenient, &environment, guard.as_ref(), &running).await;
             let note = |error| format!("logins are unavailable: {error}. Fix the problem and restart the replica");
-            cluster.set_note(NOTE, next.as_ref().err().map(note));
+            cluster.report(Concern::IdentityProviders, next.as_ref().err().map(note));
             // Drop the previous rules even on failure, because they may be more permissive than the new rules.
             sender.send_replace(next.unwrap_or_default());
         }

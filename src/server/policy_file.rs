@@ -6,7 +6,7 @@
 //! status` reports when the file differs from the active policy.
 
 use super::StartError;
-use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, Concern, Unavailable, WriteError};
 use quorumscale_policy::{Policy, PolicyError};
 use quorumscale_state::{Command, Origin, Refused, SecretHash, State};
 use quorumscale_util::text_file;
@@ -18,9 +18,6 @@ use tokio_util::sync::CancellationToken;
 
 /// How often the policy file is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-
-/// The key under which policy file problems are reported in `cluster status`.
-const NOTE: &str = "policy file";
 
 /// The maximum size of a policy. The largest ones in use are about 100 KiB.
 pub const MAX_POLICY_BYTES: u64 = 4 << 20;
@@ -131,7 +128,8 @@ impl PolicyFileWatcher {
 
     /// Sets or clears the policy file warning in `cluster status`.
     fn note(&self, fault: Option<String>) -> Option<String> {
-        self.cluster.set_note(NOTE, fault.as_ref().map(|fault| format!("{}: {fault}", self.path.display())));
+        self.cluster
+            .report(Concern::PolicyFile, fault.as_ref().map(|fault| format!("{}: {fault}", self.path.display())));
         fault
     }
 
@@ -140,8 +138,8 @@ impl PolicyFileWatcher {
     fn note_difference(&self, text: &str) -> Option<String> {
         let view = self.cluster.view();
         let other = view.policy().filter(|policy| policy.text != text)?;
-        self.cluster.set_note(
-            NOTE,
+        self.cluster.report(
+            Concern::PolicyFile,
             Some(format!(
                 "the policy file {} differs from the active policy (version {}, set by {})",
                 self.path.display(),

@@ -1,7 +1,7 @@
 //! Loads the DERP maps of external relays, and reloads them when their settings change.
 
 use super::StartError;
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, Derp, LiveConfig};
 use quorumscale_derp::{LoadedMap, MapError, MapLoader, MapSources};
 use quorumscale_settings::restart_on_change;
@@ -66,7 +66,7 @@ fn loader(section: &Derp, data_dir: &Path, cluster: Cluster) -> MapLoader {
                 error.from, error.reason
             )
         };
-        cluster.set_note("relay maps", loaded.failed.first().map(note));
+        cluster.report(Concern::RelayMaps, loaded.failed.first().map(note));
     };
     MapLoader::new(MapSources { urls: section.urls.clone(), paths: section.paths.clone() })
         .with_text(section.map.clone())

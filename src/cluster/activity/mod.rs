@@ -97,6 +97,7 @@ impl Cluster {
     pub async fn sample_status(&self) -> ClusterStatus {
         let responses = self.replica.reporter.poll().await;
         let status = self.replica.reporter.summarize(&responses);
+        self.replica.reporter.export(&status, &responses);
         let is_current = status.has_quorum && status.members.iter().any(|own| own.id == self.id().0 && own.healthy);
         let online = is_current.then(|| self.view().online_count() as u64);
         let sources = self.replica.activity.record(&responses, online, self.now(), Instant::now());

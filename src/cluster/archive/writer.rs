@@ -4,6 +4,7 @@ use super::chain::{Chain, Position, ReplayError};
 use super::progress::Destination;
 use super::segment::{self, Step};
 use super::storage::{Storage, access, is_outage};
+use crate::Concern;
 use crate::backup::envelope::EncryptingWriter;
 use crate::backup::keeper::explain;
 use crate::backup::names::CLUSTER_DIGITS;
@@ -30,8 +31,6 @@ const MAX_SEGMENTS: u64 = 2000;
 const MAX_CHAIN_BYTES: usize = 256 << 20;
 /// The range for the time between verifications, which is otherwise a 24th of the backup interval.
 const VERIFY_INTERVAL: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(3600));
-/// The topic of the note in `cluster status`.
-const NOTE: &str = "archive";
 
 /// The task that archives this replica's changes.
 pub struct Archiver {
@@ -107,7 +106,7 @@ impl Archiver {
     fn update(&self, is_bucket: bool, change: impl FnOnce(&mut Destination)) {
         change(&mut self.backups.archive.of(is_bucket));
         let problem = self.backups.archive.problem();
-        if self.notes.set(NOTE, problem.clone())
+        if self.notes.set(Concern::Archive, problem.clone())
             && let Some(problem) = problem
         {
             tracing::error!("{problem}");

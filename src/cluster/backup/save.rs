@@ -4,6 +4,7 @@
 use super::directory::SavedBackup;
 use super::keeper::{Keeper, remove_outgoing};
 use super::schedule::BackupSchedule;
+use crate::Concern;
 use crate::backup::BackupSource;
 use crate::status::notes::Notes;
 use crate::wire;
@@ -14,8 +15,6 @@ use tokio::sync::{Notify, watch};
 
 /// How often the destinations are scanned.
 const SCAN_INTERVAL: Duration = Duration::from_secs(5);
-/// The topic of the note in `cluster status` about a backup that failed.
-const NOTE: &str = "backup";
 
 /// The status of this replica's scheduled backups.
 pub struct ScheduledBackups {
@@ -136,7 +135,7 @@ impl ScheduledBackups {
         let problem = findings.as_ref().and_then(|findings| findings.problem.as_ref());
         let note = problem.map(|problem| format!("scheduled backups: {problem}"));
         *self.findings() = findings;
-        if self.notes.set(NOTE, note.clone())
+        if self.notes.set(Concern::Backup, note.clone())
             && let Some(note) = note
         {
             tracing::error!("{note}");

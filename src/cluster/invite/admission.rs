@@ -1,21 +1,18 @@
 //! Adds replicas that have accepted an invitation to the cluster. Runs on the leader.
 
-use crate::RequestContext;
 use crate::membership::refusal::Refusal;
 use crate::membership::{MembershipChange, MembershipChanges};
 use crate::peer_monitor::Prober;
 use crate::raft::node::RaftNode;
 use crate::status::notes::Notes;
 use crate::write::Writer;
+use crate::{Concern, RequestContext};
 use quorumscale_state::{Admission, Command, Invitation, InvitationStep, ReplicaId};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the leader checks for accepted invitations.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// The topic of this task's note in `cluster status`.
-const NOTE: &str = "invitation";
 
 /// The result of one check.
 #[derive(Debug)]
@@ -82,7 +79,7 @@ impl Admitter {
                 }
             }
             let note = first_obstacle.map(|obstacle| obstacle.to_string());
-            if self.notes.set(NOTE, note.clone())
+            if self.notes.set(Concern::Invitation, note.clone())
                 && let Some(note) = note
             {
                 tracing::info!("{note}");

@@ -11,7 +11,7 @@ use crate::read::Reader;
 use crate::replica::Replica;
 use crate::status::notes::Notes;
 use crate::write::Writer;
-use crate::{RequestContext, StartError, Unavailable, WriteError, wire};
+use crate::{Concern, RequestContext, StartError, Unavailable, WriteError, wire};
 use quorumscale_state::{Command, Origin, ReplicaId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,10 +22,6 @@ use tokio_util::sync::CancellationToken;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a new replica waits for its first leader before the pod starts over.
 const ADD_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The topics of the notes in `cluster status`.
-const SIZE_NOTE: &str = "stateful set size";
-const QUORUM_NOTE: &str = "stateful set quorum";
 
 /// Why a pod did not get the ID that it claimed.
 #[derive(Debug, thiserror::Error)]
@@ -141,7 +137,7 @@ impl Member {
             let size = self.size.clone();
             // The file may be on a slow disk, and this runtime also runs Raft.
             if let Ok(reloaded) = tokio::task::spawn_blocking(move || size.reload()).await {
-                self.note(SIZE_NOTE, reloaded.err().map(|error| error.to_string()));
+                self.note(Concern::StatefulSetSize, reloaded.err().map(|error| error.to_string()));
             }
         }
     }
@@ -169,18 +165,18 @@ impl Member {
     /// Asks the other pods why there is no quorum. The members that this replica knows may all have been replaced.
     async fn check_without_quorum(&self) {
         if !self.quorum.is_lost() {
-            return self.note(QUORUM_NOTE, None);
+            return self.note(Concern::StatefulSetQuorum, None);
         }
         let survey = self.client.survey(self.describe()).await;
         let view = self.node.feed().view();
         if survey.is_obsolete(self.node.id(), view.server_keys().map(|keys| &**keys)) {
             set_removed(&self.node, &self.quorum);
         }
-        self.note(QUORUM_NOTE, survey.majority_lost().map(|lost| lost.to_string()));
+        self.note(Concern::StatefulSetQuorum, survey.majority_lost().map(|lost| lost.to_string()));
     }
 
-    fn note(&self, topic: &'static str, note: Option<String>) {
-        if self.notes.set(topic, note.clone())
+    fn note(&self, concern: Concern, note: Option<String>) {
+        if self.notes.set(concern, note.clone())
             && let Some(note) = note
         {
             tracing::warn!("{note}");

@@ -2,6 +2,7 @@
 
 use super::PeerAddress;
 use super::size::Size;
+use crate::Concern;
 use crate::membership::refusal::Refusal;
 use crate::membership::{MembershipChange, MembershipChanges, matched};
 use crate::peer_monitor::{Prober, Quorum};
@@ -18,9 +19,6 @@ use std::time::Duration;
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long other changes wait for a new learner to catch up.
 const ADD_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The topic of this task's note in `cluster status`.
-const NOTE: &str = "stateful set membership";
 
 /// The leader's view of the cluster.
 #[derive(Debug)]
@@ -152,7 +150,7 @@ impl Reconciler {
 
     /// Returns why the last attempt to make a change failed.
     pub fn obstacle(&self) -> Option<String> {
-        self.notes.get(NOTE)
+        self.notes.get(Concern::StatefulSetMembership)
     }
 
     pub async fn run(&self) {
@@ -161,7 +159,7 @@ impl Reconciler {
             let leads = self.node.is_leader() && self.quorum.is_available();
             let steps = if leads { self.observe().steps() } else { Vec::new() };
             let note = self.take_first(steps).await.err().map(|error| error.to_string());
-            if self.notes.set(NOTE, note.clone())
+            if self.notes.set(Concern::StatefulSetMembership, note.clone())
                 && let Some(note) = note
             {
                 tracing::info!("the membership does not match the StatefulSet yet: {note}");

@@ -8,6 +8,7 @@ use crate::keys::store::KeyStore;
 use crate::raft::election_history::ElectionHistory;
 use crate::raft::node::RaftNode;
 use crate::raft::types::{RaftInstant, age};
+use crate::status::concern::Placement;
 use crate::status::notes::Notes;
 use crate::status::probes::ProbeReports;
 use crate::wire;
@@ -24,7 +25,7 @@ pub struct LocalStatus {
     keys: Arc<KeyStore>,
     health: Arc<LocalHealth>,
     history: Arc<ElectionHistory>,
-    notes: Arc<Notes>,
+    pub notes: Arc<Notes>,
     backups: Arc<ScheduledBackups>,
     /// The number of streams that this replica serves.
     clients: AtomicU64,
@@ -72,6 +73,9 @@ impl LocalStatus {
         let heartbeats = metrics.heartbeat.as_ref().filter(|_| metrics.state == ServerState::Leader);
         let caller_age = heartbeats.and_then(|h| h.get(&caller.0).copied().flatten());
         let peers = self.node.options().peers.iter();
+        let notes = self.notes.placed(Placement::ReplicaNote).map(|(_, text)| text);
+        let reported = self.notes.placed(Placement::ReplicaProblem);
+        let reported = reported.map(|(concern, text)| wire::Problem { kind: concern.name().into(), text });
         wire::StatusResponse {
             id: self.node.id().0,
             version: env!("CARGO_PKG_VERSION").into(),
@@ -92,9 +96,9 @@ impl LocalStatus {
             secret: self.keys.secrets().get(self.keys.tls().presented()).fingerprint(),
             secrets: self.keys.secrets().all().map(|(_, secret)| secret.fingerprint()).collect(),
             last_log: self.last_log(),
-            notes: [self.notes.all(), self.node.feed().hosted().notes(&self.node.feed().view())].concat(),
+            notes: notes.chain(self.node.feed().hosted().notes(&view)).collect(),
             configured_peers: peers.map(|(id, a)| wire::membership::Member { id: id.0, address: a.clone() }).collect(),
-            problems: self.health.problems().into_iter().map(Into::into).collect(),
+            problems: self.health.problems().into_iter().map(Into::into).chain(reported).collect(),
             time_ms: self.clocks.own_ms(),
             incarnation: self.node.incarnation(),
             backups: self.backups.report(),

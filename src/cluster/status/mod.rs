@@ -1,6 +1,7 @@
 //! The response types of `cluster status`, `cluster rotate-secret` and `cluster verify`.
 
 pub mod client_access;
+pub mod concern;
 pub mod local;
 pub mod notes;
 mod outside;

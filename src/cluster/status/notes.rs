@@ -1,28 +1,82 @@
-//! Collects the notes that `cluster status` shows for this replica.
+//! Collects the problems that this replica's components report for `cluster status`.
 
-use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use super::concern::{Concern, Placement};
+use crate::Cluster;
+use quorumscale_state::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// At most one note for each topic.
+/// At most one note for each concern. Only [`Concern::Other`] has topics.
+type Texts = BTreeMap<(Concern, &'static str), String>;
+
+/// The notes of one tailnet.
 #[derive(Default)]
-pub struct Notes(Mutex<BTreeMap<&'static str, String>>);
+pub struct Notes {
+    texts: Mutex<Texts>,
+    outdated_nodes: arc_swap::ArcSwap<BTreeSet<NodeId>>,
+}
 
 impl Notes {
-    /// Sets the note for a topic, or removes it with `None`. Returns true if that is a change.
-    pub fn set(&self, topic: &'static str, note: Option<String>) -> bool {
-        let mut notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Sets the note for a concern, or removes it with `None`. Returns true if that is a change.
+    pub fn set(&self, concern: Concern, note: Option<String>) -> bool {
+        self.set_topic((concern, ""), note)
+    }
+
+    fn set_topic(&self, key: (Concern, &'static str), note: Option<String>) -> bool {
         let before = match &note {
-            Some(note) => notes.insert(topic, note.clone()),
-            None => notes.remove(topic),
+            Some(note) => self.texts().insert(key, note.clone()),
+            None => self.texts().remove(&key),
         };
         before != note
     }
 
-    pub fn get(&self, topic: &str) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(topic).cloned()
+    pub fn get(&self, concern: Concern) -> Option<String> {
+        self.texts().get(&(concern, "")).cloned()
     }
 
-    pub fn all(&self) -> Vec<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+    pub fn all(&self) -> impl Iterator<Item = (Concern, String)> + use<> {
+        self.texts().clone().into_iter().map(|((concern, _), text)| (concern, text))
+    }
+
+    pub fn placed(&self, placement: Placement) -> impl Iterator<Item = (Concern, String)> + use<> {
+        self.all().filter(move |(concern, _)| concern.placement() == placement)
+    }
+
+    fn texts(&self) -> MutexGuard<'_, Texts> {
+        self.texts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Cluster {
+    /// Sets a note that `cluster status` shows for this replica, or removes it with `None`. Each
+    /// topic (`about`) has one note.
+    pub fn set_note(&self, about: &'static str, note: Option<String>) {
+        self.notes().set_topic((Concern::Other, about), note);
+    }
+
+    fn notes(&self) -> &Notes {
+        self.scope.as_ref().map_or(&self.replica.notes, |scope| &scope.notes)
+    }
+}
+
+#[doc(hidden)]
+impl Cluster {
+    /// Reports a problem and its remedy in `cluster status` and the metrics, or clears it with `None`.
+    pub fn report(&self, concern: Concern, text: Option<String>) {
+        self.notes().set(concern, text);
+    }
+
+    /// Returns this replica's current report of a concern.
+    pub fn reported(&self, concern: Concern) -> Option<String> {
+        self.notes().get(concern)
+    }
+
+    /// Returns the nodes that may be running, but have not received the current policy.
+    pub fn outdated_nodes(&self) -> Arc<BTreeSet<NodeId>> {
+        self.notes().outdated_nodes.load_full()
+    }
+
+    pub fn set_outdated_nodes(&self, nodes: BTreeSet<NodeId>) {
+        self.notes().outdated_nodes.store(Arc::new(nodes));
     }
 }

@@ -4,9 +4,10 @@ use crate::health::clock_skew::PeerClocks;
 use crate::integrity::Integrity;
 use crate::peer_monitor::{ProbeResult, ProbeResults, Prober, Quorum, Reachability};
 use crate::raft::node::RaftNode;
+use crate::status::concern::{self, Concern, Placement};
 use crate::status::local::LocalStatus;
 use crate::{ClientAccess, ClusterStatus, MemberStatus, PodStatus, Problem, ProblemKind, Rejoin, RoundTrip, wire};
-use quorumscale_state::{ReplicaId, Withdrawal};
+use quorumscale_state::{ReplicaId, Withdrawal, restoration};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::time::Instant;
@@ -155,23 +156,44 @@ impl StatusReporter {
         [differs, secret].into_iter().flatten().collect()
     }
 
+    /// Updates the metrics of all concerns. Each replica exports its own notes.
+    pub fn export(&self, status: &ClusterStatus, responses: &ProbeResults) {
+        let warned = self.findings(&status.members, responses).into_iter().chain(self.local.notes.all());
+        let stranded = restoration::stranded(&self.node.feed().view()).next().map(|_| Concern::Stranded);
+        let others = concern::in_fields(status).chain(self.node.feed().hosted().concerns()).chain(stranded);
+        concern::export(&warned.map(|(concern, _)| concern).chain(others).collect());
+    }
+
     fn warnings(&self, members: &[MemberStatus], responses: &ProbeResults) -> Vec<String> {
+        let findings = self.findings(members, responses).into_iter().map(|(_, text)| text);
+        let notes = responses
+            .values()
+            .flatten()
+            .flat_map(|response| response.notes.iter().map(|note| format!("replica {}: {note}", response.id)));
+        findings.chain(notes).map(|warning| quorumscale_util::redact::text(&warning).into()).collect()
+    }
+
+    /// Returns the warnings other than the replicas' notes.
+    fn findings(&self, members: &[MemberStatus], responses: &ProbeResults) -> Vec<(Concern, String)> {
+        let view = self.node.feed().view();
         let failures = responses.iter().filter_map(|(id, response)| Some((*id, response.as_ref().err()?)));
-        let mut warnings: Vec<String> =
-            failures.map(|(id, error)| self.lost_volume(id).unwrap_or_else(|| error.text.clone())).collect();
-        warnings.extend(two_secrets(responses));
-        warnings.extend(mixed_releases(members));
-        warnings.extend(self.local.preferred_leader().and_then(|id| preferred_leader_warning(id, members)));
-        for member in members {
-            warnings.extend(member.problems.iter().map(|problem| format!("replica {}: {}", member.id, problem.text)));
-        }
-        for (id, response) in responses.iter().filter_map(|(id, response)| Some((id, response.as_ref().ok()?))) {
-            warnings.extend(response.notes.iter().map(|note| format!("replica {id}: {note}")));
-        }
-        warnings.extend(crate::backup::status(responses, self.clocks.now()).and_then(|backup| backup.warning()));
-        warnings.extend(self.node.feed().view().settings_warnings());
-        warnings.extend(self.node.feed().view().node_warnings());
-        warnings.iter().map(|warning| quorumscale_util::redact::text(warning).into()).collect()
+        let unreachable = failures.map(|(id, error)| self.lost_volume(id).unwrap_or_else(|| error.text.clone()));
+        let preferred = self.local.preferred_leader().and_then(|id| preferred_leader_warning(id, members));
+        let backup = crate::backup::status(responses, self.clocks.now()).and_then(|backup| backup.warning());
+        let problems = members.iter().flat_map(|member| {
+            member.problems.iter().map(|it| (it.kind.into(), format!("replica {}: {}", member.id, it.text)))
+        });
+        let of = |concern: Concern| move |text| (concern, text);
+        let mut findings: Vec<_> = unreachable.map(of(Concern::ReplicaUnreachable)).collect();
+        findings.extend(two_secrets(responses).map(of(Concern::TwoSecrets)));
+        findings.extend(mixed_releases(members).map(of(Concern::MixedReleases)));
+        findings.extend(preferred.map(of(Concern::PreferredLeader)));
+        findings.extend(problems);
+        findings.extend(self.local.notes.placed(Placement::ClusterNote));
+        findings.extend(backup.map(of(Concern::Backup)));
+        findings.extend(view.settings_warnings().into_iter().map(of(Concern::SettingsDiffer)));
+        findings.extend(view.node_warnings().into_iter().map(of(Concern::Nodes)));
+        findings
     }
 
     /// Returns a warning if a member's pod responds, but not as that member.

@@ -1,6 +1,7 @@
 //! Delivers each hosted tailnet's changes only to that tailnet's subscribers, so that a write wakes no other's tasks.
 
 use crate::feed::subscription::Subscribers;
+use crate::status::concern::{Concern, Placement};
 use crate::status::notes::Notes;
 use quorumscale_limits::Pacer;
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
@@ -117,12 +118,17 @@ impl HostedFeeds {
     pub fn notes(&self, root: &State) -> Vec<String> {
         let of_scope = |scope: Arc<Scope>| {
             let name = root.hosted(scope.id).map(|state| state.tailnet_name().to_owned()).unwrap_or_default();
-            scope.notes.all().into_iter().map(move |note| format!("tailnet {name}: {note}"))
+            scope.notes.placed(Placement::ReplicaNote).map(move |(_, note)| format!("tailnet {name}: {note}"))
         };
         let mut notes: Vec<_> = self.live().into_iter().flat_map(of_scope).collect();
         notes.sort_unstable();
         let more = notes.drain(MAX_NOTES.min(notes.len())..).count();
         notes.extend((more > 0).then(|| format!("{more} more problems in other tailnets")));
         notes
+    }
+
+    /// Returns the concerns of [`Self::notes`].
+    pub fn concerns(&self) -> impl Iterator<Item = Concern> {
+        self.live().into_iter().flat_map(|scope| scope.notes.placed(Placement::ReplicaNote)).map(|(concern, _)| concern)
     }
 }

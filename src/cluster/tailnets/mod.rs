@@ -120,7 +120,7 @@ impl Cluster {
     /// Returns the status that a hosted tailnet's admins may see. It has their own problems, and omits the replicas.
     pub fn hosted_status(&self) -> Option<ClusterStatus> {
         Some(ClusterStatus {
-            warnings: self.scope.as_ref()?.notes.all(),
+            warnings: self.scope.as_ref()?.notes.all().map(|(_, text)| text).collect(),
             has_quorum: *self.quorum().borrow(),
             answered_by: self.id().0,
             cluster_id: String::new(),

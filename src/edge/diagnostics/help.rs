@@ -30,6 +30,10 @@ pub fn register() {
             "quorumscale_replica_withdrawn",
             "Whether a service of this replica is withdrawn from clients (1) or not (0).",
         ),
+        (
+            "quorumscale_status_problem",
+            "Whether this replica reports a kind of problem in \"cluster status\" (1) or not (0).",
+        ),
         ("quorumscale_writes_halted", "Whether writes are halted because the replicas differ (1) or not (0)."),
     ] {
         describe_gauge!(name, help);

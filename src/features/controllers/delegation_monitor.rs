@@ -1,6 +1,6 @@
 //! Checks the delegation of the tailnet's domain in the background, so that `cluster status` does not wait for DNS.
 
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Authoritative, LiveConfig};
 use quorumscale_dns::delegation;
 use quorumscale_settings::restart_on_change;
@@ -24,13 +24,17 @@ pub fn start(config: &LiveConfig, cluster: &Cluster, stop: &CancellationToken) -
 }
 
 async fn check(server: Option<Authoritative>, cluster: Cluster, problem: watch::Sender<Option<String>>) {
-    let Some(server) = server else { return };
+    let publish = |found: Option<String>| {
+        cluster.report(Concern::Delegation, found.clone());
+        problem.send_replace(found);
+    };
+    let Some(server) = server else { return publish(None) };
     let mut interval = FIRST_INTERVAL;
     loop {
         tokio::time::sleep(interval).await;
         let domain = cluster.view().base_domain().to_owned();
         if !domain.is_empty() {
-            problem.send_replace(delegation::problem(&domain, &server.zone.name_servers, &server.resolvers).await);
+            publish(delegation::problem(&domain, &server.zone.name_servers, &server.resolvers).await);
             interval = MAX_INTERVAL.min(interval * 2);
         }
     }

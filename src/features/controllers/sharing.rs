@@ -3,6 +3,7 @@
 //! Every replica derives them from its own state, so ending a share needs no further write. Only the addresses of new
 //! guests have to be agreed on, and the leader assigns those.
 
+use quorumscale_cluster::Concern;
 use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_policy::Policy;
 use quorumscale_policy::sharing::{self, Guests, Links, MAX_LINKS, Side};
@@ -57,7 +58,7 @@ impl Sharing {
                 self.store(id, guests);
                 notify(id);
             }
-            root.set_note("sharing", evaluation.warning(&root.view()).filter(|_| root.is_leader()));
+            root.report(Concern::Sharing, evaluation.warning(&root.view()).filter(|_| root.is_leader()));
             for (id, edit) in evaluation.edits.iter().filter(|_| root.is_leader()) {
                 if writing.insert(*id) {
                     writes.spawn(assign(tailnets.clone(), *id, edit.clone()));

@@ -1,7 +1,7 @@
 //! Reports the stream's health in the metrics and in `cluster status`.
 
 use metrics::{describe_gauge, gauge};
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_state::{LogStreamProgress, State, Time};
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub async fn run(cluster: &Cluster) {
             update_gauges(&view);
         }
         let stream = view.log_stream().filter(|_| cluster.is_leader());
-        cluster.set_note("log stream", stream.and_then(|stream| warning(&stream.progress, cluster.now())));
+        cluster.report(Concern::LogStream, stream.and_then(|stream| warning(&stream.progress, cluster.now())));
         drop(view);
         cluster.metronome().tick(UPDATE_INTERVAL).await;
     }

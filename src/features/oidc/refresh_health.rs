@@ -4,6 +4,7 @@ use super::refresh::tokens_of;
 use super::refusals::Breaker;
 use super::{DiscoveredProvider, Oidc};
 use metrics::{describe_counter, describe_gauge, gauge};
+use quorumscale_cluster::Concern;
 use quorumscale_state::{RefreshToken, State, Time};
 use std::time::Duration;
 
@@ -93,8 +94,8 @@ impl Oidc {
                 }
                 warnings.extend(health.warnings());
             }
-            cluster.set_note(
-                "oidc refresh",
+            cluster.report(
+                Concern::OidcRefresh,
                 (cluster.is_leader() && !warnings.is_empty()).then(|| warnings.join(". Also, ")),
             );
             cluster.metronome().tick(REPORT_INTERVAL).await;

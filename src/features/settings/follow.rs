@@ -2,14 +2,12 @@
 
 use super::TailnetSettings;
 use super::examples::first_few;
+use quorumscale_cluster::Concern;
 use quorumscale_config::settings::SettingValues;
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_state::State;
 use std::sync::Arc;
 use tokio::sync::watch;
-
-/// The topic of the note in `cluster status`.
-const NOTE: &str = "settings";
 
 impl TailnetSettings {
     /// Returns the current configuration, and a task that keeps it up to date. The task never returns.
@@ -51,10 +49,12 @@ impl TailnetSettings {
                 first_few(&resolved.problems).join("; ")
             );
             tracing::error!("{note}");
-            return self.cluster.set_note(NOTE, Some(note));
+            return self.cluster.report(Concern::Settings, Some(note));
         }
-        self.cluster
-            .set_note(NOTE, missing.map(|problem| format!("{problem}. Set it with \"quorumscale settings set\"")));
+        self.cluster.report(
+            Concern::Settings,
+            missing.map(|problem| format!("{problem}. Set it with \"quorumscale settings set\"")),
+        );
         if **sender.borrow() != resolved.config {
             tracing::info!(version = view.settings_version(), "applying the cluster's settings");
             sender.send_replace(Arc::new(resolved.config));

@@ -1,7 +1,7 @@
 //! Stores the initial settings written by `setup` when the server first starts.
 
 use super::{ChangeError, Changes, TailnetSettings};
-use quorumscale_cluster::WriteError;
+use quorumscale_cluster::{Concern, WriteError};
 use quorumscale_state::Origin;
 use std::path::Path;
 use std::time::Duration;
@@ -24,7 +24,7 @@ impl TailnetSettings {
                 path.display()
             );
             tracing::error!("{note}");
-            self.cluster.set_note("initial settings", Some(note));
+            self.cluster.report(Concern::InitialSettings, Some(note));
         }
     }
 

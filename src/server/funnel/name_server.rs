@@ -2,7 +2,7 @@
 
 use crate::StartError;
 use crate::name_server::NameServerSockets;
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::settings::SettingValues;
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_policy::CompiledPolicies;
@@ -16,8 +16,6 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 const BIND_RETRY: Duration = Duration::from_secs(2);
-/// The topic of the note in `cluster status`.
-const NOTE: &str = "name server";
 
 /// Starts following the setting. The returned receiver holds the reason that the name server can't run, if any.
 pub(super) fn start(
@@ -64,7 +62,7 @@ impl Task {
     }
 
     fn report(&self, problem: Option<String>) {
-        self.cluster.set_note(NOTE, problem.clone());
+        self.cluster.report(Concern::NameServer, problem.clone());
         self.problem.send_replace(problem);
     }
 }

@@ -6,8 +6,8 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use quorumscale_api::gateway::TailnetApi;
 use quorumscale_api::types::LocalSettings;
-use quorumscale_cluster::Cluster;
 use quorumscale_cluster::tailnets::Tailnets;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::settings::Source;
 use quorumscale_config::{Config, LiveConfig, LoadError};
 use quorumscale_controllers::sharing::Sharing;
@@ -206,7 +206,9 @@ fn start_providers(
     let providers = async move {
         let cluster = environment.cluster.clone();
         let started = identity_providers::start(&config, environment, Some(outbound), &stopped).await;
-        started.inspect_err(|error| cluster.set_note("identity providers", Some(error.to_string()))).unwrap_or_default()
+        started
+            .inspect_err(|error| cluster.report(Concern::IdentityProviders, Some(error.to_string())))
+            .unwrap_or_default()
     };
     let providers = providers.boxed().shared();
     tokio::spawn(supervised(providers.clone().map(drop)));

@@ -174,7 +174,9 @@ async fn status(
         Some(status) => (status, None),
         None => tokio::join!(options.cluster.status(), archive::status(&options.cluster)),
     };
-    status.warnings.extend(local.as_ref().and_then(|local| local.delegation_problem.borrow().clone()));
+    // A program that embeds the API supplies this problem without reporting it to the cluster.
+    let delegation = local.as_ref().and_then(|local| local.delegation_problem.borrow().clone());
+    status.warnings.extend(delegation.filter(|problem| !status.warnings.contains(problem)));
     let end = local.and_then(|Extension(local)| (local.certificate_end)()).or_else(from_ca);
     let now = Time::cluster_now().max(view.clock());
     Json(ClusterAnswer {

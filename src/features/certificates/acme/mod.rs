@@ -31,7 +31,7 @@ mod transport;
 use super::certificate_expiry::not_after;
 use super::served_certificate::{self, ServedCertificate};
 use order::{CERTIFICATE_KEY, OrderAttempt, OrderError};
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::AcmeChallenge;
 use quorumscale_state::{Certificate, CertificateId, CertificateStep, Command, IssuedCertificate, Time};
 use renewal_info::RenewalInfo;
@@ -49,9 +49,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The retry delay after a local failure. Unlike CA failures, these aren't recorded in the state.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
-
-/// The key under which certificate problems are reported in `cluster status`.
-const NOTE: &str = "certificate";
 
 /// Obtains, renews and serves the certificate for `tls_letsencrypt_hostname`.
 #[derive(Clone)]
@@ -112,7 +109,7 @@ impl Acme {
             let trouble = trouble(&self.id, &record);
             metrics::gauge!("quorumscale_certificate_failures")
                 .set(record.trouble.as_ref().map_or(0, |trouble| trouble.failures));
-            self.cluster.set_note(NOTE, trouble);
+            self.cluster.report(Concern::Certificate, trouble);
             tokio::select! {
                 () = tokio::time::sleep(POLL_INTERVAL) => {}
                 () = reload.notified() => self.try_now().await,

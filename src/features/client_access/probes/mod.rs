@@ -24,7 +24,7 @@ mod observer;
 
 use endpoint::Endpoint;
 use observer::Observer;
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_state::{FEATURE_FORMAT, FeatureCommand, ReplicaId};
 use serde::{Deserialize, Serialize};
@@ -77,7 +77,7 @@ pub(super) async fn run(cluster: &Cluster, file: &Config, config: &LiveConfig) {
     };
     let decide = async {
         loop {
-            cluster.set_note("probes", withdraw_failing(cluster).await);
+            cluster.report(Concern::Probes, withdraw_failing(cluster).await);
             cluster.metronome().tick(ROUND).await;
         }
     };
