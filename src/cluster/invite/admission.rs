@@ -26,8 +26,11 @@ enum Progress {
 /// Why an invited replica is not a full member yet.
 #[derive(Debug, thiserror::Error)]
 enum Obstacle {
-    #[error("replica {id} at {address} has not been added yet: {cause}")]
-    NotAdded { id: ReplicaId, address: String, cause: Refusal },
+    #[error(
+        "replica {id} at {address} has not been added yet: {cause}. If that join was abandoned, run \"cluster \
+         revoke-invitation {invitation}\""
+    )]
+    NotAdded { id: ReplicaId, address: String, invitation: String, cause: Refusal },
     #[error("replica {id} was replaced but has not been removed yet: {cause}")]
     NotRemoved { id: ReplicaId, cause: Refusal },
     #[error("replica {0} has not been removed yet: the leader changed")]
@@ -72,7 +75,7 @@ impl Admitter {
             if self.node.is_leader() {
                 for invitation in view.invitations().filter(is_pending) {
                     let Some(admission) = &invitation.admission else { continue };
-                    match self.admit_one(admission, invitation.replaces).await {
+                    match self.admit_one(invitation, admission).await {
                         Progress::Settled => self.settle_invitation(&invitation.id).await,
                         Progress::Waits(reason) => first_obstacle = first_obstacle.or(reason),
                     }
@@ -87,14 +90,15 @@ impl Admitter {
         }
     }
 
-    async fn admit_one(&self, admission: &Admission, replaces: Option<ReplicaId>) -> Progress {
+    async fn admit_one(&self, invitation: &Invitation, admission: &Admission) -> Progress {
         let Admission { replica, address, .. } = admission;
         let members = self.node.members();
         if self.node.feed().removed().contains(replica) {
             return Progress::Settled;
         }
-        let dead = replaces.and_then(|id| Some((id, members.get(&id)?)));
+        let dead = invitation.replaces.and_then(|id| Some((id, members.get(&id)?)));
         match members.get(replica) {
+            None if self.is_superseded(admission) => Progress::Settled,
             None => {
                 // Two members cannot have the same address.
                 if let Some((dead, _)) = dead.filter(|(_, (known, _))| known == address)
@@ -106,6 +110,7 @@ impl Admitter {
                 Progress::Waits(added.err().map(|cause| Obstacle::NotAdded {
                     id: *replica,
                     address: address.clone(),
+                    invitation: invitation.id.clone(),
                     cause,
                 }))
             }
@@ -125,6 +130,15 @@ impl Admitter {
                 None => Progress::Settled,
             },
         }
+    }
+
+    /// Returns true if the server has joined again under a later ID, as it does after an interrupted `join`.
+    fn is_superseded(&self, admission: &Admission) -> bool {
+        let is_retry = |id: &ReplicaId, address: &String| *id > admission.replica && *address == admission.address;
+        let view = self.node.feed().view();
+        let mut admissions = view.invitations().filter_map(|invitation| invitation.admission.as_ref());
+        admissions.any(|other| is_retry(&other.replica, &other.address))
+            || self.node.members().iter().any(|(id, (address, _))| is_retry(id, address))
     }
 
     /// Removes the replica being replaced, unless it is responding again.

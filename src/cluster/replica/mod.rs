@@ -148,7 +148,7 @@ impl Replica {
 
         Ok(Self {
             elections: Arc::new(Elections::new(&node, &quorum, &history, &rollback, &leaving)),
-            snapshots: SnapshotReceiver::new(&node, store.snapshots()),
+            snapshots: SnapshotReceiver::new(&node, store.snapshots(), &notes),
             bootstrap: Arc::new(Bootstrap::new(&node, &keys, &fatal, &writer, &prober)),
             membership: Arc::new(MembershipChanges::new(
                 &node,

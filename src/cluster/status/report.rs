@@ -94,7 +94,9 @@ impl StatusReporter {
                 member.problems.extend(withdrawn(self.node.feed().view().withdrawal(*id)));
             }
             let stalled = member.applied.and_then(|applied| self.prober.progress.problem(*id, applied, Instant::now()));
-            if let Some(problem) = stalled.filter(|_| has_quorum) {
+            if responses.get(id).is_some_and(is_receiving_snapshot) {
+                member.healthy = false;
+            } else if let Some(problem) = stalled.filter(|_| has_quorum) {
                 member.healthy = false;
                 member.problems.push(problem);
             }
@@ -113,7 +115,7 @@ impl StatusReporter {
             has_quorum,
             failures_tolerated: spare.unwrap_or(0),
             warnings: self.warnings(&list, responses),
-            outside: super::outside::outside(&self.node, &self.quorum, &self.reach, responses),
+            outside: self.outside(responses),
             backup: crate::backup::status(responses, self.clocks.now()),
             members: list,
             client_access: self.client_access.lock().unwrap_or_else(PoisonError::into_inner).clone(),
@@ -121,6 +123,14 @@ impl StatusReporter {
             unstable: crate::raft::election_history::instability(responses),
             pods: self.pods(members.keys().copied()),
         }
+    }
+
+    /// A replica that has no members or no contact with the leader may only be waiting for its snapshot.
+    fn outside(&self, responses: &ProbeResults) -> Option<String> {
+        let transfer = self.local.notes.get(Concern::SnapshotTransfer).filter(|_| !self.quorum.is_available());
+        let transfer =
+            transfer.map(|text| format!("replica {} is not serving clients, because {text}", self.node.id()));
+        transfer.or_else(|| super::outside::outside(&self.node, &self.quorum, &self.reach, responses))
     }
 
     fn pods(&self, members: impl Iterator<Item = ReplicaId>) -> Vec<PodStatus> {
@@ -207,6 +217,10 @@ impl StatusReporter {
     pub fn set_client_access(&self, access: ClientAccess) {
         *self.client_access.lock().unwrap_or_else(PoisonError::into_inner) = Some(access);
     }
+}
+
+fn is_receiving_snapshot(response: &ProbeResult) -> bool {
+    response.iter().flat_map(|it| &it.problems).any(|problem| problem.kind == Concern::SnapshotTransfer.name())
 }
 
 fn withdrawn(withdrawal: &Withdrawal) -> impl Iterator<Item = Problem> {

@@ -15,9 +15,11 @@ use super::snapshot::{self, SnapshotFile, Snapshots};
 use super::state_machine::{AppliedPosition, put_applied, state_of};
 use crate::blocking::blocking;
 use crate::feed::Feed;
+use crate::health::disk_space::size;
 use crate::raft::node::RaftNode;
 use crate::raft::types::{TypeConfig, Vote};
-use crate::wire;
+use crate::status::notes::Notes;
+use crate::{Concern, wire};
 use openraft::alias::SnapshotOf;
 use quorumscale_state::State;
 use std::io;
@@ -38,20 +40,22 @@ const INSTALLING: &[u8] = b"installing";
 pub struct SnapshotReceiver {
     node: Arc<RaftNode>,
     snapshots: Snapshots,
+    notes: Arc<Notes>,
     /// Only one snapshot is received at a time. A second sender could only be a leader that has been replaced.
     installing: Semaphore,
 }
 
 impl SnapshotReceiver {
-    pub fn new(node: &Arc<RaftNode>, snapshots: &Snapshots) -> Self {
-        Self { node: node.clone(), snapshots: snapshots.clone(), installing: Semaphore::new(1) }
+    pub fn new(node: &Arc<RaftNode>, snapshots: &Snapshots, notes: &Arc<Notes>) -> Self {
+        Self { node: node.clone(), snapshots: snapshots.clone(), notes: notes.clone(), installing: Semaphore::new(1) }
     }
 
     /// Receives a snapshot and waits until Raft has installed or discarded it. Returns this replica's vote.
     pub async fn install(&self, chunks: Streaming<wire::SnapshotChunk>) -> Result<Vote, Status> {
         let busy = |_| Status::resource_exhausted("another snapshot is being installed");
         let _permit = self.installing.try_acquire().map_err(busy)?;
-        let (vote, file) = receive(&self.snapshots, chunks).await?;
+        let progress = TransferProgress(&self.notes);
+        let (vote, file) = receive(&self.snapshots, chunks, &progress).await?;
         let path = file.path().to_owned();
         let response = self.node.raft().install_full_snapshot(vote, SnapshotOf::<TypeConfig, _>::from(file)).await;
         // If the snapshot was installed, its file was renamed, and this fails. Otherwise the file is useless.
@@ -65,10 +69,35 @@ impl SnapshotReceiver {
     }
 }
 
+/// Shows a transfer in `cluster status` until it is dropped.
+struct TransferProgress<'a>(&'a Notes);
+
+impl TransferProgress<'_> {
+    fn report(&self, received: u64, total: u64) {
+        let step = match received < total {
+            true => format!(
+                "receiving a snapshot from the leader ({} of {}, {}%)",
+                size(received),
+                size(total),
+                100 * received / total
+            ),
+            false => format!("installing a snapshot of {}", size(total)),
+        };
+        self.0.set(Concern::SnapshotTransfer, Some(format!("it is {step}: wait until it has caught up")));
+    }
+}
+
+impl Drop for TransferProgress<'_> {
+    fn drop(&mut self) {
+        self.0.set(Concern::SnapshotTransfer, None);
+    }
+}
+
 /// Receives a snapshot into a file, checks it, and syncs it to disk.
 async fn receive(
     snapshots: &Snapshots,
     mut chunks: Streaming<wire::SnapshotChunk>,
+    progress: &TransferProgress<'_>,
 ) -> Result<(Vote, SnapshotFile), Status> {
     use wire::snapshot_chunk::Part;
     let failed = |e: std::io::Error| Status::internal(format!("cannot receive the snapshot: {e}"));
@@ -77,10 +106,14 @@ async fn receive(
     };
     let vote = wire::vote(start.vote.as_ref())?;
     let mut incoming = snapshots.receive(start.size).map_err(failed)?;
+    let mut received = 0;
+    progress.report(received, start.size);
     while let Some(part) = next_part(&mut chunks).await? {
         let Part::Data(bytes) = part else {
             return Err(Status::invalid_argument("the snapshot stream has more than one start message"));
         };
+        received += bytes.len() as u64;
+        progress.report(received, start.size);
         incoming = blocking(move || incoming.write(&bytes).map(|()| incoming)).await.map_err(failed)?;
     }
     let file = blocking(|| incoming.finish()).await.map_err(failed)?;
