@@ -1,14 +1,15 @@
 //! Detects a full disk or a missing data directory.
 //!
-//! When free space falls below a reserve, this replica rejects writes and transfers leadership while it still has room
-//! for replicated entries. If the directory is deleted or unmounted, RocksDB keeps using its open files, and the next
-//! start would find no data.
+//! When free space falls below a reserve, this replica transfers leadership while it still has room for replicated
+//! entries. If it has to stay the leader, it spends the reserve on existing nodes, and the last part on revocations.
+//!
+//! If the directory is deleted or unmounted, RocksDB keeps using its open files, and the next start would find no data.
 
 use crate::fatal::FatalExit;
 use crate::raft::node::RaftNode;
 use crate::store::REPLACE;
 use metrics::gauge;
-use quorumscale_state::ReplicaId;
+use quorumscale_state::{ReplicaId, Urgency};
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -54,18 +55,33 @@ impl DiskSpace {
             );
         }
         self.is_low().then(|| {
+            let remaining = match [Urgency::Upkeep, Urgency::Revocation].map(|urgency| self.admits(urgency)) {
+                [true, _] => "There is still room for existing nodes to connect, and for revocations and backups",
+                [_, true] => "There is only room for revocations and backups, and none for nodes to reconnect",
+                _ => "There is no room for any write, and backups need --stale",
+            };
             format!(
-                "its disk has {} left, less than cluster.disk_reserve ({}): free up disk space",
+                "its disk has {} left, less than cluster.disk_reserve ({}): free up disk space. {remaining}",
                 size(self.free.load(Ordering::Relaxed)),
                 size(self.reserve)
             )
         })
     }
 
-    /// Returns why replica `id` is rejecting writes, if it is.
-    pub fn refusal(&self, id: ReplicaId) -> Option<String> {
-        let problem = self.problem()?;
-        Some(format!("writes are disabled: replica {id} is the leader, and {problem}; reads still work"))
+    /// Returns true if there is room for a command.
+    pub fn admits(&self, urgency: Urgency) -> bool {
+        let floor = match urgency {
+            Urgency::Deferrable => return !self.is_low(),
+            Urgency::Upkeep => self.reserve / 4,
+            Urgency::Revocation => self.reserve / 16,
+        };
+        !self.gone.load(Ordering::Relaxed) && self.free.load(Ordering::Relaxed) >= floor
+    }
+
+    /// Returns why replica `id` rejects a command, if it does.
+    pub fn refusal(&self, id: ReplicaId, urgency: impl FnOnce() -> Urgency) -> Option<String> {
+        let problem = self.problem().filter(|_| !self.admits(urgency()))?;
+        Some(format!("writes are disabled: replica {id} is the leader, and {problem}"))
     }
 
     /// Checks how much space is free.
@@ -145,14 +161,24 @@ mod tests {
     fn low_space_clears_with_hysteresis() {
         let space = DiskSpace::new(100 << 20);
         space.update(100 << 20);
-        assert!(space.refusal(ReplicaId(1)).is_none());
+        assert!(space.refusal(ReplicaId(1), || Urgency::Deferrable).is_none());
         space.update((100 << 20) - 1);
-        let refusal = space.refusal(ReplicaId(1)).unwrap();
+        let refusal = space.refusal(ReplicaId(1), || Urgency::Deferrable).unwrap();
         assert!(refusal.contains("99 MiB left") && refusal.contains("cluster.disk_reserve (100 MiB)"), "{refusal}");
         space.update(105 << 20);
         assert!(space.is_low(), "a small increase does not clear the condition");
         space.update(110 << 20);
         assert!(!space.is_low());
+    }
+
+    #[test]
+    fn revocations_are_refused_last() {
+        let space = DiskSpace::new(64 << 20);
+        let admitted = |mib: u64| {
+            space.update(mib << 20);
+            [Urgency::Deferrable, Urgency::Upkeep, Urgency::Revocation].map(|urgency| space.admits(urgency))
+        };
+        assert_eq!([64, 40, 15, 3].map(admitted), [[true; 3], [false, true, true], [false, false, true], [false; 3]]);
     }
 
     #[test]

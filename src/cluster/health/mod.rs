@@ -15,7 +15,7 @@ use crate::peer_monitor::Reachability;
 use crate::raft::node::RaftNode;
 use crate::raft::rollback::RollbackGuard;
 use crate::{Problem, ProblemKind};
-use quorumscale_state::{AnyCommand, Command};
+use quorumscale_state::{AnyCommand, Command, Urgency};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -71,6 +71,11 @@ impl LocalHealth {
         self.space.is_low()
     }
 
+    /// Returns true if the disk has no room for any write.
+    pub fn is_disk_full(&self) -> bool {
+        !self.space.admits(Urgency::Revocation)
+    }
+
     /// Returns why another replica should lead instead of this one, if it should.
     pub fn reason_not_to_lead(&self) -> Option<&'static str> {
         if self.space.is_low() || self.syncs.slow().is_some() {
@@ -84,7 +89,7 @@ impl LocalHealth {
     pub fn refusal(&self, command: &AnyCommand) -> Option<String> {
         let halted =
             self.integrity.halted().filter(|_| !matches!(command, AnyCommand::Core(Command::ReplicaRemoved(_))));
-        halted.or_else(|| self.space.refusal(self.node.id()))
+        halted.or_else(|| self.space.refusal(self.node.id(), || command.urgency(&self.node.feed().view())))
     }
 
     /// Returns the problems that this replica has detected with its host and with the cluster.

@@ -36,6 +36,22 @@ impl Cluster {
         self.replica.reporter.set_client_access(access);
     }
 
+    /// Returns why clients should use another replica, if they should.
+    #[doc(hidden)]
+    pub fn unready_reason(&self) -> Option<&'static str> {
+        let reasons = [
+            (self.is_removed(), "removed from the cluster"),
+            (self.leaving().is_cancelled(), "stopping"),
+            (!*self.quorum().borrow(), "no quorum"),
+            (self.noise_key().is_none(), "not set up yet"),
+            (!self.knows_this_run(), "just started"),
+            // Otherwise a rolling update would stop the next voter before this one can take its place.
+            (self.is_joining(), "joining the cluster"),
+            (self.replica.health.is_disk_full(), "the disk is full or missing"),
+        ];
+        reasons.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
+    }
+
     /// Returns every member with its peer address.
     pub fn peer_addresses(&self) -> Vec<(ReplicaId, String)> {
         self.replica.node.members().into_iter().map(|(id, (address, _))| (id, address)).collect()

@@ -2,6 +2,7 @@
 
 pub(crate) mod feature;
 mod format;
+pub(crate) mod urgency;
 
 use super::record::*;
 use super::{

@@ -109,6 +109,7 @@ pub use client_access::*;
 pub use clock_history::{CLOCK_PULSE, CLOCK_TOLERANCE, ClockCorrection};
 pub use cluster_event::*;
 pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand};
+pub use command::urgency::Urgency;
 pub use command::{
     COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
     STRICT_ACCESS_FORMAT, login_source,
