@@ -11,6 +11,7 @@
 //! | `store` | The log and the state in RocksDB. `store/install.rs` shows how a snapshot is installed |
 //! | `peer`, `wire` | gRPC over mutual TLS between replicas, and its messages |
 //! | `c2n` | Routes a request to a node through the replica that holds its stream |
+//! | [`calls`] | Requests between the features of two replicas |
 //! | `peer_monitor` | Whether this replica reaches the others and has a quorum |
 //! | `membership`, [`invite`] | Adds, promotes and removes replicas |
 //! | [`stateful_set`] | Automatic membership for the pods of a StatefulSet |
@@ -29,6 +30,7 @@ pub mod archive;
 pub mod backup;
 mod blocking;
 mod c2n;
+pub mod calls;
 mod errors;
 mod fatal;
 mod feed;

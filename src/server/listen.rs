@@ -11,7 +11,7 @@ use super::listener_limiter::ListenerLimiter;
 use axum::Router;
 use axum::extract::ConnectInfo;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use quorumscale_control::{Cork, Corked};
+use quorumscale_control::{Cork, Corked, ViaTls};
 use quorumscale_derp::PortSharing;
 use quorumscale_limits::{ConnectionPermit, accept_client};
 use quorumscale_web::{ConnectionEnds, LocalIp};
@@ -192,6 +192,10 @@ async fn tls_connection(
         let slot = limiter.handshake_slot(client).await;
         let accepted = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
         drop(slot);
+        let ends = move |extensions: &mut http::Extensions| {
+            ends(extensions);
+            extensions.insert(ViaTls);
+        };
         match accepted {
             Ok(Ok(stream)) => serve(stream, ends, router, stop).await,
             Ok(Err(error)) => tracing::debug!(%client, %error, "TLS handshake failed"),

@@ -201,6 +201,13 @@ impl peer_server::Peer for PeerService {
         self.replica()?.local_nodes.forwarded(request.into_inner()).await.map(Response::new)
     }
 
+    async fn call_feature(
+        &self,
+        request: Request<wire::FeatureRequest>,
+    ) -> Result<Response<wire::FeatureResponse>, Status> {
+        self.replica()?.calls.handle(request.into_inner()).await.map(Response::new)
+    }
+
     async fn membership(
         &self,
         request: Request<wire::MembershipRequest>,

@@ -20,6 +20,7 @@ use crate::RequestContext;
 use crate::activity::ActivityHistory;
 use crate::backup::{BackupScheduler, BackupSource, ScheduledBackups};
 use crate::c2n::LocalNodes;
+use crate::calls::CallHandlers;
 use crate::fatal::FatalExit;
 use crate::health::LocalHealth;
 use crate::health::clock_correction::ClockKeeper;
@@ -102,6 +103,7 @@ pub struct Replica {
     pub backups: Arc<ScheduledBackups>,
 
     pub local_nodes: LocalNodes,
+    pub calls: CallHandlers,
     pub node_history: NodeHistory,
     pub relay_inbox: RelayInbox,
     /// Canceled when a pod of a StatefulSet has to restart.
@@ -178,6 +180,7 @@ impl Replica {
             activity: ActivityHistory::default(),
             autopilot: watch::Sender::new(node.options().autopilot),
             local_nodes: LocalNodes::default(),
+            calls: CallHandlers::default(),
             node_history: NodeHistory::new(node.incarnation()),
             relay_inbox: RelayInbox::default(),
             restart: CancellationToken::new(),

@@ -2,16 +2,17 @@
 
 use super::admission::{EvictionPermit, HandshakePermit};
 use super::noise::NoiseStream;
+use super::reuse::{self, Transport};
 use super::{Shared, ViaFormerUrl};
 use axum::response::Response;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use quorumscale_http2::{Handler, Timeouts};
+use quorumscale_http2::{Handler, Reuse, Timeouts};
 use quorumscale_netmap::ClientActivity;
 use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
-use quorumscale_web::request_id;
+use quorumscale_web::{LocalIp, request_id};
 use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 use std::task::Poll;
@@ -28,6 +29,8 @@ static TIMEOUTS: Timeouts = Timeouts {
     ping_interval: Duration::from_secs(90),
     ping: Duration::from_secs(20),
     drain: Duration::from_secs(3),
+    // Outlasts an election, so that the requests that wait for a leader stay on one replica, which orders them.
+    reuse: Duration::from_secs(2),
 };
 
 /// The client of a connection. Added to each request as an extension.
@@ -55,6 +58,29 @@ fn early_payload() -> Vec<u8> {
     payload
 }
 
+/// The facts about a connection that its upgrade request reveals.
+pub(super) struct Arrival {
+    transport: Transport,
+    can_redial: bool,
+    is_on_virtual_ip: bool,
+}
+
+impl Arrival {
+    pub fn of<B>(shared: &Shared, upgrade: &http::Request<B>) -> Self {
+        let (transport, view) = (Transport::of(upgrade.extensions()), shared.cluster.view());
+        let lease = view.virtual_ip_lease().filter(|lease| lease.holder.replica == shared.cluster.id());
+        let local = upgrade.extensions().get::<LocalIp>().map(|local| local.0.to_canonical());
+        Self {
+            transport,
+            can_redial: reuse::can_redial(upgrade, transport, &shared.server_url.get()),
+            // A local proxy hides the address that the client dialed.
+            is_on_virtual_ip: lease
+                .zip(local)
+                .is_some_and(|(lease, local)| local == lease.address || local.is_loopback()),
+        }
+    }
+}
+
 /// The permits held by a connection.
 pub(super) struct Permits {
     pub handshake: HandshakePermit,
@@ -66,7 +92,9 @@ pub(super) struct Permits {
 struct MachineHandler {
     shared: Arc<Shared>,
     peer: ClientMachine,
-    via: Option<ViaFormerUrl>,
+    arrival: Arrival,
+    /// The limit for a client that can redial.
+    reuse: Reuse,
     activity: ClientActivity,
     /// Held until the client proves that it has the session keys. Boxed because the handler lives much longer.
     handshake: Option<Box<HandshakePermit>>,
@@ -85,7 +113,17 @@ impl Handler for MachineHandler {
 
     fn handle(&mut self, mut request: http::Request<Bytes>) -> BoxFuture<'static, Response> {
         request.extensions_mut().insert(self.peer);
-        self.via.and_then(|via| request.extensions_mut().insert(via));
+        let Arrival { transport, can_redial, is_on_virtual_ip } = &mut self.arrival;
+        if *transport == Transport::FormerUrl {
+            request.extensions_mut().insert(ViaFormerUrl);
+        }
+        // A proxy may have rewritten the headers of the upgrade, but not those of this request.
+        *can_redial = reuse::can_redial(&request, *transport, &self.shared.server_url.get());
+        self.activity.describe(*can_redial, *is_on_virtual_ip);
+        // A map request follows a registration immediately.
+        if request.uri().path() != "/machine/register" {
+            self.reuse = Reuse::UntilAnswered;
+        }
         request.extensions_mut().insert(self.activity.clone());
         request_id::traced(self.shared.machine.handle(self.peer, request)).boxed()
     }
@@ -98,6 +136,14 @@ impl Handler for MachineHandler {
     /// connection therefore closes as soon as any response ends, which is usually the map stream.
     fn keeps_connection(&self) -> bool {
         !self.shared.cluster.leaving().is_cancelled() && !self.activity.wants_close()
+    }
+
+    fn reuse(&mut self) -> Reuse {
+        if !self.arrival.can_redial || !reuse::is_limited(&self.shared.cluster) {
+            return Reuse::Unlimited;
+        }
+        self.activity.record_retirement();
+        self.reuse
     }
 }
 
@@ -125,14 +171,15 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: NoiseStream<S>,
     first: &[u8],
     peer: ClientMachine,
-    via: Option<ViaFormerUrl>,
+    arrival: Arrival,
     permits: Permits,
 ) {
     // `FuturesUnordered` polls the future only when its own waker fires, rather than on every connection event.
     let mut closing = FuturesUnordered::from_iter([close_reason(shared.clone(), permits.eviction).boxed()]);
     let handler = MachineHandler {
         shared,
-        via,
+        arrival,
+        reuse: Reuse::Brief,
         peer,
         activity: stream.activity(),
         handshake: Some(Box::new(permits.handshake)),

@@ -33,12 +33,14 @@ mod connection;
 mod cork;
 mod machine;
 mod noise;
+mod reuse;
 mod server_key;
 mod upgrade;
 
 pub use cork::{Cork, Corked};
 pub use machine::login_url::ViaFormerUrl;
-// For the simulated clients in `quorumscale-swarm` and for benchmarks; not a stable interface.
+pub use reuse::ViaTls;
+// For the join check, the simulated clients in `quorumscale-swarm` and benchmarks; not a stable interface.
 #[doc(hidden)]
 pub use noise::{InitiateError, Initiator, RecordEncryptor, respond};
 
@@ -98,6 +100,7 @@ pub fn router_with(options: Options, subject: Live<id_token::Subject>, hosted: O
         machine: Arc::new(machine::Dispatcher { cluster: options.cluster.clone(), default, hosted }),
         quorum: options.cluster.quorum(),
         cluster: options.cluster,
+        server_url: options.server_url,
         stop: options.stop,
         connections: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
         admission: Admission::new(options.limits, options.hub.round_gate()),
@@ -120,6 +123,7 @@ fn routes(shared: Arc<Shared>) -> Router {
 /// State shared by `/key` and `/ts2021`.
 struct Shared {
     cluster: Cluster,
+    server_url: Live<String>,
     quorum: watch::Receiver<bool>,
     /// The routes served inside Noise connections.
     machine: Arc<machine::Dispatcher>,

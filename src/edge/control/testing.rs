@@ -46,7 +46,15 @@ fn app(cluster: Cluster, machine: Router, limits: Limits) -> (Router, watch::Sen
     let connections = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let admission = Admission::new(limits, Default::default());
     let machine = Arc::new(crate::machine::Dispatcher { cluster: cluster.clone(), default: machine, hosted: None });
-    let shared = Shared { cluster, quorum: quorum.subscribe(), machine, stop: stop.clone(), connections, admission };
+    let shared = Shared {
+        cluster,
+        server_url: Default::default(),
+        quorum: quorum.subscribe(),
+        machine,
+        stop: stop.clone(),
+        connections,
+        admission,
+    };
     (routes(Arc::new(shared)), quorum, stop)
 }
 

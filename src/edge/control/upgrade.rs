@@ -2,7 +2,7 @@
 
 use super::Shared;
 use super::client_ip::client_ip;
-use super::connection::{self, ClientMachine, Permits};
+use super::connection::{self, Arrival, ClientMachine, Permits};
 use super::cork::Cork;
 use super::noise::{Accepted, HandshakeError, NoiseStream};
 use axum::extract::ws::{Message, WebSocket};
@@ -88,12 +88,12 @@ struct PendingUpgrade {
     shared: Arc<Shared>,
     result: Result<Accepted, HandshakeError>,
     ip: IpAddr,
-    via: Option<crate::ViaFormerUrl>,
+    arrival: Arrival,
     permits: Permits,
 }
 
-/// Checks that this replica can serve clients. A client uses the first address that completes an upgrade, so rejecting
-/// the upgrade makes it fail over to a healthy replica.
+/// Checks that this replica can serve clients. A client with a dial plan uses the first address that completes an
+/// upgrade, so rejecting the upgrade makes it fail over to a healthy replica.
 fn check_available(shared: &Shared) -> Result<(), UpgradeError> {
     if shared.cluster.is_removed() {
         return Err(UpgradeError::Unavailable(Unavailable::Removed(shared.cluster.id())));
@@ -129,7 +129,7 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
     let connection = shared.connections.clone().try_acquire_owned().map_err(|_| UpgradeError::Full)?;
     let admitted = PendingUpgrade {
         shared: shared.clone(),
-        via: request.extensions().get().copied(),
+        arrival: Arrival::of(shared, &request),
         result,
         ip,
         permits: Permits { handshake, eviction, connection },
@@ -218,6 +218,6 @@ impl PendingUpgrade {
         };
         let stream = NoiseStream::new(io, &accepted.keys, &accepted.response);
         let peer = ClientMachine { machine_key: accepted.machine_key, version: accepted.version, ip: self.ip };
-        connection::spawn(self.shared, stream, first, peer, self.via, self.permits);
+        connection::spawn(self.shared, stream, first, peer, self.arrival, self.permits);
     }
 }

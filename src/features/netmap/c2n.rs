@@ -37,7 +37,7 @@ use tokio::sync::oneshot;
 const MAX_PER_NODE: usize = 4;
 const MAX_PER_REPLICA: usize = 1024;
 /// The maximum size of a response in bytes, including its headers.
-const MAX_RESPONSE: usize = 256 << 10;
+pub(super) const MAX_RESPONSE: usize = 256 << 10;
 /// The maximum length of `ServicesHash`. Clients send 64 hex digits.
 const MAX_HASH: usize = 128;
 
@@ -146,7 +146,7 @@ impl PendingRequests {
         Ok((RequestGuard { requests: self, name }, response))
     }
 
-    fn respond(&self, name: &str, machine: &MachineKey, response: Bytes) -> bool {
+    pub fn respond(&self, name: &str, machine: &MachineKey, response: Bytes) -> bool {
         let mut waiting = lock(&self.waiting);
         if waiting.get(name).is_none_or(|pending| pending.machine != *machine) {
             return false;

@@ -17,6 +17,9 @@ struct Activity {
     received: AtomicU32,
     wants_ping: AtomicBool,
     wants_close: AtomicBool,
+    can_redial: AtomicBool,
+    is_on_virtual_ip: AtomicBool,
+    is_retired: AtomicBool,
 }
 
 /// A ping that is awaiting the client's response.
@@ -43,11 +46,36 @@ impl ClientActivity {
         self.0.wants_close.load(Ordering::Relaxed)
     }
 
+    /// Records whether the client can open another connection at any time, and whether this one is to the virtual IP.
+    #[doc(hidden)]
+    pub fn describe(&self, can_redial: bool, is_on_virtual_ip: bool) {
+        self.0.can_redial.store(can_redial, Ordering::Relaxed);
+        self.0.is_on_virtual_ip.store(is_on_virtual_ip, Ordering::Relaxed);
+    }
+
+    /// Records that the client will send its further requests on new connections.
+    #[doc(hidden)]
+    pub fn record_retirement(&self) {
+        self.0.is_retired.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn can_redial(&self) -> bool {
+        self.0.can_redial.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_on_virtual_ip(&self) -> bool {
+        self.0.is_on_virtual_ip.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_retired(&self) -> bool {
+        self.0.is_retired.load(Ordering::Relaxed)
+    }
+
     pub(super) fn request_close(&self) {
         self.0.wants_close.store(true, Ordering::Relaxed);
     }
 
-    /// Requests an HTTP/2 ping. This wakes no task, so call it only from a response that the connection is polling.
+    /// Requests an HTTP/2 ping. This wakes no task, so a caller outside of the connection must wake its stream.
     pub(super) fn request_ping(&self) -> RequestedPing {
         self.0.wants_ping.store(true, Ordering::Relaxed);
         RequestedPing { activity: self.0.clone(), received_before: self.0.received.load(Ordering::Relaxed) }
@@ -55,9 +83,13 @@ impl ClientActivity {
 }
 
 impl RequestedPing {
+    pub fn is_answered(&self) -> bool {
+        self.activity.received.load(Ordering::Relaxed) != self.received_before
+    }
+
     /// Waits until the client has sent something since the request.
     pub async fn answered(self) {
-        while self.activity.received.load(Ordering::Relaxed) == self.received_before {
+        while !self.is_answered() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }

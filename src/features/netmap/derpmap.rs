@@ -13,6 +13,8 @@ use tokio::sync::watch;
 /// Renders the DERP map and caches its JSON until it changes.
 pub(super) struct DerpMapCache {
     configured: watch::Receiver<Arc<DerpMap>>,
+    /// The replica whose relay clients should use only if all others fail.
+    avoided: Option<ReplicaId>,
     last: Mutex<Option<CachedDerpMap>>,
 }
 
@@ -27,8 +29,8 @@ struct CachedDerpMap {
 
 impl DerpMapCache {
     /// Creates a cache. `configured` provides the map loaded from files and URLs.
-    pub fn new(configured: watch::Receiver<Arc<DerpMap>>) -> Self {
-        Self { configured, last: Mutex::default() }
+    pub fn new(configured: watch::Receiver<Arc<DerpMap>>, avoided: Option<ReplicaId>) -> Self {
+        Self { configured, avoided, last: Mutex::default() }
     }
 
     /// Returns the DERP map for `state`. A replica's built-in relay replaces a configured region with the same ID,
@@ -62,7 +64,7 @@ impl DerpMapCache {
             map.regions.insert(relay.region_id, region(relay));
         }
         options.change_relays(&mut map);
-        add_fallbacks(&mut map, &replicas, &withdrawn);
+        add_fallbacks(&mut map, &replicas, &withdrawn, self.avoided);
         rename_duplicates(&mut map);
         let (json, detects_portals) = (to_json(&map), map.detects_portals());
         read(last.insert(CachedDerpMap {
@@ -81,27 +83,37 @@ impl DerpMapCache {
 ///
 /// Relays of earlier releases are left out, because they don't forward packets. So are those whose region the policy
 /// has removed or replaced. Leaving out a `withdrawn` relay also makes clients close their connections to it.
-fn add_fallbacks(map: &mut DerpMap, replicas: &[Arc<Replica>], withdrawn: &[ReplicaId]) {
+fn add_fallbacks(map: &mut DerpMap, replicas: &[Arc<Replica>], withdrawn: &[ReplicaId], avoided: Option<ReplicaId>) {
     let forwarding = replicas.iter().filter(|replica| replica.command_format >= FEATURE_FORMAT);
     let regions = forwarding.filter_map(|replica| Some((replica.id, region(replica.relay.as_ref()?))));
     let meshed: Vec<_> = regions.filter(|(_, region)| map.regions.get(&region.region_id) == Some(region)).collect();
     for (position, (_, own)) in meshed.iter().enumerate() {
         // Each region falls back to a different relay first, which spreads the load.
         let ring = meshed[position..].iter().chain(&meshed[..position]).filter(|(id, _)| !withdrawn.contains(id));
-        let nodes: Vec<_> =
-            ring.flat_map(|(_, region)| &region.nodes).map(|node| listed_in(own.region_id, node)).collect();
+        let mut relays: Vec<_> = ring.flat_map(|(id, region)| region.nodes.iter().map(|node| (*id, node))).collect();
+        // Only the first relay has STUN, so that clients measure the region's own latency. A region without any would
+        // delay their choice of a home by three seconds.
+        let measured = relays.first().map(|(_, node)| *node);
+        relays.sort_by_key(|(id, _)| Some(*id) == avoided);
+        let mut nodes: Vec<_> = relays.iter().map(|(_, node)| listed_in(own.region_id, node)).collect();
+        match measured {
+            Some(node) if node == relays[0].1 => nodes[0].stun_port = node.stun_port,
+            Some(node) => {
+                let (name, region_id) = (format!("{}-stun", own.region_id), own.region_id);
+                nodes.insert(0, DerpNode { name, region_id, stun_only: true, ..node.clone() });
+            }
+            None => {}
+        }
         if !nodes.is_empty() {
             map.regions.insert(own.region_id, DerpRegion { nodes, ..own.clone() });
         }
     }
 }
 
-/// Returns a relay's entry for a region. A fallback has no STUN, so that clients measure the region's own latency.
+/// Returns a relay's entry for a region, without STUN.
 fn listed_in(region_id: u32, node: &DerpNode) -> DerpNode {
-    if node.region_id == region_id {
-        return node.clone();
-    }
-    DerpNode { name: format!("{region_id}-{}", node.name), region_id, stun_port: -1, ..node.clone() }
+    let name = if node.region_id == region_id { node.name.clone() } else { format!("{region_id}-{}", node.name) };
+    DerpNode { name, region_id, stun_port: -1, ..node.clone() }
 }
 
 /// Renames relays whose name is already taken, because clients look up the target of a latency probe by name in the
@@ -178,6 +190,15 @@ mod tests {
 
     /// Returns each region's nodes, with an asterisk for those that offer STUN.
     fn regions(formats: [u32; 3], withdrawn: &[ReplicaId], edit: fn(&mut DerpMap)) -> Vec<String> {
+        regions_avoiding(None, formats, withdrawn, edit)
+    }
+
+    fn regions_avoiding(
+        avoided: Option<ReplicaId>,
+        formats: [u32; 3],
+        withdrawn: &[ReplicaId],
+        edit: fn(&mut DerpMap),
+    ) -> Vec<String> {
         let relay = |id| Relay { stun_port: 3478, ..relay(id) };
         let replica = |(id, command_format): (u32, _)| {
             Arc::new(Replica {
@@ -188,7 +209,7 @@ mod tests {
         };
         let mut map = DerpMap { regions: (1..=3).map(|id| (id, region(&relay(id)))).collect(), ..DerpMap::default() };
         edit(&mut map);
-        add_fallbacks(&mut map, &(1..).zip(formats).map(replica).collect::<Vec<_>>(), withdrawn);
+        add_fallbacks(&mut map, &(1..).zip(formats).map(replica).collect::<Vec<_>>(), withdrawn, avoided);
         let name = |node: &DerpNode| format!("{}{}", node.name, if node.stun_port > 0 { "*" } else { "" });
         map.regions.values().map(|region| region.nodes.iter().map(name).collect::<Vec<_>>().join(" ")).collect()
     }
@@ -196,10 +217,16 @@ mod tests {
     #[test]
     fn regions_fall_back_to_usable_relays() {
         assert_eq!(regions([11; 3], &[], |_| {}), ["1* 1-2 1-3", "2* 2-3 2-1", "3* 3-1 3-2"]);
-        assert_eq!(regions([11; 3], &[ReplicaId(2)], |_| {}), ["1* 1-3", "2-3 2-1", "3* 3-1"]);
+        assert_eq!(regions([11; 3], &[ReplicaId(2)], |_| {}), ["1* 1-3", "2-3* 2-1", "3* 3-1"]);
         assert_eq!(regions([11; 3], &[1, 2, 3].map(ReplicaId), |_| {}), ["1*", "2*", "3*"]);
         assert_eq!(regions([11, 10, 11], &[], |_| {}), ["1* 1-3", "2*", "3* 3-1"]);
         assert_eq!(regions([11; 3], &[], |map| drop(map.regions.remove(&2))), ["1* 1-3", "3* 3-1"]);
+    }
+
+    #[test]
+    fn avoided_relay_is_measured_but_dialed_last() {
+        let regions = regions_avoiding(Some(ReplicaId(2)), [11; 3], &[], |_| {});
+        assert_eq!(regions, ["1* 1-3 1-2", "2-stun* 2-3 2-1 2", "3* 3-1 3-2"]);
     }
 
     #[test]

@@ -1,9 +1,11 @@
-//! Builds the list of addresses that a client dials after losing its replica
+//! Builds the list of addresses that a client dials for each new connection
 //! (docs/contributing/protocol.md, "Dial plan").
 
+use arc_swap::ArcSwapOption;
 use quorumscale_state::{NodeId, Replica, ReplicaId, Standing, State};
 use quorumscale_tailcfg::{ControlDialPlan, ControlIpCandidate};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
 
 /// The delay between dialing two replicas. A replica that hasn't completed the HTTP upgrade by then is probably down.
 const STEP_SECONDS: f64 = 0.3;
@@ -12,51 +14,73 @@ const STEP_WITHIN_SECONDS: f64 = 0.1;
 /// Long enough for a slow network. Other candidates do not wait for it.
 const TIMEOUT_SECONDS: f64 = 10.0;
 
-/// Returns a client's dial plan, or `None` if the replicas have fewer than two addresses in total.
-///
-/// The order depends only on the client's node ID, so every replica gives a client the same plan. The current replica
-/// is not listed first, because a client dials only after losing it. As a result, a failed replica's clients spread
-/// evenly over the others and gradually return once it is back. Replicas that are shutting down or out of contact with
-/// the leader are listed last, since a client may still be able to reach them. Withdrawn replicas are left out.
-pub(super) fn dial_plan(state: &State, node: NodeId) -> Option<ControlDialPlan> {
-    starting_with(state, node, None)
+/// The host of the client's login URL. Without this entry, a client that cannot reach the listed addresses would wait
+/// for their timeouts before every request.
+const LOGIN_HOST: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+
+/// Builds the dial plans of one replica's clients.
+#[derive(Default)]
+pub(super) struct DialPlans {
+    own: Option<ReplicaId>,
+    virtual_ip: ArcSwapOption<IpAddr>,
 }
 
-/// Returns a [`dial_plan`] in which `first` precedes the other replicas.
-pub(super) fn starting_with(state: &State, node: NodeId, first: Option<ReplicaId>) -> Option<ControlDialPlan> {
-    let replicas: Vec<&Replica> =
-        state.replicas().map(|r| &**r).filter(|replica| !replica.client_addresses.is_empty()).collect();
-    let total: usize = replicas.iter().map(|replica| replica.client_addresses.len()).sum();
-    if total < 2 {
-        return None;
+impl DialPlans {
+    pub fn new(own: ReplicaId) -> Self {
+        Self { own: Some(own), ..Self::default() }
     }
-    let mut ordered = permutation(node.0, replicas);
-    ordered.retain(|replica| state.withdrawal(replica.id).client_port.is_none());
-    ordered.sort_by_key(|replica| Some(replica.id) != first);
-    ordered.sort_by_key(|replica| match replica.standing {
-        Standing::Serving => 0,
-        Standing::Leaving => 1,
-        Standing::Away => 2,
-    });
-    let dial = |(i, replica): (usize, &Replica)| {
-        let delay = STEP_SECONDS * i as f64;
-        let within = move |(j, ip): (usize, &IpAddr)| (*ip, delay + STEP_WITHIN_SECONDS * j as f64);
-        replica.client_addresses.iter().enumerate().map(within).collect::<Vec<_>>()
-    };
-    let candidates = ordered
-        .into_iter()
-        .enumerate()
-        .flat_map(dial)
-        .enumerate()
-        .map(|(n, (ip, delay))| ControlIpCandidate {
-            ip,
+
+    /// Sets the virtual IP that precedes all replicas. Returns true if that is a change.
+    pub fn prefer(&self, virtual_ip: Option<IpAddr>) -> bool {
+        self.virtual_ip.swap(virtual_ip.map(Arc::new)).as_deref() != virtual_ip.as_ref()
+    }
+
+    /// Returns a client's dial plan, or `None` if the replicas have fewer than two addresses in total.
+    ///
+    /// This replica is first, so that a client's requests reach the replica that has its stream. The order of the
+    /// others depends on the node ID, so a failed replica's clients spread evenly. Replicas that are shutting down or
+    /// out of contact with the leader are last, since a client may still be able to reach them. Withdrawn replicas are
+    /// left out.
+    pub fn of(&self, state: &State, node: NodeId) -> Option<ControlDialPlan> {
+        self.starting_with(state, node, self.own)
+    }
+
+    /// Returns a dial plan in which `first` precedes the other replicas.
+    pub fn starting_with(&self, state: &State, node: NodeId, first: Option<ReplicaId>) -> Option<ControlDialPlan> {
+        let replicas: Vec<&Replica> =
+            state.replicas().map(|r| &**r).filter(|replica| !replica.client_addresses.is_empty()).collect();
+        replicas.iter().flat_map(|replica| &replica.client_addresses).nth(1)?;
+        let virtual_ip = self.virtual_ip.load().as_deref().copied();
+        let mut ordered = permutation(node.0, replicas);
+        ordered.retain(|replica| state.withdrawal(replica.id).client_port.is_none());
+        // If the virtual IP doesn't respond, its holder's own address probably doesn't either.
+        ordered.sort_by_key(|replica| (Some(replica.id) == first) == virtual_ip.is_some());
+        ordered.sort_by_key(|replica| match replica.standing {
+            Standing::Serving => 0,
+            Standing::Leaving => 1,
+            Standing::Away => 2,
+        });
+        let hosts = ordered.into_iter().map(|replica| replica.client_addresses.as_slice());
+        Some(staggered(
+            virtual_ip.as_ref().map(std::slice::from_ref).into_iter().chain(hosts).chain([&[LOGIN_HOST][..]]),
+        ))
+    }
+}
+
+/// Returns a plan that dials the addresses of one host after another.
+fn staggered<'a>(hosts: impl Iterator<Item = &'a [IpAddr]>) -> ControlDialPlan {
+    let mut candidates = Vec::new();
+    for (i, addresses) in hosts.enumerate() {
+        candidates.extend(addresses.iter().enumerate().map(|(j, ip)| ControlIpCandidate {
+            ip: *ip,
             // Round to tenths to keep the JSON short.
-            dial_start_delay_sec: (delay * 10.0).round() / 10.0,
+            dial_start_delay_sec: ((STEP_SECONDS * i as f64 + STEP_WITHIN_SECONDS * j as f64) * 10.0).round() / 10.0,
             dial_timeout_sec: TIMEOUT_SECONDS,
-            priority: u32::try_from(total - n).unwrap_or(u32::MAX),
-        })
-        .collect();
-    Some(ControlDialPlan { candidates })
+            priority: 0,
+        }));
+    }
+    candidates.iter_mut().rev().zip(0..).for_each(|(candidate, priority)| candidate.priority = priority);
+    ControlDialPlan { candidates }
 }
 
 /// Returns the `n`th permutation of `items`. Any `items.len()!` consecutive values of `n` yield each order once, so
@@ -93,9 +117,14 @@ mod tests {
 
     /// Returns the last octet of each address in the plan, in order.
     fn order(cluster: &Cluster, node: u64) -> Vec<u8> {
-        let plan = dial_plan(&cluster.view(), NodeId(node)).unwrap();
+        order_of(&DialPlans::default(), cluster, node)
+    }
+
+    fn order_of(plans: &DialPlans, cluster: &Cluster, node: u64) -> Vec<u8> {
+        let mut plan = plans.of(&cluster.view(), NodeId(node)).unwrap();
         assert!(plan.candidates.is_sorted_by_key(|candidate| candidate.dial_start_delay_sec));
         assert!(plan.candidates.is_sorted_by(|a, b| a.priority > b.priority));
+        assert_eq!(plan.candidates.pop().unwrap().ip, LOGIN_HOST);
         let last = |ip: IpAddr| match ip {
             IpAddr::V4(v4) => v4.octets()[3],
             IpAddr::V6(_) => 0,
@@ -120,6 +149,10 @@ mod tests {
         }
         let firsts: std::collections::BTreeSet<u8> = (0..24).map(|node| order(&cluster, node)[0]).collect();
         assert_eq!(firsts, [1, 2, 3, 4].into());
+        let plans = DialPlans::new(ReplicaId(2));
+        assert!((0..24).all(|node| order_of(&plans, &cluster, node)[0] == 2));
+        plans.prefer(Some([192, 0, 2, 100].into()));
+        assert!((0..24).all(|node| matches!(order_of(&plans, &cluster, node)[..], [100, _, _, _, 2])));
         for (id, standing) in [(1, Standing::Away), (3, Standing::Leaving)] {
             let command = Command::SetStanding { replica: ReplicaId(id), incarnation: id, standing };
             cluster.write(command).await.unwrap();

@@ -9,6 +9,8 @@
 //! | `registry`, `session` | Tracks this replica's streams. A node is online while it has a session |
 //! | `service_audience`, `funnel_audience` | Finds the streams that a change to a service or to Funnel affects |
 //! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
+//! | `stream_calls` | Passes a client's requests on to the replica that has its stream |
+//! | `placement` | Moves a client's stream or its relayed traffic to another replica |
 //! | `tailnet_lock` | Announces the state of tailnet lock until each client has synced |
 //! | `report_batcher` | Batches client reports into commands |
 //! | `reconnect_storm`, `priority` | Detects when many clients connect at once, and which changes may then wait |
@@ -71,6 +73,7 @@ mod idset;
 mod mailbox;
 mod meters;
 mod ping;
+mod placement;
 mod priority;
 mod propagation_timer;
 mod reconnect_storm;
@@ -82,6 +85,7 @@ mod service_audience;
 mod session;
 mod splice;
 mod stream;
+mod stream_calls;
 mod tailnet_lock;
 mod update_scheduler;
 
@@ -284,6 +288,7 @@ impl Hub {
             cluster: cluster.clone(),
         });
         c2n::serve(&inner);
+        stream_calls::serve(&inner);
         let mut tasks = JoinSet::new();
         tasks.spawn(supervised(async move { updates.run().await }));
         tasks.spawn(supervised(distribute::follow(inner.clone(), cluster.changes())));
@@ -303,7 +308,7 @@ impl Hub {
     /// stream ends or is dropped, the session closes after the offline grace period.
     ///
     /// `activity` tracks data received from the client. `host` is the name that the client uses for this server;
-    /// requests to that name arrive on the same connection.
+    /// requests to that name arrive on the same connection, unless it is retired.
     pub async fn open(
         &self,
         update: NodeUpdate,
@@ -312,7 +317,7 @@ impl Hub {
         host: Option<&str>,
     ) -> Result<MapStream, WriteError> {
         self.inner.storm.connected();
-        let session = StreamSession::open(Arc::clone(&self.inner), update, host).await?;
+        let session = StreamSession::open(Arc::clone(&self.inner), update, host, activity.clone()).await?;
         Ok(stream::stream(Arc::clone(&self.inner), session, options, activity)?)
     }
 
@@ -329,15 +334,6 @@ impl Hub {
     pub fn snapshot(&self, node: NodeId, options: StreamOptions) -> Option<Bytes> {
         let (map, _) = self.inner.renderer.full_map(&self.inner.cluster.view(), node, options)?;
         Some(self.inner.renderer.frame(map, options.zstd).concat().into())
-    }
-
-    /// Makes a node's client reconnect to another replica, without appearing offline. Returns false if the node has no
-    /// stream here.
-    #[doc(hidden)]
-    pub fn move_client(&self, node: NodeId, to: quorumscale_state::ReplicaId) -> bool {
-        let streams = self.inner.registry.of(node);
-        streams.iter().for_each(|stream| self.inner.end(*stream, StreamEnd::Moved(to)));
-        !streams.is_empty()
     }
 
     /// Returns the gate that expensive work for connecting clients must pass.

@@ -103,6 +103,7 @@ struct Content {
     changes: PendingChanges,
     /// Whether the stream may take the changes.
     is_woken: bool,
+    avoids_own_relay: bool,
     end: Option<StreamEnd>,
     /// The URL that the client must request in response to a ping.
     ping: Option<String>,
@@ -215,6 +216,20 @@ impl Mailbox {
     pub fn ping(&self, url: String) {
         lock(&self.content).ping = Some(url);
         self.changed.notify_one();
+    }
+
+    /// Makes the connection poll the stream, and send any HTTP/2 ping that was requested.
+    pub fn wake_connection(&self) {
+        self.changed.notify_one();
+    }
+
+    /// Switches the stream to a relay map that avoids this replica's relay. Returns false if it already has one.
+    pub fn avoid_own_relay(&self) -> bool {
+        !std::mem::replace(&mut lock(&self.content).avoids_own_relay, true)
+    }
+
+    pub fn avoids_own_relay(&self) -> bool {
+        lock(&self.content).avoids_own_relay
     }
 
     /// Takes the pending ping, if any.

@@ -3,6 +3,9 @@
 //! An open stream doesn't prove that its client is alive: the host may have hung or lost its network. The server
 //! therefore sends a URL (`PingRequest`; docs/contributing/protocol.md, "Pings"), which the client requests, over the
 //! stream's Noise connection if possible.
+//!
+//! A retired connection gets an HTTP/2 ping instead. A request would cost a handshake each time, and would fail if the
+//! new connection went to another replica.
 
 use super::registry::PingTarget;
 use super::{Hub, Inner, frame, lock};
@@ -77,11 +80,17 @@ impl Inner {
     /// Pings the client of one stream. Returns `None` if the stream ends first.
     pub async fn ping(&self, target: PingTarget, time_limit: Duration) -> Option<PingOutcome> {
         let machine = self.cluster.view().node(target.session.node)?.machine_key;
-        let (ping, response) = self.pings.add(machine);
-        let host = target.host.as_deref().unwrap_or(ANY_HOST);
         let started = Instant::now();
-        target.mailbox.ping(format!("https://{host}/machine/ping/{}", ping.name));
-        let answered = tokio::time::timeout(time_limit, response).await.is_ok();
+        let answered = if target.activity.is_retired() {
+            let ping = target.activity.request_ping();
+            target.mailbox.wake_connection();
+            tokio::time::timeout(time_limit, ping.answered()).await.is_ok()
+        } else {
+            let (ping, response) = self.pings.add(machine);
+            let host = target.host.as_deref().unwrap_or(ANY_HOST);
+            target.mailbox.ping(format!("https://{host}/machine/ping/{}", ping.name));
+            tokio::time::timeout(time_limit, response).await.is_ok()
+        };
         let took = answered.then(|| started.elapsed());
         let is_open = answered || self.registry.has_session(target.session);
         is_open.then_some(PingOutcome { session: target.session, took })

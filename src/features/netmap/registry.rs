@@ -1,5 +1,6 @@
 //! Tracks this replica's streams and their sessions.
 
+use super::client_activity::ClientActivity;
 use super::lock;
 use super::mailbox::{Mailbox, StreamEnd};
 use super::meters::METERS;
@@ -59,6 +60,7 @@ struct StreamEntry {
     is_displaced: bool,
     /// The host name that the client uses for this server.
     host: Option<Arc<str>>,
+    activity: ClientActivity,
 }
 
 /// The details needed to ping a client.
@@ -67,11 +69,17 @@ pub(super) struct PingTarget {
     pub mailbox: Arc<Mailbox>,
     /// See [`Hub::open`](super::Hub::open).
     pub host: Option<Arc<str>>,
+    pub activity: ClientActivity,
 }
 
 impl PingTarget {
     fn of(entry: &StreamEntry) -> Self {
-        Self { session: entry.session, mailbox: entry.mailbox.clone(), host: entry.host.clone() }
+        Self {
+            session: entry.session,
+            mailbox: entry.mailbox.clone(),
+            host: entry.host.clone(),
+            activity: entry.activity.clone(),
+        }
     }
 }
 
@@ -114,7 +122,12 @@ impl StreamRegistry {
     }
 
     /// Registers a new stream for a node. Its session is not open yet.
-    pub fn register(&self, update: &NodeUpdate, host: Option<&str>) -> Result<RegisteredStream, Unavailable> {
+    pub fn register(
+        &self,
+        update: &NodeUpdate,
+        host: Option<&str>,
+        activity: ClientActivity,
+    ) -> Result<RegisteredStream, Unavailable> {
         let mut table = lock(&self.table);
         if table.is_closed {
             return Err(Unavailable::Stopping);
@@ -132,6 +145,7 @@ impl StreamRegistry {
             disco_key: update.disco_key.filter(|key| !key.is_zero()),
             is_displaced: false,
             host: host.map(Into::into),
+            activity,
         };
         table.nodes.entry(update.node).or_insert_with(NodeStreams::new).streams.push(entry);
         table.streams += 1;
@@ -292,6 +306,13 @@ impl StreamRegistry {
         let table = lock(&self.table);
         let entries = table.nodes.values().flat_map(|node| &node.streams);
         entries.map(|entry| (entry.stream, entry.mailbox.clone())).collect()
+    }
+
+    /// Returns the nodes whose newest stream is on a matching connection.
+    pub fn nodes_where(&self, matches: impl Fn(&ClientActivity) -> bool) -> Vec<NodeId> {
+        let table = lock(&self.table);
+        let newest = table.nodes.values().filter_map(|node| node.streams.last());
+        newest.filter(|entry| matches(&entry.activity)).map(|entry| entry.stream.node).collect()
     }
 
     /// Returns the streams of the given nodes with their mailboxes.

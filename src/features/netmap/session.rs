@@ -1,9 +1,9 @@
 //! Manages the session lifecycle. A session is opened before its stream's first message, reopened if the cluster closes
 //! it by mistake, and closed some time after the stream ends.
 
-use super::Inner;
 use super::mailbox::{Mailbox, StreamEnd};
 use super::registry::{ClosingSession, RegisteredStream, StreamId};
+use super::{ClientActivity, Inner};
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_state::{ClientReport, Command, NodeUpdate, Probe, Refused, SessionId};
 use std::sync::Arc;
@@ -29,10 +29,15 @@ pub(super) struct StreamSession {
 
 impl StreamSession {
     /// Opens a session and stores the request's data in a single command.
-    pub async fn open(inner: Arc<Inner>, update: NodeUpdate, host: Option<&str>) -> Result<Self, WriteError> {
+    pub async fn open(
+        inner: Arc<Inner>,
+        update: NodeUpdate,
+        host: Option<&str>,
+        activity: ClientActivity,
+    ) -> Result<Self, WriteError> {
         let announced = tokio::time::timeout(ANNOUNCE_TIMEOUT, inner.announced());
         announced.await.map_err(|_| Unavailable::Timeout(ANNOUNCE_TIMEOUT.as_secs()))?;
-        let RegisteredStream { stream, session, mailbox } = inner.registry.register(&update, host)?;
+        let RegisteredStream { stream, session, mailbox } = inner.registry.register(&update, host, activity)?;
         inner.bodies.send_modify(|bodies| *bodies += 1);
         // From here on, the session is always closed, even if the request is canceled.
         let opened = Self { inner, stream, mailbox };

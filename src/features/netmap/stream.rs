@@ -222,6 +222,9 @@ impl Stream {
             if changes.everything {
                 self.session.mailbox.record_full_map(view.index());
             }
+            if changes.derp_map || changes.everything {
+                sent.avoids_own_relay = self.session.mailbox.avoids_own_relay();
+            }
             let had_access = sent.own.access.is_granted();
             let delta = self.inner.renderer.delta(&view, self.options, &changes, sent);
             self.session.mailbox.set_known_users(std::mem::take(&mut sent.users));
@@ -272,7 +275,7 @@ impl Stream {
             StreamEnd::NodeGone => renderer.deleted_node(&view, self.sent.as_ref()?)?,
             StreamEnd::Moved(to) => {
                 self.activity.request_close();
-                super::render::redirection(&view, self.session.stream.node, to)?
+                renderer.redirection(&view, self.session.stream.node, to)?
             }
             StreamEnd::Replaced | StreamEnd::Stopping => return None,
         };

@@ -5,12 +5,14 @@
 //! announcement, it could keep trusting a revoked key indefinitely.
 
 use super::priority::Priority;
-use super::{Hub, frame};
+use super::stream_calls::StreamCall;
+use super::{Hub, Inner, frame};
 use bytes::Bytes;
 use quorumscale_state::tka::{AumHash, Log};
 use quorumscale_state::{NodeId, State};
 use quorumscale_tailcfg::MapResponse;
 use quorumscale_tailcfg::tka::TkaInfo;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -22,16 +24,24 @@ const MAX_DELAY: Duration = Duration::from_secs(3600);
 impl Hub {
     /// Records the head of a client's log, or `None` if it has no log.
     pub fn report_lock_head(&self, node: NodeId, reported: Option<AumHash>) {
-        let view = self.inner.cluster.view();
-        if !was_ever_enabled(&view) {
-            return;
+        if was_ever_enabled(&self.inner.cluster.view()) && !self.inner.record_lock_head(node, reported) {
+            let call = StreamCall::LockHead { node, head: reported };
+            self.inner.runtime.spawn(Arc::clone(&self.inner).call_streams(vec![node], call));
         }
-        for (_, mailbox) in self.inner.registry.streams_of([node]) {
+    }
+}
+
+impl Inner {
+    /// Returns false if the node has no stream on this replica.
+    pub fn record_lock_head(&self, node: NodeId, reported: Option<AumHash>) -> bool {
+        let (view, streams) = (self.cluster.view(), self.registry.streams_of([node]));
+        for (_, mailbox) in &streams {
             if mailbox.set_lock_head(reported) && reported != head(&view) {
                 mailbox.add(view.node_count(), |changes| changes.tailnet_lock = true);
-                self.inner.updates.request_round(Priority::Routine);
+                self.updates.request_round(Priority::Routine);
             }
         }
+        !streams.is_empty()
     }
 }
 

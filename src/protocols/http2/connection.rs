@@ -24,6 +24,8 @@ pub struct Timeouts {
     pub ping: Duration,
     /// How long in-flight responses may take during a graceful shutdown.
     pub drain: Duration,
+    /// The age at which a connection is retired, unless its [`Reuse`](super::Reuse) is unlimited.
+    pub reuse: Duration,
 }
 
 /// Reading pauses while this much output is buffered, because incoming frames can generate more output.
@@ -43,6 +45,7 @@ pub struct Connection<T, H> {
     timeouts: &'static Timeouts,
     /// The event that the connection is waiting for, and its deadline.
     awaited: (Awaited, Instant),
+    reuse_deadline: Instant,
     /// When the deadline is extended, the timer is not reset until it fires.
     timer: Pin<Box<Sleep>>,
 }
@@ -53,6 +56,8 @@ enum Awaited {
     AnyFrame,
     PingAck,
     LastResponse,
+    /// The client closes a retired connection after its last response, but keeps one that it has never used.
+    Close,
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
@@ -66,6 +71,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
             needs_flush: false,
             timeouts,
             awaited: (Awaited::Preface, deadline),
+            reuse_deadline: Instant::now() + timeouts.reuse,
             timer: Box::pin(sleep_until(deadline)),
         }
     }
@@ -86,6 +92,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
                 received => received.is_ready(),
             };
             self.protocol.poll_streams(cx);
+            let retire_at = self.protocol.limit_reuse(self.reuse_deadline).then_some(self.reuse_deadline);
             let may_write_more = self.protocol.output.len() >= SEND_BUFFER;
             let is_blocked = self.poll_send(cx)?.is_pending();
             if !is_blocked && self.protocol.is_closing() && !self.protocol.has_streams() {
@@ -98,7 +105,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
             } else {
                 may_read_more || may_write_more
             };
-            if self.poll_timer(cx)?.is_pending() && !has_work {
+            if self.poll_timer(cx, retire_at)?.is_pending() && !has_work {
                 return Poll::Pending;
             }
         }
@@ -150,12 +157,14 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
     }
 
     /// Polls the timer and handles expired deadlines. Returns `Ready` if the timer fired.
-    fn poll_timer(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
+    fn poll_timer(&mut self, cx: &mut Context<'_>, retire_at: Option<Instant>) -> Poll<Result<(), ConnectionError>> {
         if self.protocol.is_closing() && self.awaited.0 != Awaited::LastResponse {
             self.awaited = (Awaited::LastResponse, Instant::now() + self.timeouts.drain);
+        } else if self.protocol.is_spent() && self.awaited.0 == Awaited::AnyFrame {
+            self.awaited = (Awaited::Close, Instant::now() + self.timeouts.drain);
         }
         let (awaited, until) = self.awaited;
-        let deadline = self.protocol.deadline().map_or(until, |request| request.min(until));
+        let deadline = self.protocol.deadline().into_iter().chain(retire_at).fold(until, Instant::min);
         if deadline < self.timer.deadline() || self.timer.is_elapsed() && deadline != self.timer.deadline() {
             self.timer.as_mut().reset(deadline);
         }
@@ -167,6 +176,10 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
             Awaited::AnyFrame => {
                 self.protocol.ping();
                 self.awaited = (Awaited::PingAck, now + self.timeouts.ping);
+                return Poll::Ready(Ok(()));
+            }
+            Awaited::Close => {
+                self.close();
                 return Poll::Ready(Ok(()));
             }
             Awaited::Preface => "the connection preface",

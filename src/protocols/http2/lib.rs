@@ -46,4 +46,21 @@ pub trait Handler {
 
     /// Returns false to shut down the connection gracefully. Called each time a stream closes.
     fn keeps_connection(&self) -> bool;
+
+    /// Returns how long the client may send requests on this connection. Called each time the responses have been
+    /// polled, until the connection is retired.
+    fn reuse(&mut self) -> Reuse {
+        Reuse::Unlimited
+    }
+}
+
+/// When a connection is *retired*: the client must open another for its next request, but responses continue for as
+/// long as they need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reuse {
+    Unlimited,
+    /// After [`Timeouts::reuse`].
+    Brief,
+    /// When every response has begun, but no later than with [`Reuse::Brief`].
+    UntilAnswered,
 }

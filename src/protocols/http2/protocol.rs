@@ -1,12 +1,12 @@
 //! The state machine of a connection. It parses frames, dispatches requests and buffers output, but performs no I/O.
 
-use super::Handler;
 use super::error::{ErrorCode, ProtocolError};
 use super::frame::{self, Frame, MAX_PAYLOAD};
 use super::head::{self, BadHead, MAX_HEADERS};
 use super::hpack::Decoder;
 use super::stream::{PartialRequest, Phase, Stream};
 use super::stream_ids::{Inactive, StreamIds};
+use super::{Handler, Reuse};
 use http::{Request, StatusCode};
 use std::task::Context;
 use std::time::Duration;
@@ -56,8 +56,10 @@ pub struct Protocol<H> {
     stream_window: i64,
     /// The number of DATA bytes received since the last `WINDOW_UPDATE` was sent.
     received: u32,
-    /// Whether GOAWAY has been sent.
+    /// Whether the final GOAWAY has been sent.
     is_closing: bool,
+    /// Whether the client has been told to start no more requests.
+    is_retired: bool,
     /// Output that has not been written to the transport yet.
     pub output: Vec<u8>,
 }
@@ -95,6 +97,7 @@ impl<H: Handler> Protocol<H> {
             stream_window: DEFAULT_WINDOW.into(),
             received: 0,
             is_closing: false,
+            is_retired: false,
             output: first.to_vec(),
         };
         protocol.send_settings(&[
@@ -124,6 +127,30 @@ impl<H: Handler> Protocol<H> {
 
     pub fn has_streams(&self) -> bool {
         !self.streams.is_empty()
+    }
+
+    /// Returns true if the connection is retired and has no work left.
+    pub fn is_spent(&self) -> bool {
+        self.is_retired && !self.has_streams()
+    }
+
+    /// Retires the connection if the handler's [`Reuse`] has run out. Returns true if that only needs more time.
+    pub fn limit_reuse(&mut self, deadline: Instant) -> bool {
+        if self.is_retired || self.is_closing || !self.has_preface() {
+            return false;
+        }
+        let is_answered = || self.streams.iter().all(|stream| matches!(stream.phase, Phase::Response { .. }));
+        match self.handler.reuse() {
+            Reuse::Unlimited => return false,
+            Reuse::UntilAnswered if is_answered() => {}
+            Reuse::UntilAnswered | Reuse::Brief if Instant::now() < deadline => return true,
+            Reuse::UntilAnswered | Reuse::Brief => {}
+        }
+        // With the highest stream ID, requests that are on their way need no retry (RFC 9113, section 6.8).
+        let payload = [i32::MAX.to_be_bytes(), (ErrorCode::NoError as u32).to_be_bytes()].concat();
+        frame::write(&mut self.output, frame::GOAWAY, 0, 0, &payload);
+        self.is_retired = true;
+        false
     }
 
     /// Sends GOAWAY. During a shutdown, only an error sends it again.

@@ -16,7 +16,8 @@ pub struct ControlDialPlan {
 /// priorities. The Rust client tries them in descending order of priority.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ControlIpCandidate {
-    #[serde(rename = "IP")]
+    /// The unspecified address makes the Go client dial the host of its login URL. The Rust client skips it.
+    #[serde(rename = "IP", skip_serializing_if = "IpAddr::is_unspecified")]
     pub ip: IpAddr,
     #[serde(rename = "DialStartDelaySec")]
     pub dial_start_delay_sec: f64,

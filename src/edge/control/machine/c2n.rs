@@ -15,5 +15,5 @@ pub(super) async fn endpoint(
     Path(name): Path<String>,
     response: Bytes,
 ) -> StatusCode {
-    if hub.c2n_response(&name, &peer.machine_key, response) { StatusCode::OK } else { StatusCode::NOT_FOUND }
+    if hub.route_c2n_response(name, peer.machine_key, response).await { StatusCode::OK } else { StatusCode::NOT_FOUND }
 }

@@ -7,7 +7,6 @@ use super::profile::{own_user, owner, profile, tagged_profile};
 use super::sent_state::{SentState, TaggedPeer, fingerprint, same, visibility_fingerprint};
 use super::service_routes::RouteChanges;
 use super::{MessageDraft, RenderContext, Renderer, StreamOptions, ssh_json};
-use crate::dialplan::dial_plan;
 use crate::mailbox::{PendingChanges, RECORD};
 use quorumscale_state::{Node, NodeChange, NodeId, State, UserId};
 use std::collections::BTreeSet;
@@ -202,14 +201,15 @@ impl Renderer {
 
     /// Adds the replicas' relays and addresses.
     fn add_replicas(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
-        let derp_map = self.derp_maps.get(context.state, context.policy.options());
+        let maps = if sent.avoids_own_relay { &self.detour_maps } else { &self.derp_maps };
+        let derp_map = maps.get(context.state, context.policy.options());
         if !Arc::ptr_eq(&derp_map, &sent.derp_map) {
             if derp_map.get() != sent.derp_map.get() {
                 message.derp_map = Some(derp_map.clone());
             }
             sent.derp_map = derp_map;
         }
-        let plan = dial_plan(context.state, context.viewer.id);
+        let plan = self.dial_plans.of(context.state, context.viewer.id);
         if plan != sent.dial_plan {
             // An empty plan clears the previous one.
             message.dial_plan = Some(plan.clone().unwrap_or_default());

@@ -8,7 +8,6 @@ use super::peer_list::{PeerList, PeerListContext};
 use super::profile::{owner, profile, tagged_profile};
 use super::sent_state::{SentState, TaggedPeer, fingerprint, visibility_fingerprint};
 use super::{Json, MessageDraft, RenderContext, Renderer, StreamOptions, sparse_blocks, ssh_json};
-use crate::dialplan::dial_plan;
 use crate::idset::IdSet;
 use crate::lock;
 use quorumscale_state::{Node, NodeId, State, UserId};
@@ -63,7 +62,7 @@ impl Renderer {
     /// Renders a full map for a stream that has already sent one.
     pub fn next_full_map(&self, state: &State, options: StreamOptions, sent: &mut SentState) -> Option<MessageDraft> {
         let viewer = sent.own.node.id;
-        let (mut message, peers, new) = self.full_message(state, viewer, options, sent.messages)?;
+        let (mut message, peers, mut new) = self.full_message(state, viewer, options, sent.messages)?;
         if peers.is_empty() {
             // Clients treat an empty peer list as unchanged, so the peers must be removed explicitly.
             let guests = sent.guests.iter().flat_map(|guests| guests.iter()).map(|guest| guest.id().0);
@@ -71,6 +70,10 @@ impl Renderer {
         }
         if new.dial_plan.is_none() && sent.dial_plan.is_some() {
             message.dial_plan = Some(Default::default());
+        }
+        if sent.avoids_own_relay {
+            (new.avoids_own_relay, new.derp_map) = (true, self.detour_maps.get(state, &new.options));
+            message.derp_map = Some(new.derp_map.clone());
         }
         *sent = new;
         Some(MessageDraft::full(&message, peers))
@@ -91,7 +94,7 @@ impl Renderer {
         let own_services = context.own_services(services.as_deref());
         let own = node::own(&fields, &visibility, features, &attributes, &own_services)?;
         let derp_map = self.derp_maps.get(state, context.policy.options());
-        let dial_plan = dial_plan(state, viewer);
+        let dial_plan = self.dial_plans.of(state, viewer);
         let dns = self.dns.get(&context, services.as_deref());
         let mut sent = SentState {
             peers: IdSet::default(),
@@ -110,6 +113,7 @@ impl Renderer {
             ssh: context.ssh(),
             derp_map: derp_map.clone(),
             dial_plan: dial_plan.clone(),
+            avoids_own_relay: false,
             dns: fingerprint(&dns),
             messages: sent_messages,
             messages_due: None,

@@ -30,6 +30,7 @@ pub(super) use frame_cache::MessageDraft;
 pub(super) use sent_state::SentState;
 
 use super::derpmap::DerpMapCache;
+use super::dialplan::DialPlans;
 use super::{ClientSettings, Environment, StreamOptions, lock};
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -64,6 +65,9 @@ pub(super) type Json = Arc<RawValue>;
 pub(super) struct Renderer {
     policies: Arc<CompiledPolicies>,
     derp_maps: DerpMapCache,
+    /// For the clients that avoid this replica's relay.
+    detour_maps: DerpMapCache,
+    pub dial_plans: DialPlans,
     dns: DnsConfigCache,
     settings: ArcSwap<ClientSettings>,
     /// To hold more than one of these locks, acquire them in this order.
@@ -94,12 +98,6 @@ struct RenderContext<'a> {
     ipv6_only: OnceLock<bool>,
 }
 
-/// Renders a dial plan that sends a client to another replica.
-pub(super) fn redirection(state: &State, node: NodeId, to: quorumscale_state::ReplicaId) -> Option<MessageDraft> {
-    let dial_plan = Some(super::dialplan::starting_with(state, node, Some(to))?);
-    Some(MessageDraft::of_change(&message::Message { dial_plan, ..Default::default() }))
-}
-
 impl Renderer {
     /// Creates a renderer with the environment's settings.
     pub fn new(environment: &Environment) -> Self {
@@ -114,7 +112,11 @@ impl Renderer {
             messages,
             ..
         } = *environment;
-        let renderer = Self::of(policies.clone(), derp_map.clone(), dns.clone(), domain.clone());
+        let renderer = Self {
+            detour_maps: DerpMapCache::new(derp_map.clone(), Some(environment.cluster.id())),
+            dial_plans: DialPlans::new(environment.cluster.id()),
+            ..Self::of(policies.clone(), derp_map.clone(), dns.clone(), domain.clone())
+        };
         renderer.configure(ClientSettings { domain: domain.clone(), taildrop, logtail, auto_update, messages });
         renderer
     }
@@ -138,7 +140,9 @@ impl Renderer {
     ) -> Self {
         Self {
             policies,
-            derp_maps: DerpMapCache::new(derp_map),
+            derp_maps: DerpMapCache::new(derp_map.clone(), None),
+            detour_maps: DerpMapCache::new(derp_map, None),
+            dial_plans: DialPlans::default(),
             dns: DnsConfigCache::new(dns),
             settings: ArcSwap::from_pointee(ClientSettings {
                 domain,
@@ -155,6 +159,12 @@ impl Renderer {
             hosts: Mutex::default(),
             frames: FrameCache::default(),
         }
+    }
+
+    /// Renders a dial plan that sends a client to another replica.
+    pub fn redirection(&self, state: &State, node: NodeId, to: quorumscale_state::ReplicaId) -> Option<MessageDraft> {
+        let dial_plan = Some(self.dial_plans.starting_with(state, node, Some(to))?);
+        Some(MessageDraft::of_change(&message::Message { dial_plan, ..Default::default() }))
     }
 
     /// Renders the final message for a stream whose node is no longer in `state`.

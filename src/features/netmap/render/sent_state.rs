@@ -43,6 +43,7 @@ pub struct SentState {
     pub ssh: Arc<str>,
     pub derp_map: Json,
     pub dial_plan: Option<ControlDialPlan>,
+    pub avoids_own_relay: bool,
     pub dns: u64,
     /// The fingerprint of the display messages, or 0 if there are none.
     pub messages: u64,

@@ -245,7 +245,7 @@ struct DialPlan {
 #[allow(dead_code)]
 struct Candidate {
     #[serde(rename = "IP")]
-    ip: IpAddr,
+    ip: Option<IpAddr>,
     dial_start_delay_sec: f64,
     dial_timeout_sec: f64,
     priority: i64,

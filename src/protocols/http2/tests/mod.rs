@@ -29,7 +29,8 @@ use tokio::time::{Instant, timeout};
 
 const LONG: Duration = Duration::from_secs(60);
 const SHORT: Duration = Duration::from_millis(100);
-const LONG_TIMEOUTS: Timeouts = Timeouts { preface: LONG, body: LONG, ping_interval: LONG, ping: LONG, drain: LONG };
+const LONG_TIMEOUTS: Timeouts =
+    Timeouts { preface: LONG, body: LONG, ping_interval: LONG, ping: LONG, drain: LONG, reuse: LONG };
 
 /// A test handler. `/echo` returns the request's headers and body, `/endless` streams forever, and `/never` hangs.
 #[derive(Clone, Default)]
