@@ -196,6 +196,9 @@ unix_socket_permission: "0770"
 #   virtual_ip: 192.0.2.100
 #   # The network interface for the virtual IP. Default: the interface on the virtual IP's subnet.
 #   virtual_ip_interface: eth0
+#   # The number of nodes above which clients use the replicas' own addresses instead of the virtual
+#   # IP. That shares the load, but clients take two minutes to leave a dead host.
+#   spread_clients_above: 10000
 #   # Declares that a load balancer in front of all replicas serves server_url, which silences the
 #   # warning about a single point of failure.
 #   load_balancer: false

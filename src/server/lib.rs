@@ -15,6 +15,7 @@ mod listener_limiter;
 mod log;
 mod metrics_listener;
 mod name_server;
+mod placement;
 mod policy_file;
 mod region;
 mod relay;
@@ -197,11 +198,15 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         quorumscale_derp::separate_tailnets(&parts.relay, cluster.clone(), move |a, b| sharing.are_linked(a, b));
         cluster.count_relay_bytes(parts.relay.bytes_sent());
         spawn_cancellable(&stop, parts.mesh(&cluster));
-        spawn_cancellable(
-            &stop,
-            relay::separation::run(parts.relay.clone(), cluster.clone(), sites.clone(), live.clone()),
-        );
     }
+    let placement = placement::Placement {
+        cluster: cluster.clone(),
+        sites: sites.clone(),
+        relay: relay_handle.clone(),
+        settings: settings.clone(),
+        config: live.clone(),
+    };
+    spawn_cancellable(&stop, placement.run());
     let identity = identity::of(&config, &cluster, relay.as_ref());
     let proxies = Arc::new(quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()));
     let certificate = sockets.certificate.clone();

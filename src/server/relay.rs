@@ -1,7 +1,5 @@
 //! Sets up the embedded relay.
 
-pub mod separation;
-
 use super::{StartError, directory_permissions};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, RelayConfig, RelayListener};

@@ -255,6 +255,9 @@ pub const SECTIONS: &[Section] = &[
              so use HTTPS with a name. Nodes keep the URL that they logged in with."),
         Setting::new("cluster.virtual_ip", Text, Unset,
             "An unused address on the replicas' subnet that one healthy replica holds at a time."),
+        Setting::new("cluster.spread_clients_above", Number, Value("10000"),
+            "The number of nodes above which clients use the replicas' own addresses instead of the virtual IP. That \
+             shares the load, but clients take two minutes to leave a dead host."),
         Setting::new("cluster.load_balancer", Boolean, Value("false"),
             "Declares that a load balancer in front of all replicas serves server_url, which silences the warning \
              about a single point of failure."),

@@ -46,7 +46,7 @@ pub use listen::{serve_relay, serve_shared_relay};
 pub use map::{
     LoadedMap, MapError, MapLoader, MapSource, MapSources, Mistake, NodeError, ParseError, check_map, keep_current,
 };
-pub use mesh::{RelayUser, relay_users, run_mesh};
+pub use mesh::{RelayUser, relay_residents, relay_users, run_mesh};
 pub use port_sharing::PortSharing;
 pub use relay::{Options, Relay, debug_text};
 pub use revocation::disconnect_revoked;

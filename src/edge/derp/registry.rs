@@ -233,6 +233,13 @@ impl Registry {
         std::mem::take(&mut users)
     }
 
+    /// Returns the keys whose home this relay is, and that have been connected for at least `time`.
+    pub(super) fn residents(&self, time: Duration) -> Vec<NodeKey> {
+        let (keys, now) = (self.read(), Instant::now());
+        let is_resident = |client: &Arc<RelayClient>| client.home.load(Ordering::Relaxed) && now - client.since >= time;
+        keys.iter().filter(|(_, connections)| connections.all.iter().any(is_resident)).map(|(key, _)| *key).collect()
+    }
+
     /// Returns the connected keys, and a receiver for all later changes.
     pub(super) fn watch(&self) -> (Vec<NodeKey>, broadcast::Receiver<Presence>) {
         let keys = self.read();

@@ -15,8 +15,8 @@
 //! seconds and probes for the address before it takes over. The address stays where it is when the former holder
 //! returns or the leader changes.
 //!
-//! A replica resets its connections when it releases the address. A frozen replica cannot reset them, so its clients
-//! wait until a TCP keepalive detects the failure. Tunnels between clients are not affected.
+//! A replica resets its connections when it releases the address. If it is frozen or its host is dead, its successor
+//! resets them (`orphans`). Tunnels between clients are not affected.
 //!
 //! Two cases take longer:
 //!
@@ -30,6 +30,7 @@ mod holder;
 mod host;
 mod liveness;
 mod obstacle;
+mod orphans;
 mod probes;
 mod report;
 mod resolver;
@@ -69,6 +70,7 @@ pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, stop: Cance
     let background = async {
         tokio::join!(
             liveness.follow(&cluster),
+            orphans::run(&cluster, host::Listener::of(&file)),
             probes::run(&cluster, &file, &config),
             successor::watch(&cluster, &config),
             assigner::run(&cluster, &liveness),

@@ -8,9 +8,9 @@ use std::net::IpAddr;
 
 #[doc(hidden)]
 impl Hub {
-    /// Returns true if the node has a stream on this replica.
-    pub fn has_stream(&self, node: NodeId) -> bool {
-        self.inner.registry.newest(node).is_some()
+    /// Returns true if the node has a stream on this replica, and has not been told to avoid this replica's relay.
+    pub fn may_use_own_relay(&self, node: NodeId) -> bool {
+        self.inner.registry.newest(node).is_some_and(|stream| !stream.mailbox.avoids_own_relay())
     }
 
     /// Makes a node's client reconnect to another replica, without appearing offline. Returns false if the node has no
@@ -38,8 +38,10 @@ impl Hub {
         }
     }
 
-    /// Returns the nodes that can be moved, and are connected to this replica's own address.
-    pub fn off_virtual_ip(&self) -> Vec<NodeId> {
-        self.inner.registry.nodes_where(|connection| connection.can_redial() && !connection.is_on_virtual_ip())
+    /// Returns the nodes that can be moved, either those on the virtual IP or those on this replica's own address.
+    pub fn movable_clients(&self, on_virtual_ip: bool) -> Vec<NodeId> {
+        self.inner
+            .registry
+            .nodes_where(|connection| connection.can_redial() && connection.is_on_virtual_ip() == on_virtual_ip)
     }
 }

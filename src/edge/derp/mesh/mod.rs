@@ -11,8 +11,8 @@
 //!
 //! A host that loses power or hangs doesn't refuse connections, and clients would wait for it for two minutes. When no
 //! replica has had a response from it for three seconds, the leader removes its relay from the relay map, which makes
-//! clients reconnect. For that map to arrive, a client must not have its control connection on the same host. If a
-//! client keeps using one replica for both, its control connection is therefore moved to another replica.
+//! clients reconnect. For that map to arrive, a client must not have its control connection on the same host.
+//! `src/server/placement` keeps the two apart.
 
 mod incoming;
 mod outgoing;
@@ -113,4 +113,10 @@ pub struct RelayUser {
 pub fn relay_users(relay: &Relay) -> Vec<RelayUser> {
     let users = relay.inner.registry.take_users().into_iter();
     users.map(|key| RelayUser { key, also_on: relay.inner.routes.relays_of(&key) }).collect()
+}
+
+/// Returns the clients whose home this relay is, and that have been connected for at least `time`.
+pub fn relay_residents(relay: &Relay, time: Duration) -> Vec<RelayUser> {
+    let residents = relay.inner.registry.residents(time).into_iter();
+    residents.map(|key| RelayUser { key, also_on: relay.inner.routes.relays_of(&key) }).collect()
 }

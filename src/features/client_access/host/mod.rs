@@ -4,6 +4,10 @@ mod connections;
 mod interfaces;
 mod neighbors;
 mod netlink;
+mod tickle;
+
+pub(super) use connections::clients_of;
+pub(super) use tickle::tickle;
 
 use super::LEASE;
 use super::obstacle::Obstacle;
@@ -43,7 +47,7 @@ impl Listener {
         }
     }
 
-    fn port(self) -> u16 {
+    pub(super) fn port(self) -> u16 {
         match self {
             Self::Own(listener) => listener.port(),
             Self::Proxy(port) => port,

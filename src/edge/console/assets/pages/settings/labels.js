@@ -365,6 +365,11 @@ export const LABELS = {
     manual: "guides/client-access#virtual-ip",
     help: "An unused address that moves to a healthy replica.",
   },
+  "cluster.spread_clients_above": {
+    label: "Machines on the virtual IP",
+    manual: "guides/client-access#large-fleets",
+    help: "A larger fleet is spread over all replicas, and fails over more slowly.",
+  },
   "cluster.load_balancer": {
     label: "Behind a load balancer",
     manual: "guides/client-access#load-balancer",
