@@ -2,7 +2,7 @@
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, Dns, LiveConfig};
-use quorumscale_controllers::{regional_routing, route_approver, router_prober, services};
+use quorumscale_controllers::{policy_monitor, regional_routing, route_approver, router_prober, services};
 use quorumscale_dns::{DnsSettings, watch_extra_records};
 use quorumscale_netmap::{ClientSettings, Environment, Hub};
 use quorumscale_policy::CompiledPolicies;
@@ -54,6 +54,7 @@ pub(super) fn start_hub(sources: MapSources, of: fn(&Config) -> ClientSettings, 
     follow(config, of, cluster, &hub, stop);
     spawn_cancellable(stop, regional_routing::run(cluster.clone(), settings.clone(), hub.clone()));
     spawn_until(stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
+    spawn_cancellable(stop, policy_monitor::run(cluster.clone()));
     services::start(cluster, &hub, policies, stop);
     hub
 }

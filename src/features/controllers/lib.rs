@@ -5,6 +5,7 @@
 pub mod delegation_monitor;
 pub mod event_recorder;
 pub mod leader_tasks;
+pub mod policy_monitor;
 pub mod regional_routing;
 pub mod route_approver;
 pub mod router_prober;

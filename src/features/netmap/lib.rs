@@ -11,6 +11,7 @@
 //! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
 //! | `stream_calls` | Passes a client's requests on to the replica that has its stream |
 //! | `placement` | Moves a client's stream or its relayed traffic to another replica |
+//! | `policy_delivery` | Tracks whether each client has received the current policy |
 //! | `tailnet_lock` | Announces the state of tailnet lock until each client has synced |
 //! | `report_batcher` | Batches client reports into commands |
 //! | `reconnect_storm`, `priority` | Detects when many clients connect at once, and which changes may then wait |
@@ -74,6 +75,7 @@ mod mailbox;
 mod meters;
 mod ping;
 mod placement;
+mod policy_delivery;
 mod priority;
 mod propagation_timer;
 mod reconnect_storm;
@@ -95,6 +97,7 @@ pub use c2n::{VipService, VipServices};
 pub use client_activity::ClientActivity;
 pub use frame::frame as frame_message;
 pub use ping::PingOutcome;
+pub use policy_delivery::ListOutdated;
 pub use quorumscale_cluster::C2nError;
 #[doc(hidden)]
 use quorumscale_util::opaque::Opaque;
@@ -289,6 +292,7 @@ impl Hub {
         });
         c2n::serve(&inner);
         stream_calls::serve(&inner);
+        policy_delivery::serve(&inner);
         let mut tasks = JoinSet::new();
         tasks.spawn(supervised(async move { updates.run().await }));
         tasks.spawn(supervised(distribute::follow(inner.clone(), cluster.changes())));

@@ -7,6 +7,7 @@ use super::c2n::QueuedRequest;
 use super::idset::IdSet;
 use super::lock;
 use super::meters::METERS;
+use super::policy_delivery::Delivery;
 use super::propagation_timer::PropagationTimer;
 use super::update_scheduler::UpdateScheduler;
 use quorumscale_state::tka::AumHash;
@@ -104,6 +105,7 @@ struct Content {
     /// Whether the stream may take the changes.
     is_woken: bool,
     avoids_own_relay: bool,
+    delivery: Delivery,
     end: Option<StreamEnd>,
     /// The URL that the client must request in response to a ping.
     ping: Option<String>,
@@ -154,11 +156,13 @@ impl Mailbox {
         nodes: usize,
         add: impl FnOnce(&mut PendingChanges),
     ) {
-        let Content { changes, timer: oldest, known_users, .. } = &mut *content;
+        let Content { changes, timer: oldest, known_users, delivery, .. } = &mut *content;
         let was_empty = changes.is_empty();
         if !changes.everything {
             add(changes);
         }
+        // A pending full map hides what the changes are.
+        delivery.is_queued |= changes.policy || changes.everything;
         if let Some(known) = known_users.as_ref().filter(|_| !changes.users.is_empty()) {
             changes.users.retain(|user| known.contains(user.0));
         }
@@ -230,6 +234,10 @@ impl Mailbox {
 
     pub fn avoids_own_relay(&self) -> bool {
         lock(&self.content).avoids_own_relay
+    }
+
+    pub fn delivery<R>(&self, with: impl FnOnce(&mut Delivery) -> R) -> R {
+        with(&mut lock(&self.content).delivery)
     }
 
     /// Takes the pending ping, if any.
@@ -311,6 +319,7 @@ impl Mailbox {
     pub fn take_with_timer(&self) -> (PendingChanges, Option<Arc<PropagationTimer>>) {
         let mut content = lock(&self.content);
         content.is_woken = false;
+        content.delivery.take();
         (std::mem::take(&mut content.changes), content.timer.take())
     }
 }

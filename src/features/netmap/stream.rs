@@ -184,6 +184,7 @@ impl Stream {
         // The connection is polling for more, so it has consumed the previous message.
         self.transfer.take().into_iter().for_each(MapTransfer::finish);
         self.timer.take().into_iter().for_each(|timer| timer.sent());
+        self.session.mailbox.delivery(|delivery| delivery.sent(&self.activity));
         if self.is_last {
             return None;
         }
@@ -243,7 +244,7 @@ impl Stream {
                     self.parts = self.inner.renderer.frame(draft, self.options.zstd).into();
                     return self.next_part();
                 }
-                Delta::Nothing => {}
+                Delta::Nothing => self.session.mailbox.delivery(|delivery| delivery.is_being_sent = false),
                 Delta::NodeGone => return self.last_message(StreamEnd::NodeGone),
             }
         }

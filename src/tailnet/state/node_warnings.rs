@@ -48,6 +48,16 @@ impl State {
         )
     }
 
+    /// Returns the warning about nodes that have not received the current policy, if there are any.
+    pub fn outdated_policy_warning(&self, nodes: &BTreeSet<NodeId>) -> Option<String> {
+        Some(format!(
+            "policy version {} has not reached {}, so earlier rules still apply there. A running client normally \
+             reconnects within two minutes. To update one now, restart Tailscale on it",
+            self.policy_version(),
+            self.names(nodes.iter(), nodes.len())?
+        ))
+    }
+
     fn describe_warnings(&self, clones: Option<String>, stayed: Option<String>) -> Vec<String> {
         let clones = clones.map(|names| {
             format!("several running clients share the identity of {names}, and only one can be reached at a time. {CLONE_REMEDY}")

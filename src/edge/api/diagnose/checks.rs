@@ -109,7 +109,13 @@ pub fn online(context: &Context, nodes: &[&Node]) -> Vec<Finding> {
         };
         Some(finding.at(node))
     });
-    or_passed(problems.collect(), || Stage::Online.passed(subject(&clients, "is", "are") + " online."))
+    let outdated = clients.iter().filter(|node| context.outdated.contains(&node.id)).map(|node| {
+        let name = &node.given_name;
+        let text = format!("{name} has not received the current policy, so it still enforces an earlier one.");
+        let fix = format!("Wait two minutes for {name} to reconnect, or restart Tailscale on it.");
+        Stage::Online.warning(FindingCode::PolicyNotReceived, text).with_fix(fix).at(node)
+    });
+    or_passed(problems.chain(outdated).collect(), || Stage::Online.passed(subject(&clients, "is", "are") + " online."))
 }
 
 /// Checks the clients' settings that block connections.

@@ -4,7 +4,8 @@ use super::probes::Preferences;
 use quorumscale_cluster::C2nError;
 use quorumscale_policy::PolicyView;
 use quorumscale_policy::regional::RegionalRouters;
-use quorumscale_state::{Node, Owner, State, Time, UserId};
+use quorumscale_state::{Node, NodeId, Owner, State, Time, UserId};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub struct Context<'a> {
@@ -18,6 +19,8 @@ pub struct Context<'a> {
     /// The source's settings.
     pub preferences: Result<Preferences, C2nError>,
     pub has_magic_dns: bool,
+    /// The nodes that have not received the current policy.
+    pub outdated: Arc<BTreeSet<NodeId>>,
 }
 
 impl Context<'_> {

@@ -106,11 +106,12 @@ async fn diagnose(
     let (preferences, source_health) =
         tokio::join!(probes::preferences(cluster, &source), probes::health(cluster, Some(&source)));
     let has_magic_dns = local.as_ref().is_none_or(|local| local.dns.borrow().magic_dns);
-    let (policies, now) = (options.policies.clone(), cluster.now());
+    let (policies, now, outdated) = (options.policies.clone(), cluster.now(), cluster.outdated_nodes());
     let plan = READS.run(view.clone(), move |view, budget| {
         let policy = &policies.in_force(view);
         let regional_routers = policies.regional_routers();
-        let context = Context { view, policy, regional_routers, source, member, now, preferences, has_magic_dns };
+        let context =
+            Context { view, policy, regional_routers, source, member, now, preferences, has_magic_dns, outdated };
         Plan::new(&context, &question, budget)
     });
     let plan = plan.await?;

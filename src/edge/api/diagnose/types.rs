@@ -126,6 +126,7 @@ pub enum FindingCode {
     FunnelIngress,
     Offline,
     Cloned,
+    PolicyNotReceived,
     PolicyDenied,
     PostureNotMet,
     SshDenied,

@@ -78,11 +78,16 @@ pub(crate) async fn show(
         node.hostinfo.preferred_derp.and_then(|region| u32::try_from(region).ok()).filter(|region| *region > 0);
     let settings = local.as_ref().map(|local| local.messages.get()).unwrap_or_default();
     let client_messages = settings.messages(&view, &options.policies.in_force(&view), node, Time::cluster_now());
+    let outdated = view.outdated_policy_warning(&(&*options.cluster.outdated_nodes() & &[id].into()));
 
     Ok(Json(NodeConnection {
         messages: client_messages.warnings.values().map(ToString::to_string).collect(),
-        warnings: [super::wireguard::warnings::of(&view, local.as_deref(), &[node]), view.warnings_about(node)]
-            .concat(),
+        warnings: [
+            super::wireguard::warnings::of(&view, local.as_deref(), &[node]),
+            view.warnings_about(node),
+            outdated.into_iter().collect(),
+        ]
+        .concat(),
         wireguard: node.wireguard.as_ref().map(|settings| PeerSettings::new(&view, settings)),
         replicas: view.sessions_of(id).map(|session| session.replica.0).collect(),
         relay: region.map(|region| HomeRelay { region, name: region_name(&view, local.as_deref(), region) }),
