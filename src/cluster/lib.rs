@@ -298,6 +298,12 @@ impl Cluster {
         self.replica.node.metronome()
     }
 
+    /// Returns the runtime of Raft and the peer connections, for the watchdog.
+    #[doc(hidden)]
+    pub fn runtime(&self) -> tokio::runtime::Handle {
+        self.replica.node.runtime().clone()
+    }
+
     /// Makes this replica the source of `Time::cluster_now` for the whole process.
     #[doc(hidden)]
     pub fn install_clock(&self) {

@@ -100,7 +100,7 @@ impl FormerUrl {
                     Ok(listener) => {
                         tracing::info!("listening on {address} for the nodes that use a former server_url");
                         let stop = CancellationToken::new();
-                        tokio::spawn(listen::tcp(listener, None, self.router(), limiter.clone(), stop.clone()));
+                        tokio::spawn(listen::tcp(listener.into(), None, self.router(), limiter.clone(), stop.clone()));
                         entry.insert(stop.drop_guard());
                     }
                     Err(error) => {

@@ -5,6 +5,7 @@ mod body_timeout;
 mod client_settings;
 mod cluster_options;
 mod declared_routes;
+mod deflector;
 mod directory_permissions;
 mod former_url;
 mod funnel;
@@ -27,6 +28,7 @@ mod stateful_set;
 mod tailnets;
 mod tls_files;
 mod user_approval;
+mod watchdog;
 
 use futures::future::LocalBoxFuture;
 use quorumscale_certificates::acme;
@@ -92,6 +94,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), StartError>> {
 
 async fn serve(mut config: Config) -> Result<(), StartError> {
     log::start(&config.log);
+    let watchdog = watchdog::Watchdog::start().map_err(|e| StartError::new("watchdog", e))?;
     config.limits = listener_limiter::within_open_files(config.limits);
     let recorder = metrics::install().map_err(|e| StartError::new("metrics", e))?;
     let mut signals = Signals::new().map_err(|e| StartError::new("signals", e))?;
@@ -220,19 +223,17 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &stop);
     let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());
     let former_url = routers.former_url.clone();
-    if tls.is_some() {
-        spawn_cancellable(&stop, former_url.clone().listen(config.clone(), limiter()));
+    let tls = tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main, former_url: former_url.clone() });
+    watchdog.watch([("main", tokio::runtime::Handle::current()), ("Raft", cluster.runtime())], sockets.deflector());
+    spawn_cancellable(&stop, sockets.deflector().run(cluster.clone(), live.clone()));
+    let relay = relay.map(|relay| (relay, shared_ports.relay));
+    let close_to_clients = sockets.serve(routers, tls, relay, proxies.clone(), limiter, &stop);
+    spawn_cancellable(&close_to_clients, sockets::close_after_removal(cluster.clone(), close_to_clients.clone()));
+    if config.tls.is_some() {
+        spawn_cancellable(&close_to_clients, former_url.listen(config.clone(), limiter()));
     }
-    sockets.serve(
-        routers,
-        tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main, former_url }),
-        relay.map(|relay| (relay, shared_ports.relay)),
-        proxies.clone(),
-        limiter,
-        &stop,
-    );
     if let Some(sockets) = name_server {
-        sockets.serve(&cluster, &policies, &live, &stop);
+        sockets.serve(&cluster, &policies, &live, &close_to_clients);
     }
     spawn_cancellable(&stop, quorumscale_oidc::report_providers(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, backup_settings::follow_retention(cluster.clone(), settings.clone()));

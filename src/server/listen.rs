@@ -70,7 +70,7 @@ pub struct Tls {
 /// address as `ConnectInfo<SocketAddr>`. It is the peer address, unless a trusted load balancer supplies one through
 /// the PROXY protocol.
 pub async fn tcp(
-    listener: TcpListener,
+    listener: Arc<TcpListener>,
     tls: Option<Tls>,
     router: Router,
     limiter: ListenerLimiter,
@@ -152,6 +152,7 @@ async fn tcp_connection(
     limiter: ListenerLimiter,
     stop: CancellationToken,
 ) {
+    super::deflector::exempt(&stream);
     // Map messages are small and should not be delayed.
     let _ = stream.set_nodelay(true);
     let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, UNREAD_TIMEOUT.as_millis() as u32);
@@ -279,7 +280,7 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let router = Router::new().route("/", get(handler));
         let limiter = ListenerLimiter::new(limits, proxies);
-        tokio::spawn(tcp(listener, None, router, limiter, CancellationToken::new()));
+        tokio::spawn(tcp(listener.into(), None, router, limiter, CancellationToken::new()));
         let connect = async |header: &str| {
             let mut stream = TcpStream::connect(address).await.unwrap();
             stream.write_all(header.as_bytes()).await.unwrap();

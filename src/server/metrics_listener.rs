@@ -30,7 +30,7 @@ impl MetricsListener {
         let router = Router::new().fallback(respond).with_state(self.clone());
         let proxies = Arc::new(TrustedProxies::new(config.trusted_proxies.clone()));
         let limiter = ListenerLimiter::new(config.limits, proxies).without_proxy_protocol();
-        spawn_until(stop, listen::tcp(socket, None, router, limiter, stop.clone()));
+        spawn_until(stop, listen::tcp(socket.into(), None, router, limiter, stop.clone()));
     }
 
     /// Passes all requests to `router` from now on.

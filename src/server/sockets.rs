@@ -1,10 +1,12 @@
 //! The sockets on which a replica listens, except for the peer listener.
 
 use super::declared_routes::Listener;
+use super::deflector::Deflector;
 use super::listener_limiter::ListenerLimiter;
 use super::metrics_listener::MetricsListener;
 use super::tls_files::TlsReload;
 use super::{Routers, StartError, directory_permissions, listen, relay};
+use quorumscale_cluster::Cluster;
 use quorumscale_config::{Acme, AcmeChallenge, Config, RelayListener, Tls};
 use quorumscale_derp::{PortSharing, serve_shared_relay};
 use quorumscale_util::supervisor::spawn_until;
@@ -16,6 +18,7 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::net::{TcpListener, UdpSocket, UnixListener};
 use tokio_util::sync::CancellationToken;
 
@@ -23,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 const BACKLOG: i32 = 1024;
 
 pub struct Sockets {
-    public: TcpListener,
+    public: Arc<TcpListener>,
     /// The certificate for `public`, if it is loaded from files.
     pub certificate: Option<TlsReload>,
     /// The listener for ACME HTTP-01 challenges.
@@ -53,7 +56,7 @@ impl Sockets {
             },
         };
         let sockets = Self {
-            public: tcp("listen_addr", config.listen_addr)?,
+            public: tcp("listen_addr", config.listen_addr)?.into(),
             certificate,
             acme,
             admin: admin(&config.unix_socket, config.unix_socket_permission)?,
@@ -73,6 +76,10 @@ impl Sockets {
         Ok(sockets)
     }
 
+    pub fn deflector(&self) -> Deflector {
+        Deflector::new(&self.public)
+    }
+
     /// Returns a second handle to the admin socket, for use before [`Self::serve`].
     pub fn admin_copy(&self) -> Result<UnixListener, StartError> {
         let copy = self.admin.as_fd().try_clone_to_owned().and_then(|fd| UnixListener::from_std(fd.into()));
@@ -80,7 +87,7 @@ impl Sockets {
     }
 
     /// Serves all sockets until `stop` is canceled, using `tls` for the main listener. `limiter` creates the connection
-    /// limiter for each TCP listener.
+    /// limiter for each TCP listener. Canceling the returned token closes only the listeners for `server_url`.
     pub fn serve(
         self,
         routers: Routers,
@@ -89,11 +96,15 @@ impl Sockets {
         proxies: Arc<TrustedProxies>,
         limiter: impl Fn() -> ListenerLimiter,
         stop: &CancellationToken,
-    ) {
+    ) -> CancellationToken {
         self.metrics.serve(routers.metrics);
-        spawn_until(stop, listen::tcp(self.public, tls, routers.public, limiter(), stop.clone()));
+        let close = stop.child_token();
+        spawn_until(&close, listen::tcp(self.public, tls, routers.public, limiter(), close.clone()));
         if let Some(listener) = self.acme {
-            spawn_until(stop, listen::tcp(listener, None, routers.former_url.router(), limiter(), stop.clone()));
+            spawn_until(
+                &close,
+                listen::tcp(listener.into(), None, routers.former_url.router(), limiter(), close.clone()),
+            );
         }
         spawn_until(stop, listen::unix(self.admin, routers.socket, stop.clone()));
         if let (Some(listener), Some((parts, sharing))) = (self.relay, relay)
@@ -107,7 +118,18 @@ impl Sockets {
             let serving = async move { _ = stopped.run_until_cancelled(quorumscale_derp::serve_stun(socket)).await };
             spawn_until(stop, serving);
         }
+        close
     }
+}
+
+/// Cancels `close` when this replica has been removed. Its DNS record may remain, and clients try another address only
+/// if their connection is refused.
+pub async fn close_after_removal(cluster: Cluster, close: CancellationToken) {
+    while !cluster.is_removed() {
+        cluster.metronome().tick(Duration::from_secs(1)).await;
+    }
+    tracing::warn!("closing the client port, because this replica was removed");
+    close.cancel();
 }
 
 /// Returns an error if two of the configured TCP listeners need the same port, without binding them.

@@ -19,6 +19,13 @@ pub fn end_process(reason: &str, next: &str) -> ! {
     exit_now(1)
 }
 
+/// Like [`end_process`], but also exits if the log is blocked.
+pub fn end_stuck_process(reason: String, next: &'static str) -> ! {
+    let _ = std::thread::Builder::new().spawn(move || end_process(&reason, next));
+    std::thread::sleep(Duration::from_secs(1));
+    exit_now(1)
+}
+
 /// Exits with status 0 if the process is still running after `time_limit`, which bounds the duration of a shutdown. As
 /// with a crash, all acknowledged writes are already on disk.
 pub fn end_process_after(time_limit: Duration) {

@@ -1,0 +1,89 @@
+//! Makes new clients choose another address of `server_url` while this replica cannot serve them.
+//!
+//! A client keeps the first address that accepts its TCP connection, whatever the response, and tries the next one after
+//! 300 ms. The listener cannot simply close, because it also serves the outage console, health checks and possibly the
+//! relay. It ignores connection attempts for part of every two seconds instead. One of a client's quick retries then
+//! goes elsewhere, while anyone who wants this replica gets through with TCP's retransmission after one second.
+
+use quorumscale_cluster::Cluster;
+use quorumscale_config::LiveConfig;
+use std::os::fd::{AsFd, AsRawFd};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::sleep;
+
+/// Just under and just over the time until TCP's first retransmission.
+const CLOSED: Duration = Duration::from_millis(900);
+const OPEN: Duration = Duration::from_millis(1100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Clone)]
+pub struct Deflector(Weak<TcpListener>);
+
+impl Deflector {
+    pub fn new(listener: &Arc<TcpListener>) -> Self {
+        Self(Arc::downgrade(listener))
+    }
+
+    /// Runs until the future is dropped.
+    pub async fn run(self, cluster: Cluster, config: LiveConfig) {
+        let has_other_addresses = || {
+            let config = config.borrow();
+            let access = &config.cluster.client_access;
+            config.server_url.ip().is_none() && !access.load_balancer && access.virtual_ip.is_none()
+        };
+        let is_unfit =
+            || cluster.unready_reason().is_some() || cluster.view().withdrawal(cluster.id()).client_port.is_some();
+        loop {
+            cluster.metronome().tick(CHECK_INTERVAL).await;
+            while has_other_addresses() && is_unfit() && cluster.peer_addresses().len() != 1 {
+                self.set(true);
+                sleep(CLOSED).await;
+                self.set(false);
+                sleep(OPEN).await;
+            }
+        }
+    }
+
+    /// Starts or stops ignoring connection attempts. Established connections are not affected.
+    pub fn set(&self, is_deflecting: bool) {
+        if let Some(listener) = self.0.upgrade() {
+            require_ttl(listener, if is_deflecting { 255 } else { 0 });
+        }
+    }
+}
+
+/// Lifts the restriction from a connection that inherited it from the listener during its handshake.
+pub fn exempt(connection: &TcpStream) {
+    require_ttl(connection, 0);
+}
+
+/// Makes the kernel drop packets with a lower TTL (RFC 5082). Unlike a firewall rule, this needs no privileges. Neither
+/// rustix nor socket2 has these options.
+#[allow(unsafe_code)]
+fn require_ttl(socket: impl AsFd, ttl: libc::c_int) {
+    let (socket, length) = (socket.as_fd(), size_of_val(&ttl) as libc::socklen_t);
+    // An IPv4 socket rejects the second option, which it doesn't need.
+    for (level, option) in [(libc::IPPROTO_IP, libc::IP_MINTTL), (libc::IPPROTO_IPV6, libc::IPV6_MINHOPCOUNT)] {
+        // SAFETY: the descriptor is open, and both options read one `c_int`.
+        unsafe { libc::setsockopt(socket.as_raw_fd(), level, option, (&raw const ttl).cast(), length) };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::pin::pin;
+
+    #[tokio::test]
+    async fn attempt_is_delayed_but_not_refused() {
+        let listener = Arc::new(crate::sockets::bind_tcp("[::]:0".parse().unwrap()).unwrap());
+        let deflector = Deflector::new(&listener);
+        deflector.set(true);
+        let mut attempt = pin!(TcpStream::connect(("127.0.0.1", listener.local_addr().unwrap().port())));
+        assert!(tokio::time::timeout(Duration::from_millis(300), &mut attempt).await.is_err());
+        deflector.set(false);
+        attempt.await.unwrap();
+    }
+}
