@@ -199,7 +199,7 @@ async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
     }
 }
 
-/// Shows the status. Fails if the cluster cannot write, so that scripts notice.
+/// Shows the status. Fails if the cluster cannot write or clients cannot join, so that scripts notice.
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let full: backup_status::FullStatus = context.client()?.get("getting cluster status", "/api/v1/cluster").await?;
     if super::tailnets::is_hosted(&full.status) {
@@ -208,7 +208,11 @@ async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let text = show::status(&full, context.terminal.style(), &context.invocation());
     context.show(text.trim_end_matches('\n'), &full)?;
     let status = full.status;
-    if show::can_write(&status) && status.leader.is_some() && status.writes_refused.is_none() {
+    if show::can_write(&status)
+        && status.leader.is_some()
+        && status.writes_refused.is_none()
+        && full.joins_fail.is_none()
+    {
         Ok(())
     } else {
         Err(Error::Shown)

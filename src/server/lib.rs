@@ -11,6 +11,7 @@ mod former_url;
 mod funnel;
 mod identity;
 mod identity_providers;
+mod join_check;
 mod listen;
 mod listener_limiter;
 mod log;
@@ -243,6 +244,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         &stop,
         identity::announce(cluster.clone(), identity, settings, live.clone(), names_reserved, stop.clone()),
     );
+    spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone()));
     spawn_cancellable(&stop, traffic_sampler::run(cluster.clone()));
     spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));

@@ -1,6 +1,7 @@
 //! The cryptography of public TLS listeners, and the certificates that outgoing connections trust.
 
 use crate::processor::IS_FAST;
+use crate::time::Time;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring};
@@ -186,6 +187,16 @@ pub(crate) fn explain(error: &io::Error) -> String {
             "the certificate is not trusted: add it or its CA to SSL_CERT_FILE or the system bundle".into()
         }
         _ => error.to_string(),
+    }
+}
+
+/// Checks that a certificate is valid at this time. The error completes the phrase "the certificate".
+pub fn check_validity(certificate: &CertificateDer<'_>, now: Time) -> Result<(), String> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|_| "is malformed")?;
+    match [parsed.validity().not_before, parsed.validity().not_after].map(|time| Time(1000 * time.timestamp())) {
+        [start, _] if now < start => Err(format!("is not valid until {start}")),
+        [_, end] if now > end => Err(format!("expired at {end}")),
+        _ => Ok(()),
     }
 }
 

@@ -16,6 +16,10 @@ pub(super) struct FullStatus {
     archive: Option<ArchiveStatus>,
     #[serde(skip_serializing_if = "Option::is_none")]
     stranded: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub joins_fail: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub joins_degraded: Option<String>,
 }
 
 impl FullStatus {

@@ -1,5 +1,6 @@
 //! Formats the status of the cluster.
 
+use super::backup_status::FullStatus;
 use crate::cli::error::Error;
 use crate::cli::go_format::table_time;
 use crate::cli::table::{Cell, Color, Column, FittedTable, Table, TableStyle, paint};
@@ -8,11 +9,15 @@ use std::collections::BTreeMap;
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the
 /// warnings.
-pub(super) fn status(full: &super::backup_status::FullStatus, style: TableStyle, program: &str) -> String {
+pub(super) fn status(full: &FullStatus, style: TableStyle, program: &str) -> String {
     let status = &full.status;
-    let (headline, status_color) = headline(status);
+    let (headline, status_color) = headline(full);
     let mut text = paint(&headline, Some(status_color).filter(|_| style.color)) + "\n";
-    for step in next_steps(status, program).iter().chain(&status.unstable) {
+    let mut steps = next_steps(status, program);
+    if full.joins_fail.is_some() || full.joins_degraded.is_some() && steps.is_empty() {
+        steps.insert(0, "Next: follow the warning below about the address that clients use.".into());
+    }
+    for step in steps.iter().chain(&status.unstable) {
         text += &format!("{step}\n");
     }
     if !status.members.is_empty() {
@@ -49,7 +54,8 @@ fn rejoined_pods(status: &ClusterStatus) -> String {
     if lines.is_empty() { lines } else { format!("\n{lines}") }
 }
 
-fn headline(status: &ClusterStatus) -> (String, Color) {
+fn headline(full: &FullStatus) -> (String, Color) {
+    let status = &full.status;
     if let Some(outside) = &status.outside {
         return (format!("OUTSIDE: {outside}"), Color::Red);
     }
@@ -67,8 +73,9 @@ fn headline(status: &ClusterStatus) -> (String, Color) {
         return (headline, Color::Red);
     }
     let (label, status_color) = match status.unstable {
+        _ if full.joins_fail.is_some() => ("CLIENTS CANNOT JOIN", Color::Red),
         Some(_) => ("UNSTABLE", Color::Red),
-        None if healthy_count == total => ("healthy", Color::Green),
+        None if healthy_count == total && full.joins_degraded.is_none() => ("healthy", Color::Green),
         None => ("DEGRADED", Color::Yellow),
     };
     let tolerates = tolerates(status.failures_tolerated);

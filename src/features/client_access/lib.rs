@@ -38,7 +38,9 @@ mod successor;
 mod verdict;
 
 pub use host::check_virtual_ip;
+pub use probes::endpoint::PROBE_TLS;
 pub use probes::reachable_replicas;
+pub use resolver::lookup;
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, LiveConfig};

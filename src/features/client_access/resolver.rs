@@ -41,8 +41,9 @@ pub(super) async fn run(beat: Metronome, config: LiveConfig, resolved: watch::Se
     }
 }
 
-/// Uses a detached thread, because tokio's blocking pool would delay the shutdown until a slow lookup has finished.
-async fn lookup(name: String) -> io::Result<BTreeSet<IpAddr>> {
+/// Resolves a name. Uses a detached thread, because tokio's blocking pool would delay the shutdown until a slow lookup
+/// has finished.
+pub async fn lookup(name: String) -> io::Result<BTreeSet<IpAddr>> {
     let (sender, receiver) = oneshot::channel();
     let resolve = move || {
         let found = (name.as_str(), 0).to_socket_addrs();

@@ -22,7 +22,7 @@ use axum::extract::{Path, State};
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use quorumscale_cluster::{ClusterStatus, Rotation, Verification, archive};
+use quorumscale_cluster::{ClusterStatus, Concern, Rotation, Verification, archive};
 use quorumscale_state::{Replica, ReplicaId, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -130,6 +130,12 @@ struct ClusterAnswer {
     archive: Option<archive::ArchiveStatus>,
     /// The number of clients that have to log in again after a restore.
     stranded: usize,
+    /// The reason and the remedy, if new clients cannot connect to the server URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    joins_fail: Option<String>,
+    /// The reason and the remedy, if only some addresses of the server URL work.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    joins_degraded: Option<String>,
     /// The server URL that clients use.
     server_url: String,
     /// Whether clients and browsers reach this replica over TLS.
@@ -183,6 +189,8 @@ async fn status(
         status,
         archive,
         stranded: quorumscale_state::restoration::stranded(&view).count(),
+        joins_fail: options.cluster.reported(Concern::JoinsFail),
+        joins_degraded: options.cluster.reported(Concern::JoinsDegraded),
         server_url: options.server_url.get(),
         has_tls: options.has_tls,
         certificate_end: end.map(|end| end.to_string()),

@@ -133,6 +133,8 @@ export interface ClusterStatus {
   outside: string | null;
   archive?: { recoverable_time: string; verified_time: string | null };
   stranded?: number;
+  joins_fail?: string;
+  joins_degraded?: string;
   backup: { interval_seconds: number; last: Backup | null; failures?: { replica: number; reason: string }[] } | null;
   client_access?: ClientAccess | null;
   preferred_leader?: number | null;

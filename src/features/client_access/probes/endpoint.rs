@@ -3,9 +3,10 @@
 use futures::future::select_ok;
 use http::{HeaderMap, Request, header};
 use quorumscale_config::{Config, ServerUrl};
-use quorumscale_state::Relay;
+use quorumscale_state::{Relay, Time};
 use quorumscale_util::certificate_verifier::CertificateVerifier;
 use quorumscale_util::http_client::{Stream, connect_directly, exchange};
+use quorumscale_util::tls::check_validity;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::net::IpAddr;
@@ -18,8 +19,9 @@ use tokio_rustls::TlsConnector;
 /// The timeout for connecting, and again for the response.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Accepts any certificate. Probes carry no secrets, and clients may trust a CA that this host doesn't.
-static TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
+/// Accepts any certificate, so that callers can examine it. Probes carry no secrets, and clients may trust a CA that this
+/// host doesn't.
+pub static PROBE_TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier = Arc::new(CertificateVerifier::new(&provider, |_, _| Ok(())));
     let builder = rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
@@ -119,7 +121,12 @@ impl Endpoint {
         if !self.tls {
             return self.request(stream, headers).await;
         }
-        self.request(TLS.connect(self.host.clone().try_into().map_err(io::Error::other)?, stream).await?, headers).await
+        let stream = PROBE_TLS.connect(self.host.clone().try_into().map_err(io::Error::other)?, stream).await?;
+        if let Some([certificate, ..]) = stream.get_ref().1.peer_certificates() {
+            check_validity(certificate, Time::cluster_now())
+                .map_err(|reason| io::Error::other(format!("the certificate {reason}")))?;
+        }
+        self.request(stream, headers).await
     }
 
     async fn request(&self, stream: impl Stream + 'static, headers: HeaderMap) -> io::Result<HeaderMap> {

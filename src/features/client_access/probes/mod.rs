@@ -8,7 +8,7 @@
 //!
 //! Every two seconds, each replica connects to the others' client ports and relays at the addresses that clients use,
 //! including the virtual IP. A replica without `cluster.client_addresses` is probed at its peer address if it listens
-//! on all addresses, and otherwise only its relay is probed. Probes don't verify certificates.
+//! on all addresses, and otherwise only its relay is probed. Probes check only the dates of certificates.
 //!
 //! | Result | Response |
 //! |---|---|

@@ -57,6 +57,7 @@ export function verdict(status, link) {
       link,
     );
   if (status.writes_refused) return notice("bad", "The cluster refuses changes", status.writes_refused);
+  if (status.joins_fail) return notice("bad", "Machines cannot join", sentence(status.joins_fail), link);
   if (status.unstable)
     return notice("bad", "The cluster is unstable", sentence(status.unstable), ...unhealthy.map(remedy), link);
   if (unhealthy.length > 0)
@@ -72,6 +73,7 @@ export function verdict(status, link) {
       ...unhealthy.map(remedy),
       link,
     );
+  if (status.joins_degraded) return notice("warn", "An address needs attention", sentence(status.joins_degraded), link);
   return notice("good", "The cluster is healthy", failureTolerance(status));
 }
 

@@ -1,0 +1,152 @@
+//! Checks that a new client could join, by connecting to every address of `server_url` as a client does.
+//!
+//! Every replica runs the check, and `cluster status` shows the result of the one that responds. A replica behind NAT
+//! may be unable to reach its own public address, so an address counts as reachable if any replica reaches it.
+
+mod attempt;
+mod verdict;
+
+use attempt::{Attempt, Failure, Trust};
+use futures::future::join_all;
+use quorumscale_cluster::calls::Call;
+use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_config::{Config, LiveConfig, ServerUrl};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
+use verdict::Round;
+
+const INTERVAL: Duration = Duration::from_secs(10);
+/// The interval while a problem is being confirmed, or may be about to end.
+const SHORT_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a problem must last, so that a restart or a move of the virtual IP is not reported.
+const CONFIRMATION: Duration = Duration::from_secs(6);
+const MAX_ADDRESSES: usize = 16;
+const VERDICTS: [Concern; 3] = [Concern::JoinsFail, Concern::JoinsDegraded, Concern::JoinsUnverified];
+
+/// Asks a replica at which addresses its last check of a URL passed. The response is `None` if no check ever has.
+#[derive(Serialize, Deserialize)]
+struct ListPassing {
+    url: String,
+}
+
+impl Call for ListPassing {
+    const NAME: &str = "join-check";
+    type Response = Option<BTreeSet<IpAddr>>;
+}
+
+struct JoinCheck {
+    cluster: Cluster,
+    /// The configuration that the listener was opened with.
+    file: Config,
+    url: ServerUrl,
+    passing: watch::Sender<Option<BTreeSet<IpAddr>>>,
+}
+
+/// Runs until the future is dropped.
+pub async fn run(cluster: Cluster, file: Config, config: LiveConfig) {
+    let check =
+        move |url| JoinCheck { cluster: cluster.clone(), file: file.clone(), url, passing: Default::default() }.run();
+    quorumscale_settings::restart_on_change(config, |config| config.server_url.clone(), check).await;
+}
+
+impl JoinCheck {
+    async fn run(self) {
+        let (own_url, passing) = (self.url.to_string(), self.passing.subscribe());
+        self.cluster.serve_call(move |ListPassing { url }| Some(passing.borrow().clone().filter(|_| url == own_url)));
+        self.publish(None);
+        let (mut last, mut since) = (None, Instant::now());
+        loop {
+            self.cluster.report(Concern::PlainHttp, self.plain_http_warning());
+            let round = self.round().await;
+            // Clients never see the certificate of a replica that is behind a proxy that terminates TLS.
+            let own = round.as_ref().and_then(Round::own_problem).filter(|_| self.file.trusted_proxies.is_empty());
+            let verdict = round.as_ref().and_then(Round::verdict);
+            if std::mem::replace(&mut last, verdict.as_ref().map(|(concern, _)| *concern)) != last {
+                since = Instant::now();
+            }
+            let is_confirmed = own.is_some() || verdict.is_none() || since.elapsed() >= CONFIRMATION;
+            let is_steady =
+                round.is_some() && is_confirmed && matches!(verdict, None | Some((Concern::JoinsUnverified, _)));
+            self.cluster.report(Concern::ClientPort, own);
+            if is_confirmed {
+                self.publish(verdict);
+            }
+            self.cluster.metronome().tick(if is_steady { INTERVAL } else { SHORT_INTERVAL }).await;
+        }
+    }
+
+    fn publish(&self, verdict: Option<(Concern, String)>) {
+        for concern in VERDICTS {
+            let text = verdict.clone().filter(|(found, _)| *found == concern).map(|(_, text)| text);
+            if let (Some(text), None) = (&text, self.cluster.reported(concern)) {
+                tracing::warn!("{text}");
+            }
+            self.cluster.report(concern, text);
+        }
+    }
+
+    /// Returns `None` while this replica is not ready, which the status already explains.
+    async fn round(&self) -> Option<Round> {
+        let server_key =
+            self.cluster.view().server_keys().filter(|_| self.cluster.unready_reason().is_none())?.noise_public;
+        let attempt = |address, uses_tls| Attempt { url: &self.url, address, uses_tls, server_key }.run();
+        let resolved = match self.url.ip() {
+            Some(ip) => [ip].into(),
+            None => quorumscale_client_access::lookup(self.url.host().into()).await.unwrap_or_default(),
+        };
+        let attempts = resolved.iter().take(MAX_ADDRESSES);
+        let attempts: Vec<_> =
+            attempts.map(|ip| attempt(SocketAddr::new(*ip, self.url.port()), self.url.is_https())).collect();
+        let (results, own) = tokio::join!(join_all(attempts), attempt(self.own_listener(), self.file.tls.is_some()));
+        let view = self.cluster.view();
+        let owners =
+            view.replicas().flat_map(|replica| replica.client_addresses.iter().map(|ip| (*ip, replica.id))).collect();
+        // During a move to HTTPS, the certificate is for the next URL.
+        let own = if self.file.tls.is_some() && !self.url.is_https() { Ok(Trust::Trusted) } else { own };
+        let addresses = resolved.into_iter().zip(results).collect();
+        let mut round =
+            Round { url: self.url.clone(), addresses, own, owners, has_worked: self.passing.borrow().is_some() };
+        let passing: BTreeSet<_> = round.addresses.iter().filter(|(_, it)| it.is_ok()).map(|(ip, _)| *ip).collect();
+        let is_complete = !passing.is_empty() && passing.len() == round.addresses.len();
+        self.passing.send_replace((round.has_worked || !passing.is_empty()).then_some(passing));
+        if !is_complete {
+            self.add_results_of_others(&mut round).await;
+        }
+        Some(round)
+    }
+
+    async fn add_results_of_others(&self, round: &mut Round) {
+        let (request, is_resolved) = (ListPassing { url: self.url.to_string() }, !round.addresses.is_empty());
+        let members = self.cluster.peer_addresses().into_iter();
+        let calls: Vec<_> = members.map(|(id, _)| self.cluster.call(id, &request)).collect();
+        for passing in join_all(calls).await.into_iter().flatten().flatten() {
+            round.has_worked = true;
+            for ip in passing {
+                if !is_resolved
+                    || matches!(round.addresses.get(&ip), Some(Err(Failure::Unreachable(_) | Failure::NoRoute)))
+                {
+                    round.addresses.insert(ip, Ok(Trust::Trusted));
+                }
+            }
+        }
+    }
+
+    fn own_listener(&self) -> SocketAddr {
+        let listener = self.file.listen_addr;
+        if listener.ip().is_unspecified() { ([127, 0, 0, 1], listener.port()).into() } else { listener }
+    }
+
+    fn plain_http_warning(&self) -> Option<String> {
+        (!self.url.reconnects() && self.cluster.peer_addresses().len() > 1).then(|| {
+            format!(
+                "server_url {} uses plain HTTP with a host name or a public address, so clients can take 18 minutes to \
+                 leave a dead host. Move to HTTPS; see docs/guides/client-access.md",
+                self.url
+            )
+        })
+    }
+}

@@ -1,0 +1,126 @@
+//! Decides from one round of attempts whether clients can join.
+
+use super::attempt::{Failure, Trust};
+use quorumscale_cluster::Concern;
+use quorumscale_config::ServerUrl;
+use quorumscale_state::ReplicaId;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+pub struct Round {
+    pub url: ServerUrl,
+    /// Empty if the name doesn't resolve.
+    pub addresses: BTreeMap<IpAddr, Result<Trust, Failure>>,
+    /// The result at this replica's own listener.
+    pub own: Result<Trust, Failure>,
+    pub owners: BTreeMap<IpAddr, ReplicaId>,
+    /// Whether a replica has reached the URL before, so that a failure is not due to NAT.
+    pub has_worked: bool,
+}
+
+impl Round {
+    /// Returns the problem with `server_url`, if there is one.
+    pub fn verdict(&self) -> Option<(Concern, String)> {
+        let (url, works) = (&self.url, self.addresses.values().any(Result::is_ok));
+        let failures = self.addresses.iter().filter_map(|(ip, result)| Some((ip, result.as_ref().err()?)));
+        let failures: Vec<_> = failures.filter(|(_, failure)| !works || **failure != Failure::NoRoute).collect();
+        let details: Vec<_> = failures.iter().map(|(ip, failure)| self.describe(ip, failure)).collect();
+        if works {
+            let Some((ip, failure)) = failures.first() else { return self.distrust() };
+            let remedy = match (failure, self.owners.get(ip)) {
+                (Failure::Unreachable(_) | Failure::NotReady, None) => {
+                    format!(
+                        "No replica announces {ip}. If it belonged to a removed replica, delete its stale DNS record"
+                    )
+                }
+                _ => remedy(failure).into(),
+            };
+            let text = format!("some addresses of {} don't work ({}). {remedy}", url.host(), details.join("; "));
+            return Some((Concern::JoinsDegraded, text));
+        }
+        let details = if details.is_empty() { "the name does not resolve".into() } else { details.join("; ") };
+        let is_ours = |failure: &&Failure| !matches!(failure, Failure::Unreachable(_) | Failure::NoRoute);
+        let remedy = match failures.iter().map(|(_, failure)| *failure).find(is_ours) {
+            Some(failure) => remedy(failure),
+            // If even its own listener is unreachable, the fault may be this host's.
+            None if self.has_worked && self.own.is_ok() => CHECK_PATH,
+            None => {
+                let text = format!(
+                    "cannot verify that clients can join, because no replica reaches {url} ({details}). {CHECK_PATH}. \
+                     If clients can connect, let the replicas connect too, with NAT hairpinning or an entry in /etc/hosts"
+                );
+                return Some((Concern::JoinsUnverified, text));
+            }
+        };
+        Some((Concern::JoinsFail, format!("new and restarted clients cannot connect to {url} ({details}). {remedy}")))
+    }
+
+    /// Returns the problem with this replica's certificate, which `server_url` may lead to only after a failover.
+    pub fn own_problem(&self) -> Option<String> {
+        let failure = self.own.as_ref().err().filter(|failure| matches!(failure, Failure::Certificate(_)))?;
+        Some(format!("clients cannot join here, because {failure}. {}", remedy(failure)))
+    }
+
+    fn distrust(&self) -> Option<(Concern, String)> {
+        self.addresses.values().find(|result| **result == Ok(Trust::UnknownIssuer))?;
+        let text = format!(
+            "cannot verify that clients can join, because this replica doesn't trust the certificate of {}. Include \
+             the intermediate certificates in its file. If clients trust a private CA, add it to SSL_CERT_FILE or the \
+             system bundle, and restart the replica",
+            self.url
+        );
+        Some((Concern::JoinsUnverified, text))
+    }
+
+    fn describe(&self, ip: &IpAddr, failure: &Failure) -> String {
+        match self.owners.get(ip) {
+            Some(id) => format!("replica {id} at {ip}: {failure}"),
+            None => format!("{ip}: {failure}"),
+        }
+    }
+}
+
+const CHECK_PATH: &str = "Check the DNS records, the firewall, and that the replica or load balancer there is running";
+
+fn remedy(failure: &Failure) -> &'static str {
+    match failure {
+        Failure::NoRoute | Failure::Unreachable(_) => CHECK_PATH,
+        Failure::Certificate(_) => "Renew or replace the certificate",
+        Failure::NotReady => "Run \"cluster status\" on that replica",
+        Failure::Upgrade(_) => "A proxy must use HTTP/1.1, and forward the Upgrade and Connection headers of a POST",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::attempt::unreachable;
+    use super::*;
+
+    const PASSES: Result<Trust, Failure> = Ok(Trust::Trusted);
+
+    /// Only the first address belongs to a replica.
+    fn verdict(results: &[Result<Trust, Failure>], has_worked: bool) -> Option<(Concern, String)> {
+        let ip = |last: u8| IpAddr::from([192, 0, 2, last]);
+        let (addresses, owners) = ((1..).map(ip).zip(results.to_vec()).collect(), [(ip(1), ReplicaId(1))].into());
+        Round { url: "https://vpn.example.com".parse().unwrap(), addresses, own: PASSES, owners, has_worked }.verdict()
+    }
+
+    #[test]
+    fn only_a_certain_failure_fails_the_check() {
+        let (down, expired) = (Err(unreachable("refused")), Err(Failure::Certificate("expired".into())));
+        for (results, has_worked, concern, text) in [
+            (vec![expired.clone()], false, Concern::JoinsFail, "Renew"),
+            (vec![Err(Failure::Upgrade("400".into()))], false, Concern::JoinsFail, "A proxy must"),
+            (vec![down.clone()], true, Concern::JoinsFail, "replica 1 at 192.0.2.1: refused"),
+            (vec![], true, Concern::JoinsFail, "does not resolve"),
+            (vec![down.clone()], false, Concern::JoinsUnverified, "hairpinning"),
+            (vec![Ok(Trust::UnknownIssuer)], true, Concern::JoinsUnverified, "SSL_CERT_FILE"),
+            (vec![PASSES, down], true, Concern::JoinsDegraded, "No replica announces 192.0.2.2"),
+            (vec![PASSES, expired], true, Concern::JoinsDegraded, "Renew"),
+        ] {
+            let found = verdict(&results, has_worked).unwrap();
+            assert!(found.0 == concern && found.1.contains(text), "{results:?}: {found:?}");
+        }
+        assert_eq!(verdict(&[PASSES, Err(Failure::NoRoute)], true), None);
+    }
+}
