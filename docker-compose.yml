@@ -24,6 +24,10 @@ x-confined: &confined
 
 x-replica: &replica
   <<: *confined
+  # Docker publishes a port for only one container, and all three listen on 127.0.0.100:8080.
+  network_mode: host
+  # The health check could not kill the server if that were process 1.
+  init: true
   # For the admin socket and for the profiler's temporary files (/debug/pprof/).
   tmpfs: ["/run/quorumscale:uid=65532,gid=65532,mode=0700,size=64k", "/tmp:size=64m"]
   depends_on:
@@ -32,9 +36,16 @@ x-replica: &replica
   restart: unless-stopped
   # The first start forms the cluster, which requires all three replicas.
   healthcheck:
-    test: ["CMD", "quorumscale", "health"]
+    # Docker doesn't restart an unhealthy container, so the check kills a server that has been stopped. One that is stuck
+    # exits automatically.
+    test:
+      - CMD-SHELL
+      - |
+        quorumscale health && exit
+        for pid in $$(pidof quorumscale); do grep -q '^State:.T' /proc/$$pid/status && kill -KILL $$pid; done
+        exit 1
     interval: 2s
-    timeout: 5s
+    timeout: 20s
     retries: 5
     start_period: 30s
   stop_grace_period: 20s
@@ -60,13 +71,6 @@ services:
       - ./cluster/compose/node1.yaml:/etc/quorumscale/config.yaml:ro
       - secret:/etc/quorumscale/cluster:ro
       - node1:/var/lib/quorumscale
-    networks:
-      cluster:
-        ipv4_address: 172.28.79.11
-    ports:
-      - "127.0.0.1:8080:8080"
-      - "127.0.0.1:8443:8443"
-      - "127.0.0.1:3478:3478/udp"
 
   node2:
     <<: *replica
@@ -74,13 +78,6 @@ services:
       - ./cluster/compose/node2.yaml:/etc/quorumscale/config.yaml:ro
       - secret:/etc/quorumscale/cluster:ro
       - node2:/var/lib/quorumscale
-    networks:
-      cluster:
-        ipv4_address: 172.28.79.12
-    ports:
-      - "127.0.0.2:8080:8080"
-      - "127.0.0.2:8443:8443"
-      - "127.0.0.2:3478:3478/udp"
 
   node3:
     <<: *replica
@@ -88,19 +85,6 @@ services:
       - ./cluster/compose/node3.yaml:/etc/quorumscale/config.yaml:ro
       - secret:/etc/quorumscale/cluster:ro
       - node3:/var/lib/quorumscale
-    networks:
-      cluster:
-        ipv4_address: 172.28.79.13
-    ports:
-      - "127.0.0.3:8080:8080"
-      - "127.0.0.3:8443:8443"
-      - "127.0.0.3:3478:3478/udp"
-
-networks:
-  cluster:
-    ipam:
-      config:
-        - subnet: 172.28.79.0/24
 
 volumes:
   secret:

@@ -1,6 +1,6 @@
 # Replica 2 of three. Each has its own loopback address, to simulate three
 # servers. Paths are relative to this file.
-server_url: http://127.0.0.2:8080
+server_url: http://127.0.0.100:8080
 listen_addr: 127.0.0.2:8080
 metrics_listen_addr: 127.0.0.2:9090
 
@@ -13,6 +13,8 @@ cluster:
   advertise_addr: 127.0.0.2:7946
   secret_path: ../run/node2/secret
   client_addresses: [127.0.0.2]
+  # All replicas listen on this address too.
+  virtual_ip: 127.0.0.100
   # The initial members. This list is the same on all three replicas.
   peers:
     - { id: 1, address: "127.0.0.1:7946" }

@@ -55,7 +55,8 @@ make_cluster() (
   for replica in $(seq "$voters"); do peers+="{ id: $replica, address: \"127.0.77.$replica:7946\" }, "; done
   for replica in $(seq "$replicas"); do
     mkdir -p "$1/node$replica"
-    sed -e '/^ *- { id:/d' -e "s/127\.0\.0\.1/127.0.77.$replica/g" -e "s|\.\./run/node1|$1/node$replica|" \
+    sed -e '/^ *- { id:/d' -e '/virtual_ip:/d' -e "s/127\.0\.0\.10*/127.0.77.$replica/g" \
+      -e "s|\.\./run/node1|$1/node$replica|" \
       -e "s/^  id: 1$/  id: $replica/" -e "s/^  peers:$/  peers: [${peers%, }]/" \
       "$root/cluster/node1.yaml" >"$(config "$1" "$replica")"
     printf '%s\n' "$secret" >"$1/node$replica/secret"

@@ -1,27 +1,28 @@
-# Replica 3 of the three in docker-compose.yml. Replicas use the Compose network to reach each
-# other. Clients reach this one at 127.0.0.3 on the host.
-server_url: http://127.0.0.3:8080
-listen_addr: 0.0.0.0:8080
-metrics_listen_addr: 127.0.0.1:9090
+# Replica 3 of the three in docker-compose.yml, with the same addresses as in "make up".
+server_url: http://127.0.0.100:8080
+listen_addr: 127.0.0.3:8080
+metrics_listen_addr: 127.0.0.3:9090
 
 data_dir: /var/lib/quorumscale
 unix_socket: /run/quorumscale/quorumscale.sock
 
 cluster:
   id: 3
-  listen_addr: 0.0.0.0:7946
-  advertise_addr: 172.28.79.13:7946
+  listen_addr: 127.0.0.3:7946
+  advertise_addr: 127.0.0.3:7946
   secret_path: /etc/quorumscale/cluster/secret
   client_addresses: [127.0.0.3]
+  # All replicas listen on this address too.
+  virtual_ip: 127.0.0.100
   # The initial members. This list is the same on all three replicas.
   peers:
-    - { id: 1, address: "172.28.79.11:7946" }
-    - { id: 2, address: "172.28.79.12:7946" }
-    - { id: 3, address: "172.28.79.13:7946" }
+    - { id: 1, address: "127.0.0.1:7946" }
+    - { id: 2, address: "127.0.0.2:7946" }
+    - { id: 3, address: "127.0.0.3:7946" }
 
 derp:
   server:
     enabled: true
-    listen_addr: 0.0.0.0:8443
-    stun_listen_addr: 0.0.0.0:3478
+    listen_addr: 127.0.0.3:8443
+    stun_listen_addr: 127.0.0.3:3478
     ipv4: 127.0.0.3

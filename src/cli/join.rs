@@ -78,7 +78,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
     let config = paths.write_config(context, &text)?;
     context.eprintln(&format!("Wrote {}", paths.config.display()));
     suggest_import(context, &welcome.configuration);
-    if new.virtual_ip.is_some() {
+    if new.virtual_ip.is_some_and(|ip| !ip.is_loopback()) {
         machine::allow_virtual_ip(context, &paths)?;
     }
     let missing: Vec<String> = check_files(&config).await.faults.iter().map(ToString::to_string).collect();

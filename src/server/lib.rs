@@ -23,6 +23,7 @@ mod region;
 mod relay;
 mod relay_maps;
 mod routers;
+mod shared_loopback;
 mod sockets;
 mod startup_files;
 mod stateful_set;
@@ -227,6 +228,9 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let tls = tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main, former_url: former_url.clone() });
     watchdog.watch([("main", tokio::runtime::Handle::current()), ("Raft", cluster.runtime())], sockets.deflector());
     spawn_cancellable(&stop, sockets.deflector().run(cluster.clone(), live.clone()));
+    let loopback =
+        shared_loopback::SharedLoopback { tls: tls.clone(), router: routers.public.clone(), limiter: limiter() };
+    spawn_cancellable(&stop, loopback.run(cluster.clone(), live.clone()));
     let relay = relay.map(|relay| (relay, shared_ports.relay));
     let close_to_clients = sockets.serve(routers, tls, relay, proxies.clone(), limiter, &stop);
     spawn_cancellable(&close_to_clients, sockets::close_after_removal(cluster.clone(), close_to_clients.clone()));

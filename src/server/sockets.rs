@@ -23,7 +23,7 @@ use tokio::net::{TcpListener, UdpSocket, UnixListener};
 use tokio_util::sync::CancellationToken;
 
 /// The maximum number of connections waiting to be accepted.
-const BACKLOG: i32 = 1024;
+pub(super) const BACKLOG: i32 = 1024;
 
 pub struct Sockets {
     public: Arc<TcpListener>,

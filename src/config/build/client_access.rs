@@ -7,20 +7,24 @@ use std::net::IpAddr;
 /// The kernel's length limit for network interface names.
 const MAX_INTERFACE_NAME: usize = 15;
 
-pub(super) fn client_access(reader: &mut Reader) -> ClientAccessConfig {
+pub(super) fn client_access(reader: &mut Reader, listener: IpAddr) -> ClientAccessConfig {
     // The server reads this through the settings.
     let _: Option<u64> = reader.parsed("cluster.spread_clients_above", "must be a number of nodes, such as 10000");
     ClientAccessConfig {
-        virtual_ip: virtual_ip(reader),
+        virtual_ip: virtual_ip(reader, listener),
         interface: interface(reader),
         load_balancer: reader.boolean("cluster.load_balancer").unwrap_or(false),
     }
 }
 
-fn virtual_ip(reader: &mut Reader) -> Option<IpAddr> {
+fn virtual_ip(reader: &mut Reader, listener: IpAddr) -> Option<IpAddr> {
     const KEY: &str = "cluster.virtual_ip";
     let address: IpAddr = reader.parsed(KEY, "must be an IP address without a prefix length, such as 192.168.1.100")?;
     let address = address.to_canonical();
+    // Replicas on one machine can all listen on another loopback address.
+    if address.is_loopback() && listener.is_loopback() && address != listener {
+        return Some(address);
+    }
     let Some(kind) = unusable_kind(address) else { return Some(address) };
     let remedy = "choose an unused address on the replicas' subnet, such as 192.168.1.100";
     reader.problem(KEY, &address.to_string(), format_args!("{kind} address cannot move between replicas: {remedy}"));

@@ -44,7 +44,7 @@ pub(super) fn cluster(
     let (heartbeat_interval, election_timeout) = super::timing::timing(reader, timing);
     // Behind a TLS-terminating proxy, clients cannot dial the listen address directly.
     let clients_dial = (tls || !server_url.is_https()).then_some(main_listener.ip());
-    let client_access = super::client_access::client_access(reader);
+    let client_access = super::client_access::client_access(reader, main_listener.ip());
     // The virtual IP moves between replicas, so it is not this replica's address.
     let own_address = match server_url.ip() {
         Some(ip) if client_access.virtual_ip == Some(ip) => advertise_addr.parse().ok().map(|own: SocketAddr| own.ip()),

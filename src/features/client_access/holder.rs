@@ -250,7 +250,7 @@ impl Holder {
     }
 
     fn configured(&self) -> Option<IpAddr> {
-        self.config.borrow().cluster.client_access.virtual_ip.filter(|_| !self.cluster.is_removed())
+        super::leased_address(&self.config.borrow()).filter(|_| !self.cluster.is_removed())
     }
 
     fn locate(&self, address: IpAddr) -> Result<Placement, Obstacle> {

@@ -83,3 +83,8 @@ pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, stop: Cance
     };
     tokio::join!(holder.run(stop.clone()), stop.run_until_cancelled(background));
 }
+
+/// Returns the virtual IP, unless it is a loopback address, which all replicas listen on without a lease.
+fn leased_address(config: &Config) -> Option<std::net::IpAddr> {
+    config.cluster.client_access.virtual_ip.filter(|address| !address.is_loopback())
+}

@@ -63,7 +63,7 @@ fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution
         let replica = view.replica(member.id).filter(|replica| replica.standing == Standing::Serving)?;
         Some(view.replica_access(replica.id)?.virtual_ip.as_ref()?.address)
     };
-    let virtual_ip = config.cluster.client_access.virtual_ip.or_else(|| members.iter().find_map(reported));
+    let virtual_ip = super::leased_address(config).or_else(|| members.iter().find_map(reported));
     let mut access = ClientAccess { server_url: config.server_url.as_str().to_owned(), ..ClientAccess::default() };
     if let Some(address) = virtual_ip {
         access.virtual_ip = Some(address.to_string());
@@ -80,11 +80,13 @@ fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution
             access.virtual_ip_problems.push(problem.into());
         }
     }
+    let is_local = members.iter().flat_map(|member| &member.addresses).all(IpAddr::is_loopback);
+    let shared_loopback = config.cluster.client_access.virtual_ip.filter(|_| is_local);
     let deployment = Deployment {
         server_url: &config.server_url,
         resolved: resolution.filter(|found| found.name == config.server_url.host()).map(|found| found.addresses),
         members,
-        virtual_ip,
+        virtual_ip: virtual_ip.or(shared_loopback),
         candidates: access.virtual_ip_candidates.clone(),
         has_problems: !access.virtual_ip_problems.is_empty(),
     };

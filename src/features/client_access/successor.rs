@@ -17,7 +17,7 @@ const URL_INTERVAL: Duration = Duration::from_secs(15);
 pub(super) async fn watch(cluster: &Cluster, config: &LiveConfig) {
     while !cluster.is_removed() {
         let config = config.borrow().clone();
-        let (url, virtual_ip) = (Endpoint::of_url(&config.server_url), config.cluster.client_access.virtual_ip);
+        let (url, virtual_ip) = (Endpoint::of_url(&config.server_url), super::leased_address(&config));
         tokio::time::sleep(if virtual_ip.is_some() { VIRTUAL_IP_INTERVAL } else { URL_INTERVAL }).await;
         // An old replica that has taken the virtual IP back reaches only itself, so it has to be told.
         let mut headers = HeaderMap::new();

@@ -67,7 +67,7 @@ fn wrong_port(view: &State, config: &Config) -> Option<String> {
 fn virtual_ip(check: VirtualIpCheck, before: &Config, after: &Config) -> Option<String> {
     let access = &after.cluster.client_access;
     let address = access.virtual_ip.filter(|address| Some(*address) != before.cluster.client_access.virtual_ip)?;
-    let obstacle = check(address).filter(|_| access.interface.is_none())?;
+    let obstacle = check(address).filter(|_| access.interface.is_none() && !address.is_loopback())?;
     Some(format!("replica {} cannot hold the virtual IP: {obstacle}", after.cluster.id))
 }
 
