@@ -5,7 +5,7 @@
 # make test       runs the unit and end-to-end tests
 # make check-all  runs the slow suites, which test packages and third-party software (tools/suites)
 # make chaos      injects faults into three replicas for SECONDS=60 and checks that no write was lost, then runs drills
-#                 that measure the traffic of stock clients; also takes ONLY=random or ONLY=drills, REPLICAS=5, SEED=n
+#                 that measure the traffic of stock clients; also takes ONLY=random, drills or lasting, REPLICAS=5, SEED=n
 #                 and DISTANCE=milliseconds between replicas
 # make sim        simulates SEEDS=100 clusters under faults; SEED=n repeats one of them
 # make abuse      floods a replica with unauthenticated traffic while a client joins

@@ -16,7 +16,9 @@ pub fn run_if_requested() -> Option<io::Result<()>> {
     let address = SocketAddr::new(arguments.get(2)?.parse().ok()?, PORT);
     match arguments[1].as_str() {
         "echo" => Some(echo(address)),
-        "udp" => Some(send_udp(address)),
+        "udp" => Some(send_udp(address, INTERVAL)),
+        // For drills that run side by side.
+        "slow-udp" => Some(send_udp(address, 5 * INTERVAL)),
         "tcp" => loop {
             spawn(move || request_tcp(address));
             sleep(INTERVAL);
@@ -34,13 +36,13 @@ fn echo(address: SocketAddr) -> io::Result<()> {
     }
 }
 
-fn send_udp(address: SocketAddr) -> io::Result<()> {
+fn send_udp(address: SocketAddr, interval: Duration) -> io::Result<()> {
     let socket = UdpSocket::bind("0.0.0.0:0")?;
     let sender = socket.try_clone()?;
     spawn(move || {
         loop {
             sender.send_to(b"x", address).ok();
-            sleep(INTERVAL);
+            sleep(interval);
         }
     });
     loop {

@@ -1,6 +1,6 @@
 //! `make chaos`: injects faults into a cluster of real processes while clients write through every replica and nodes
 //! hold map streams. It then checks that every acknowledged write is present and that the history is linearizable.
-//! Stock clients exchange traffic throughout. The random faults are followed by [`drills`].
+//! Stock clients exchange traffic throughout. The random faults are followed by [`drills`] and [`lasting`] faults.
 //!
 //! Environment variables:
 //!
@@ -8,7 +8,7 @@
 //! - `CHAOS_REPLICAS`: 3 (the default) or 5.
 //! - `CHAOS_SEED`: the seed, which is printed (random by default).
 //! - `CHAOS_FAULTS`: inject only faults whose name contains this text.
-//! - `CHAOS_ONLY`: `random` or `drills`.
+//! - `CHAOS_ONLY`: `random`, `drills` or `lasting`.
 //! - `CHAOS_VERBOSE`: print slow and failed attempts.
 //! - `CHAOS_DISTANCE`: the round-trip time between replicas in milliseconds. Faults then change latencies instead of
 //!   dropping packets.
@@ -66,8 +66,6 @@
 //! 0.15 s. An asterisk marks faults that deliberately break the quorum. "Moved" is the number of streams that
 //! reconnected, "away" is the longest time that a stream took to reconnect, and "offline" is the number of nodes that
 //! were wrongly shown as offline.
-//!
-//! ### Drills
 
 #[path = "../support/mod.rs"]
 #[allow(dead_code, unused_imports)]
@@ -78,6 +76,7 @@ mod drills;
 mod echo;
 mod fault;
 mod history;
+mod lasting;
 mod linear;
 mod nemesis;
 mod objects;
@@ -118,6 +117,7 @@ struct Settings {
     wanted: String,
     has_random_faults: bool,
     has_drills: bool,
+    has_lasting_faults: bool,
 }
 
 fn main() -> ExitCode {
@@ -135,7 +135,9 @@ fn main() -> ExitCode {
     sandbox::enter();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(THREADS).enable_all().build();
     let runtime = runtime.expect("a runtime");
-    let limit = Duration::from_secs(settings.seconds) + OVERHEAD + drills::TIMEOUT * u32::from(settings.has_drills);
+    let limit = Duration::from_secs(settings.seconds)
+        + OVERHEAD
+        + drills::TIMEOUT * (u32::from(settings.has_drills) + u32::from(settings.has_lasting_faults));
     let passed = runtime.block_on(async { tokio::time::timeout(limit, run(settings)).await });
     runtime.shutdown_background();
     sandbox::leave();
@@ -152,12 +154,15 @@ fn main() -> ExitCode {
 impl Settings {
     fn read() -> Result<Settings, String> {
         let [only, wanted] = ["CHAOS_ONLY", "CHAOS_FAULTS"].map(|name| std::env::var(name).unwrap_or_default());
-        if !["", "random", "drills"].contains(&only.as_str()) {
-            return Err(format!("CHAOS_ONLY={only}: must be random or drills"));
+        if !["", "random", "drills", "lasting"].contains(&only.as_str()) {
+            return Err(format!("CHAOS_ONLY={only}: must be random, drills or lasting"));
         }
+        let includes = |part: &str| only.is_empty() || only == part;
         let settings = Settings {
-            has_random_faults: only != "drills" && fault::Fault::ALL.iter().any(|fault| fault.name().contains(&wanted)),
-            has_drills: only != "random" && drills::any_match(&wanted),
+            has_random_faults: includes("random")
+                && fault::Fault::ALL.iter().any(|fault| fault.name().contains(&wanted)),
+            has_drills: includes("drills") && drills::any_match(&wanted),
+            has_lasting_faults: includes("lasting") && lasting::any_match(&wanted),
             wanted,
             seconds: number("CHAOS_SECONDS")?.unwrap_or(60),
             replicas: number("CHAOS_REPLICAS")?.unwrap_or(3),
@@ -165,7 +170,7 @@ impl Settings {
             distance: number("CHAOS_DISTANCE")?,
         };
         match settings.replicas {
-            _ if !settings.has_random_faults && !settings.has_drills => {
+            _ if !settings.has_random_faults && !settings.has_drills && !settings.has_lasting_faults => {
                 Err(format!("CHAOS_FAULTS={} matches no fault", settings.wanted))
             }
             3 | 5 => Ok(settings),
@@ -191,11 +196,12 @@ async fn run(settings: Settings) -> bool {
     if settings.has_random_faults && !inject_random_faults(&settings, capabilities, has_traffic).await {
         return false;
     }
-    if settings.has_drills && !(has_traffic && capabilities.clocks) {
+    if settings.has_drills && !(has_traffic && capabilities.clocks) || settings.has_lasting_faults && !has_traffic {
         println!("  (skipping the drills: they need traffic and clock jumps)");
         return settings.has_random_faults;
     }
-    !settings.has_drills || drills::run(capabilities, &settings.wanted).await
+    (!settings.has_drills || drills::run(capabilities, &settings.wanted).await)
+        && (!settings.has_lasting_faults || lasting::run(&settings.wanted).await)
 }
 
 /// Returns true if the run found no violations and was not vacuous.

@@ -119,7 +119,6 @@ async fn virtual_ip_stays_when_the_leader_dies() {
     assert_eq!(lan.holders(VIRTUAL_IP), [holder]);
 }
 
-/// A client's first connection goes to the virtual IP itself. Later ones go to the replicas' own addresses.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: make check-all"]
 async fn open_connections_follow_the_virtual_ip() {

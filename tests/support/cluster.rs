@@ -350,6 +350,11 @@ impl Cluster {
         serde_json::from_slice(&self.run(id, &["cluster", "status", "-o", "json"]).stdout).ok()
     }
 
+    /// Returns the JSON of a successful GET through a replica's Unix socket.
+    pub fn get(&self, id: u64, path: &str) -> Option<Value> {
+        self.replica(id).get(path)
+    }
+
     /// Lists the nodes on replica `id`.
     #[track_caller]
     pub fn nodes(&self, id: u64) -> Vec<Value> {

@@ -110,6 +110,10 @@ impl Lan {
         &mut self.replicas[id as usize - 1]
     }
 
+    pub fn dir(&self) -> &std::path::Path {
+        self.dir.path()
+    }
+
     pub fn socket(&self, id: u64) -> PathBuf {
         self.replicas[id as usize - 1].dir.join("server.sock")
     }

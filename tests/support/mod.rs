@@ -14,6 +14,7 @@
 mod browser;
 mod chromium;
 mod cluster;
+pub mod deployment;
 mod disk;
 pub mod distance;
 mod failing_disk;

@@ -113,6 +113,14 @@ impl Tailscaled {
         status.is_ok_and(|status: serde_json::Value| status["Self"]["Online"] == true)
     }
 
+    /// Returns the packet filter that the daemon enforces, as JSON. This is much cheaper than running `tailscale`.
+    pub fn packet_filter(&self) -> String {
+        use std::io::Write;
+        let mut socket = std::os::unix::net::UnixStream::connect(self.socket()).expect("the daemon is running");
+        let request = b"GET /localapi/v0/debug-packet-filter-rules HTTP/1.0\r\nHost: local-tailscaled.sock\r\n\r\n";
+        socket.write_all(request).and_then(|()| std::io::read_to_string(socket)).unwrap_or_default()
+    }
+
     async fn wait_for_socket(&self) {
         let socket = self.socket();
         eventually_some("tailscaled creates its socket", Duration::from_secs(30), || socket.exists().then_some(()))

@@ -103,6 +103,7 @@ impl Page {
                 &format!("unix_socket: {:?}\n", socket.display().to_string()),
             );
         }
+        self.fill("127.0.0.100", &cluster.address(1).to_string());
         self.at(cluster, 1);
         self
     }

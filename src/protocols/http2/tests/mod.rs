@@ -6,7 +6,7 @@ mod h2spec;
 use super::error::{ConnectionError, ErrorCode};
 use super::frame::{self, *};
 use super::protocol::{MAX_BODY, MAX_PARTIAL_BODIES, MAX_REQUESTS, MAX_RESETS, PREFACE, Protocol};
-use super::{Connection, Handler, Timeouts, hpack, huffman};
+use super::{Connection, Handler, Reuse, Timeouts, hpack, huffman};
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -38,6 +38,7 @@ struct Echo {
     /// The number of bytes read from `/endless`. Each pending `/never` request holds a reference.
     taken: Arc<AtomicUsize>,
     wants_ping: bool,
+    reuse: Option<Reuse>,
 }
 
 impl Handler for Echo {
@@ -66,6 +67,10 @@ impl Handler for Echo {
 
     fn keeps_connection(&self) -> bool {
         true
+    }
+
+    fn reuse(&mut self) -> Reuse {
+        self.reuse.unwrap_or(Reuse::Unlimited)
     }
 }
 
@@ -427,6 +432,27 @@ async fn graceful_shutdown_drains_with_timeout() {
     connection.close();
     assert!(matches!(connection.await, Err(ConnectionError::Timeout(_))));
     assert!((SHORT..LONG).contains(&started.elapsed()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn retired_connection_lasts_as_long_as_its_requests() {
+    let notice = bytes(GOAWAY, 0, 0, &[0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
+    for (reuse, request, delay, closes) in [
+        (Reuse::UntilAnswered, open(1, "/echo", END_STREAM), Duration::ZERO, true),
+        (Reuse::UntilAnswered, open(1, "/never", END_STREAM), SHORT, false),
+        (Reuse::Brief, open(1, "/echo", END_STREAM), SHORT, true),
+        (Reuse::Brief, Vec::new(), SHORT, true),
+    ] {
+        let handler = Echo { reuse: Some(reuse), ..Echo::default() };
+        let (mut io, served) = serve(&handler, &Timeouts { reuse: SHORT, drain: SHORT, ..LONG_TIMEOUTS });
+        let (started, mut output) = (Instant::now(), Vec::new());
+        io.write_all(&[client_preface(), request].concat()).await.unwrap();
+        while !output.ends_with(&notice) {
+            assert_ne!(io.read_buf(&mut output).await.unwrap(), 0);
+        }
+        assert!((delay..delay + SHORT).contains(&started.elapsed()), "{reuse:?}");
+        assert_eq!(timeout(LONG / 2, served).await.map(|result| result.unwrap().unwrap()).is_ok(), closes);
+    }
 }
 
 #[test]
