@@ -51,7 +51,7 @@ async fn adding_nodes() {
     let mut page = Page::open("docs/guides/adding-nodes.md").with(&cluster);
     cluster.set_policy(1, &format!("{{{}}}", page.block("tagOwners")));
     page.run_until("qs nodes register").await;
-    page.rerun("tailscale up --login-server http://127.0.0.1:8080").await;
+    page.rerun("tailscale up --login-server http://127.0.0.100:8080").await;
     page.finish().await;
 }
 

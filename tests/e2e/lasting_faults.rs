@@ -169,6 +169,27 @@ async fn low_disks_still_serve_nodes_backups_and_revocations() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn status_shows_a_snapshot_transfer() {
+    let cluster_config = "  snapshot_every: 10\n  keep_log: 1\n".into();
+    let settings = Settings { network: true, cluster_config, ..Settings::default() };
+    let mut cluster = Cluster::start_with(3, settings).await;
+    cluster.stop(3).await;
+    for _ in 0..30 {
+        let padding: String = (0..4000).map(|_| format!("{:x}", rand::random::<u128>())).collect();
+        cluster.set_policy(1, &format!("// {padding}\n{{}}"));
+    }
+    let large = "-A INPUT -m length --length 1000:";
+    let limit = "-m hashlimit --hashlimit-name slow --hashlimit-above 200kb/s -j DROP";
+    cluster.network().shell(3, &format!("iptables -w {large} {limit}"));
+    cluster.start_replica(3);
+    cluster.status_contains(1, "it is receiving a snapshot from the leader (", true).await;
+    cluster.network().heal();
+    cluster.healthy().await;
+    cluster.status_contains(1, "snapshot", false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn local_replicas_share_a_loopback_address() {
     let mut cluster = Cluster::start(3).await;
     let (address, key) = (cluster.address_of(100), cluster.key_of_new_user("alice"));

@@ -88,6 +88,20 @@ async fn new_replicas_join_live_and_become_voters() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn retry_clears_the_warning_about_an_interrupted_join() {
+    let mut replicas = TestReplicas::new(3, 1);
+    replicas.start_all(&[1]).await;
+    replicas.applicant(&replicas.invite(1).await, 2).await.accept().await.unwrap();
+    let warns = |status: &ClusterStatus| status.warnings.iter().any(|text| text.contains("has not been added yet"));
+    replicas.status_when(1, warns).await;
+    replicas.addresses[2] = replicas.address(2);
+    let token = replicas.invite(1).await;
+    replicas.join(&token, 3).await;
+    replicas.status_when(1, |status| status.members.len() == 2 && !warns(status)).await;
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn replaces_dead_replica_at_same_address() {
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3]).await;

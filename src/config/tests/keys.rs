@@ -37,7 +37,8 @@ fn example_replicas_are_distinct() {
         let ip = format!("127.0.0.{n}");
         assert_eq!(config.cluster.id, n);
         assert_eq!(config.cluster.peers, replicas[0].cluster.peers);
-        assert_eq!(config.server_url.as_str(), format!("http://{ip}:8080"));
+        assert_eq!(config.server_url.as_str(), "http://127.0.0.100:8080");
+        assert_eq!(config.listen_addr.to_string(), format!("{ip}:8080"));
         assert_eq!(config.cluster.listen_addr.unwrap().to_string(), format!("{ip}:7946"));
         assert_eq!(config.metrics_listen_addr.unwrap().to_string(), format!("{ip}:9090"));
         let relay = config.derp.server.as_ref().unwrap();
@@ -169,7 +170,7 @@ fn only_local_keys_are_outside_the_catalog() {
         "listen_addr metrics_listen_addr unix_socket trusted_ tls_ acme_ console.enabled derp.server. \
          dns.authoritative.listen_addr dns.authoritative.resolvers",
         // Local files and programs, which callers of the API must not choose.
-        "data_dir noise.private_key_path policy.mode policy.path dns.challenge_command log. cli.",
+        "data_dir import_on_start noise.private_key_path policy.mode policy.path dns.challenge_command log. cli.",
         // Needed before the replica can read the cluster's settings.
         "cluster.id cluster.listen_addr cluster.advertise_addr cluster.peers cluster.initial_state \
          cluster.stateful_set. cluster.secret_path cluster.previous_secret_path cluster.heartbeat_interval \

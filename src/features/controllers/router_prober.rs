@@ -6,7 +6,7 @@
 //! # Design
 //!
 //! A client can hang while its stream stays open. Subnet routers that have a standby are therefore probed by the
-//! replica that holds their stream: the client is sent a URL, which it requests over the same connection. A probe's
+//! replica that holds their stream: see "Pings" in docs/contributing/protocol.md. A probe's
 //! result is written to the state only when it changes. A router that is marked as unresponsive stays primary only if
 //! no better router is available. The mark is cleared when the session closes, so a router that reconnects is
 //! considered healthy again. A client that has never responded to a probe, such as Tailscale's Rust client, is never

@@ -129,7 +129,7 @@ spec:
             failureThreshold: 150
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
-            periodSeconds: 10
+            periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
