@@ -2,11 +2,15 @@
 
 use crate::Unavailable;
 use crate::raft::node::RaftNode;
-use quorumscale_state::{AnyCommand, AnyProposal, Command, FEATURE_FORMAT, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
+use quorumscale_state::{
+    AnyCommand, AnyProposal, Command, FEATURE_FORMAT, JOIN_RULES_FORMAT, Proposal, ReplicaId, STRICT_ACCESS_FORMAT,
+};
 use std::sync::Arc;
 
 /// The command format that every release supports.
 const FIRST_FORMAT: u32 = 1;
+/// The formats that change the outcome of existing commands, newest first.
+const RULE_FORMATS: [u32; 3] = [JOIN_RULES_FORMAT, FEATURE_FORMAT, STRICT_ACCESS_FORMAT];
 
 /// Checks commands against the members' releases.
 pub struct ReleaseGate {
@@ -46,7 +50,7 @@ impl ReleaseGate {
         if matches!(proposal.command, AnyCommand::Core(Command::Bootstrap { .. } | Command::ReplicaUp(_))) {
             return;
         }
-        if let Some(rules) = [FEATURE_FORMAT, STRICT_ACCESS_FORMAT].into_iter().find(|format| self.supports(*format)) {
+        if let Some(rules) = RULE_FORMATS.into_iter().find(|format| self.supports(*format)) {
             proposal.format = proposal.format.max(rules);
         }
     }

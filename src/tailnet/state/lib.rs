@@ -108,7 +108,7 @@ pub use change::{Batch, Change, NodeChange, ServiceChange};
 pub use client_access::*;
 pub use clock_history::{CLOCK_PULSE, CLOCK_TOLERANCE, ClockCorrection};
 pub use cluster_event::*;
-pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand};
+pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand, JOIN_RULES_FORMAT};
 pub use command::urgency::Urgency;
 pub use command::{
     COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,

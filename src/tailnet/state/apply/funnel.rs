@@ -3,7 +3,7 @@
 use super::super::table::{FunnelTable, IngressNodes, IngressReports, Logins, Nodes};
 use super::super::*;
 use super::audit::{AuditEvent, event, node_name};
-use super::register::{self, AddressSeed, JoiningMachine, RegistrationOptions};
+use super::register::{self, AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use super::transaction::Transaction;
 use super::{lock_nodes, login, nodes};
 
@@ -61,7 +61,13 @@ fn join(txn: &mut Transaction, replica: ReplicaId, auth_id: &AuthId, seed: u64) 
         provider_expiry: None,
     };
     let owner = Owner::Tags([INGRESS_TAG.parse().expect("the tag should be valid")].into());
-    let options = RegistrationOptions { owner, method: RegisterMethod::Cli, auth_key: None, ephemeral: false };
+    let options = RegistrationOptions {
+        owner,
+        method: RegisterMethod::Cli,
+        registrant: Registrant::Admin,
+        auth_key: None,
+        ephemeral: false,
+    };
     let id = register::create(txn, login.machine_key, &machine, options, AddressSeed { seed, v4_pools: &[] })?;
     txn.edit_node(id, |node| (node.ingress, node.renamed) = (true, true))?;
     txn.put::<IngressNodes>(replica, id);

@@ -4,7 +4,7 @@
 use super::super::table::PreAuthKeys;
 use super::super::*;
 use super::login_retry;
-use super::register::{self, AddressSeed, JoiningMachine, RegistrationOptions};
+use super::register::{self, AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use super::transaction::Transaction;
 use quorumscale_tailcfg::Hostinfo;
 use std::sync::Arc;
@@ -37,6 +37,7 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
         let options = RegistrationOptions {
             owner,
             method: RegisterMethod::AuthKey,
+            registrant: Registrant::AuthKey,
             auth_key: Some(key.id),
             ephemeral: key.ephemeral || registration.ephemeral,
         };
@@ -170,6 +171,7 @@ fn options_for(node: &Node, key: &PreAuthKey, registration: &Registration) -> Re
     RegistrationOptions {
         owner: owner.clone(),
         method: RegisterMethod::AuthKey,
+        registrant: Registrant::AuthKey,
         auth_key: Some(key.id),
         ephemeral: ephemeral || registration.ephemeral,
     }

@@ -2,7 +2,7 @@
 
 use super::super::table::{Logins, TakeoverPermits};
 use super::super::*;
-use super::register::{self, AddressSeed, JoiningMachine, RegistrationOptions};
+use super::register::{self, AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use super::transaction::Transaction;
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,6 +85,7 @@ pub(super) fn approve(txn: &mut Transaction, id: &AuthId, approval: Approval) ->
     let options = RegistrationOptions {
         owner: approval.owner.clone(),
         method: approval.method,
+        registrant: registrant(txn, approval.method),
         auth_key: None,
         ephemeral: login.ephemeral,
     };
@@ -98,6 +99,18 @@ pub(super) fn approve(txn: &mut Transaction, id: &AuthId, approval: Approval) ->
     );
     txn.delete::<TakeoverPermits>(&node);
     Ok(Done::Node(node))
+}
+
+/// Returns the authority of the caller that approves a login. Only the admin socket and an identity provider's login have
+/// no role, and the method distinguishes those two.
+fn registrant(txn: &Transaction, method: RegisterMethod) -> Registrant {
+    let credential =
+        txn.credential.as_ref().filter(|it| txn.has_join_rules() && !matches!(it, Credential::Verified(_)));
+    match (credential.map(Credential::is_admin), method) {
+        (Some(true), _) | (None, RegisterMethod::Cli) => Registrant::Admin,
+        (Some(false), _) | (None, RegisterMethod::Oidc) => Registrant::User,
+        (None, RegisterMethod::AuthKey) => Registrant::AuthKey,
+    }
 }
 
 pub(super) fn permit_takeover(txn: &mut Transaction, node: NodeId, permit: &TakeoverPermit) -> Outcome {

@@ -50,6 +50,7 @@ pub(super) fn with_key(txn: &mut Transaction, prefix: &str, hash: &SecretHash, r
             _ => key.owner.clone(),
         },
         method: RegisterMethod::AuthKey,
+        registrant: Registrant::AuthKey,
         auth_key: Some(key.id),
         ephemeral: key.ephemeral || registration.ephemeral,
     };
@@ -84,10 +85,21 @@ impl<'a> From<&'a Registration> for JoiningMachine<'a> {
     }
 }
 
+/// The authority with which a node is registered.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Registrant {
+    Admin,
+    /// The node's own user.
+    User,
+    AuthKey,
+}
+
 /// The owner and options that a node is registered with.
 pub(super) struct RegistrationOptions {
     pub owner: Owner,
+    /// Only for display.
     pub method: RegisterMethod,
+    pub registrant: Registrant,
     pub auth_key: Option<AuthKeyId>,
     pub ephemeral: bool,
 }
@@ -95,7 +107,7 @@ pub(super) struct RegistrationOptions {
 impl RegistrationOptions {
     /// Returns true if an admin has already approved the node, by registering it or by issuing a pre-approved key.
     pub fn are_approved(&self, state: &State) -> bool {
-        self.method == RegisterMethod::Cli
+        self.registrant == Registrant::Admin
             || self.auth_key.and_then(|id| state.pre_auth_key(id)).is_some_and(|key| key.preapproved)
     }
 
@@ -112,14 +124,14 @@ impl RegistrationOptions {
     /// cannot bypass this by logging in as another owner.
     fn need_approval(&self, state: &State, machine: &MachineKey) -> bool {
         if state.has_strict_access() && is_revoked(state, machine) {
-            return self.method != RegisterMethod::Cli;
+            return self.registrant != Registrant::Admin;
         }
         state.requires_approval() && !self.are_approved(state)
     }
 
-    /// Returns true if no admin is involved: the user logged in at the identity provider, or created the key.
+    /// Returns true if no admin is involved: the user approved the login, or created the key.
     fn are_self_service(&self, state: &State) -> bool {
-        self.method == RegisterMethod::Oidc
+        self.registrant == Registrant::User
             || self.auth_key.and_then(|id| state.pre_auth_key(id)).is_some_and(|key| key.is_self_service())
     }
 }
@@ -208,6 +220,9 @@ pub(super) fn renew(
     let idle_since = (options.ephemeral && !txn.is_online(id)).then(|| first_poll_due(txn));
     let old = txn.node(id).cloned().ok_or(Refused::NodeNotFound)?;
     let changes_owner = txn.has_strict_access() && old.owner != options.owner;
+    if changes_owner && txn.has_join_rules() && options.are_self_service(txn) {
+        super::self_service::check_node_limit(txn, &options.owner)?;
+    }
     let awaits_approval = match changes_owner {
         true => options.need_approval(txn, &old.machine_key),
         false => old.awaits_approval && !options.approve(txn, &old),

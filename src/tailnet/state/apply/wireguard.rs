@@ -1,7 +1,7 @@
 //! Adds and replaces plain WireGuard peers.
 
 use super::super::*;
-use super::register::{self, AddressSeed, JoiningMachine, RegistrationOptions};
+use super::register::{self, AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use super::transaction::Transaction;
 use super::{dns, routes};
 use quorumscale_tailcfg::{CapVer, MachineKey};
@@ -64,6 +64,7 @@ fn create(txn: &mut Transaction, peer: &WireguardPeer, seed: u64) -> Result<Node
     let options = RegistrationOptions {
         owner: peer.owner.clone(),
         method: RegisterMethod::Cli,
+        registrant: Registrant::Admin,
         auth_key: None,
         ephemeral: false,
     };

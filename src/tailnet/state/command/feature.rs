@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// The first format with [`FeatureCommand`]s and the rules of 0.4.0.
 pub const FEATURE_FORMAT: u32 = 11;
+/// The first format with the rules of 0.5.0.
+pub const JOIN_RULES_FORMAT: u32 = 12;
 
 /// A command of format 11 or later. Only those that wrap another command have an audit entry and an idempotency
 /// key. They are stored like a [`Command`], and the two must not have a variant name in common.
@@ -158,5 +160,10 @@ impl State {
     /// Returns true from the first entry that was written after all members had been upgraded to 0.4.0.
     pub fn has_feature_format(&self) -> bool {
         self.command_format() >= FEATURE_FORMAT
+    }
+
+    /// Like [`Self::has_feature_format`], for 0.5.0.
+    pub(crate) fn has_join_rules(&self) -> bool {
+        self.command_format() >= JOIN_RULES_FORMAT
     }
 }
