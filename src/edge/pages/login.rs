@@ -9,6 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_oidc::LoginPurpose;
+use quorumscale_state::joining::superseded;
 use quorumscale_state::people::accounts;
 use quorumscale_state::{AuthId, LoginDecision, NodeId, PendingLogin, State as View, Time};
 use quorumscale_web::error::error_page;
@@ -89,6 +90,13 @@ fn decision(options: &Options, state: Result<LoginState, Unavailable>) -> Respon
             .text("This request was approved. You can close this page.")
             .into_response(),
         Ok(LoginState::Rejected) => rejected().into_response(),
+        Ok(LoginState::Superseded) => Page::new("Superseded", "This link was superseded")
+            .text(
+                "The machine has since joined or started a newer login. If it is still waiting, open its newest link.",
+            )
+            .note("To see that link, run \"tailscale status\" on the machine, or log in again in the app.")
+            .status(StatusCode::GONE)
+            .into_response(),
         Ok(LoginState::Gone) => error_page(
             StatusCode::GONE,
             "The link has expired or was not issued by this server. Run \"tailscale up\" on the machine again to get \
@@ -108,6 +116,7 @@ enum LoginState {
     Registered(NodeId),
     Approved,
     Rejected,
+    Superseded,
     /// The login has expired or never existed.
     Gone,
 }
@@ -119,6 +128,7 @@ impl LoginState {
                 LoginDecision::Waiting => Self::Waiting(login.clone()),
                 LoginDecision::Registered(node) => Self::Registered(node),
                 LoginDecision::Approved => Self::Approved,
+                LoginDecision::Rejected if superseded::contains(view, auth_id) => Self::Superseded,
                 LoginDecision::Rejected => Self::Rejected,
             },
             _ => Self::Gone,
@@ -132,6 +142,7 @@ impl LoginState {
             Self::Registered(_) => "registered",
             Self::Approved => "approved",
             Self::Rejected => "rejected",
+            Self::Superseded => "superseded",
             Self::Gone => "gone",
         }
     }

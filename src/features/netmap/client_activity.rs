@@ -59,6 +59,12 @@ impl ClientActivity {
         self.0.is_retired.store(true, Ordering::Relaxed);
     }
 
+    /// Pings the client after the message that is being sent, and waits for the response.
+    #[doc(hidden)]
+    pub fn receipt(&self) -> impl Future<Output = ()> + use<> {
+        self.request_ping().answered()
+    }
+
     pub(super) fn can_redial(&self) -> bool {
         self.0.can_redial.load(Ordering::Relaxed)
     }

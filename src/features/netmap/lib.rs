@@ -136,6 +136,10 @@ use update_scheduler::UpdateScheduler;
 #[doc(hidden)]
 pub use self::{ClientActivity as Heard, PingOutcome as Pinged, coalesce as shared_moment};
 
+/// The first `tailcfg.CapabilityVersion` at which clients can cache their map on disk. The cache lets them reach their
+/// peers after a restart even if no replica is available.
+pub const MAP_CACHING: CapVer = CapVer(135);
+
 /// How long [`Hub::drain`] waits for the last streams to be dropped.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 

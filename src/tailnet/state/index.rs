@@ -239,6 +239,8 @@ pub(super) fn logins(ix: &mut Indexes, id: &AuthId, old: Option<&PendingLogin>, 
         (login.verdict == LoginDecision::Waiting).then(|| (login.source, login.deadline, id.clone()))
     };
     move_member(&mut ix.waiting_login, old.and_then(waiting), new.and_then(waiting));
+    let of_machine = |login: &PendingLogin| waiting(login).map(|(.., id)| (login.machine_key, id));
+    move_member(&mut ix.features.joining.pending, old.and_then(of_machine), new.and_then(of_machine));
 }
 
 pub(super) fn ssh_checks(ix: &mut Indexes, id: &AuthId, old: Option<&SshCheck>, new: Option<&SshCheck>) {

@@ -264,6 +264,8 @@ tables! {
     113 Shares shares: ByKey<u64, sharing::Share>, index::none, write_set::none;
     114 ReceivedShares received_shares: ByKey<(u64, u64), sharing::ReceivedShare>, index::none, write_set::none;
     115 Guests guests: ById<NodeId, sharing::GuestAddresses>, sharing::reindex, write_set::none;
+    116 SupersededLogins superseded_logins: ByKey<AuthId, std::net::IpAddr>, joining::superseded::reindex, write_set::none;
+    117 StaleMaps stale_maps: ByKey<NodeId, joining::stale_maps::StaleMap>, joining::stale_maps::reindex, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -596,9 +596,9 @@ impl State {
     pub fn wait_for_login(&self, now: Time, source: IpAddr, per_source: usize, total: usize) -> Option<u64> {
         let first = (source, Time(i64::MIN), AuthId::lowest());
         let of_source = self.indexes.waiting_login.range(first..).take_while(|(other, _, _)| *other == source);
-        let mut oldest = None;
-        let waiting =
-            of_source.inspect(|(_, deadline, _)| oldest = oldest.or(Some(*deadline))).take(per_source).count();
+        let deadlines = of_source.map(|(_, deadline, _)| *deadline).chain(joining::superseded::deadlines(self, source));
+        let mut waiting = 0;
+        let oldest = deadlines.take(per_source).inspect(|_| waiting += 1).min();
         let free_at = match self.tables.logins.len() {
             _ if waiting >= per_source => oldest,
             kept if kept >= total => self.indexes.login_deadline.get_min().map(|(deadline, _)| *deadline),

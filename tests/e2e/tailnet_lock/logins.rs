@@ -50,6 +50,8 @@ async fn signature_survives_reauthentication() {
     client.freeze();
     cluster.cli(1, "nodes expire --identifier 2 --force");
     client.restart().await;
+    client.prints(&["status", "--json"], "NeedsLogin").await;
+    let _up = client.start_up(&url, &["--hostname=node-2"]);
     approve_login(&tailnet, &client).await;
     rotated(&client, &key, &signer).await;
     client.accepts_peer(&signer).await;

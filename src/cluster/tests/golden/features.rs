@@ -2,14 +2,15 @@
 //! exact rows that each entry writes.
 
 use super::*;
+use quorumscale_state::joining::JoiningEdit;
 use quorumscale_state::restoration::RestorationEdit;
 use quorumscale_state::sharing::{ReceivedShare, ShareEdit, Terms};
 use quorumscale_state::tailnets::{NewTailnet, TailnetEdit};
 use quorumscale_state::trash::{TrashEdit, TrashLimits};
 use quorumscale_state::{AdminAction, AuditAuthor, AuthId, NodeId, PendingLogin, SecretHash, TailnetId};
 use quorumscale_state::{
-    Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, Credential, FEATURE_FORMAT,
-    FeatureCommand, FeatureEdit, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit,
+    Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, Credential, FeatureCommand,
+    FeatureEdit, JOIN_RULES_FORMAT, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit,
     WebhookProvider, WebhookUrl, Withdrawal,
 };
 
@@ -66,11 +67,13 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
         feature(FeatureEdit::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
         feature(FeatureEdit::Trash(TrashEdit::SetLimits(TrashLimits { retention: DAY, max_bytes: 1 << 20 }))),
         feature(FeatureEdit::Restoration(RestorationEdit::Begin { replica, source: "s3://backups".into() })),
+        feature(FeatureEdit::Joining(JoiningEdit::ConfirmMap(session.node))),
+        feature(FeatureEdit::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),
         FeatureCommand::CorrectClock { observer: replica }.into(),
     ];
     let proposal = |(sequence, command)| Proposal {
-        format: FEATURE_FORMAT,
+        format: JOIN_RULES_FORMAT,
         request: RequestId { incarnation: 11, sequence, acknowledged: sequence - 1 },
         deadline: state.clock() + DAY,
         time: state.clock() + if command == Command::Tick.into() { DAY } else { Duration::ZERO },

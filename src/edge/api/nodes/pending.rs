@@ -12,6 +12,7 @@ use crate::rest::request::ReadState;
 use crate::types;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_state::joining::superseded;
 use quorumscale_state::{
     AuthId, LoginDecision, Node, NodeId, Owner, PendingLogin, SshCheck, SshVerdict, State as View, Time,
 };
@@ -78,6 +79,9 @@ pub struct AuthStatus {
     /// The node that the login registered, if it still exists and the caller may view it.
     node: Option<NodeJson>,
     status: AuthDecision,
+    /// Whether the login was rejected because its machine has joined or started another. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    superseded: bool,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -112,7 +116,13 @@ pub fn status_of(
             SshVerdict::Approved => AuthDecision::Approved,
             SshVerdict::Rejected => AuthDecision::Rejected,
         };
-        return Ok(Json(AuthStatus { auth: render_check(view, check), existing_node: None, node: None, status }));
+        return Ok(Json(AuthStatus {
+            auth: render_check(view, check),
+            existing_node: None,
+            node: None,
+            status,
+            superseded: false,
+        }));
     }
     let missing = || ApiError::not_found(format!("login {id} has expired or does not exist: log in again on the node"));
     let login = view.login(id).cloned().or_else(|| options.cluster.unassigned_login(id));
@@ -128,7 +138,8 @@ pub fn status_of(
     };
     let existing_node =
         node_of_login(view, login).filter(|_| login.verdict == LoginDecision::Waiting).and_then(visible);
-    Ok(Json(AuthStatus { auth: render_login(login), existing_node, node: node.and_then(|node| visible(node)), status }))
+    let (node, superseded) = (node.and_then(|node| visible(node)), superseded::contains(view, id));
+    Ok(Json(AuthStatus { auth: render_login(login), existing_node, node, status, superseded }))
 }
 
 /// Returns the node that a login most likely renews. A machine can have one node for each user.

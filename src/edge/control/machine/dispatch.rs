@@ -16,6 +16,7 @@ use futures::future::BoxFuture;
 use http::{Request, StatusCode};
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::tailnets::Opener;
+use quorumscale_state::joining::stale_maps;
 #[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
@@ -70,7 +71,7 @@ impl Dispatcher {
             return self.call(TailnetId::owning(node), request).await;
         }
         let hints: Hints = serde_json::from_slice(request.body()).unwrap_or_default();
-        let known = hints.tailnet(&self.cluster.view());
+        let known = hints.tailnet(&self.cluster.view()).or_else(|| hints.former_tailnet(&self.cluster.view(), &peer));
         if let Some(problem) = hints.violation(&self.cluster.view(), known) {
             return refusal(&problem);
         }
@@ -128,6 +129,13 @@ impl Hints {
         };
         let of_login = || view.claimant(&Claim::Request(auth_id(self.followup.as_deref()?)?));
         self.node_key.and_then(|key| view.claimant(&Claim::NodeKey(key))).or_else(of_key).or_else(of_login)
+    }
+
+    /// Returns the tailnet that has yet to notify the client of its node's deletion.
+    fn former_tailnet(&self, view: &State, peer: &ClientMachine) -> Option<TailnetId> {
+        let key = self.node_key?;
+        let has_key = |state: &&State| stale_maps::of_client(state, &peer.machine_key, &key).is_some();
+        view.all_tailnets().find(has_key).filter(|state| state.is_active()).map(State::tailnet_id)
     }
 
     /// Returns the tailnet in which a new login starts.

@@ -5,6 +5,7 @@ use super::ClientMachine;
 use super::login_url::{self, ViaFormerUrl};
 use super::lookup_limiter::{LookupLimiter, RetryLater};
 use super::node_lookup::find;
+use super::operations::stale_map;
 use super::public_address::{Connected, PublicAddresses};
 use super::register::bad_request;
 use super::report_order::ReportOrder;
@@ -18,6 +19,7 @@ use http::uri::Authority;
 use http::{StatusCode, Uri, header};
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_netmap::{ClientActivity, Hub, StreamOptions};
+use quorumscale_state::joining::stale_maps;
 use quorumscale_state::tka::{AumHash, ParseError};
 use quorumscale_state::{Endpoint, Node, NodeUpdate, Refused};
 use quorumscale_tailcfg::{Hostinfo, MapRequest};
@@ -129,11 +131,13 @@ impl MapHandler {
         }
         let (view, node) =
             find(&self.cluster, &request.node_key, |_, node| is_ours(node)).await.map_err(WriteError::from)?;
-        let is_stranded = node.is_none() && request.stream && quorumscale_state::restoration::latest(&view).is_some();
+        let stale = stale_maps::of_client(&view, &peer.machine_key, &request.node_key).map(|stale| stale.node);
+        let is_restored = quorumscale_state::restoration::latest(&view).is_some();
+        let is_stranded = node.is_none() && request.stream && (stale.is_some() || is_restored);
         drop(view);
         if is_stranded {
             let permit = self.streams.enter(peer.machine_key).ok_or(MapError::TooManyStreams)?;
-            return Ok(Box::pin(super::stranded::respond(self, peer, request, permit)).await);
+            return Ok(Box::pin(super::stranded::respond(self, peer, request, stale, permit)).await);
         }
         // A node without access still gets a map, from which its client learns to log in or to wait for approval.
         let node = node.filter(|node| is_ours(node)).ok_or(MapError::NotFound)?;
@@ -147,6 +151,7 @@ impl MapHandler {
         };
         if request.stream {
             let permit = self.streams.enter(peer.machine_key).ok_or(MapError::TooManyStreams)?;
+            stale_map::confirm(&self.cluster, node.id).await;
             let guard = self.reports.lock(node.id).await;
             let node = self.cluster.view().node(node.id).cloned().ok_or(MapError::NotFound)?;
             if let Some(host) = connection.host.filter(|_| self.cluster.view().former_urls().next().is_some()) {
@@ -186,9 +191,11 @@ impl MapHandler {
         connection: ConnectionInfo<'_>,
         guards: (StreamPermit, Connected),
     ) -> Result<Response, MapError> {
+        let on_message = stale_map::watch(self.cluster.clone(), update.node, connection.activity.clone());
         let frames = self.hub.open(update, options, connection.activity, connection.host).await?;
         let frames = frames.map(move |frame| {
             let _held = &guards;
+            on_message();
             Ok::<Bytes, Infallible>(frame)
         });
         Ok(Body::from_stream(frames).into_response())

@@ -87,6 +87,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         lookups: LookupLimiter::new(cluster, options.limits, "registrations"),
         renewals: FailureLimiter::new(operations::register::RENEWALS_PER_MINUTE),
         order: Default::default(),
+        notified: Default::default(),
         tailnet_lock: tka::LockRegistrar::new(cluster),
         time_limit: FOLLOWUP_TIMEOUT,
     };

@@ -277,14 +277,11 @@ async fn followup_is_bound_to_its_machine() {
             let stolen = world.register(caller, key, json!({"Followup": started["AuthURL"]})).await;
             assert_ne!(stolen["AuthURL"], started["AuthURL"], "{caller:?} should get a separate login");
             assert_eq!(stolen["MachineAuthorized"], false);
-            let others = login_id(&stolen);
             assert_eq!(world.cluster.view().login(&id).unwrap().verdict, LoginDecision::Waiting);
             world.cluster.write(Command::DecideLogin { auth_id: id, approve: false }).await.unwrap();
             let stolen = world.register(caller, key, json!({"Followup": started["AuthURL"]})).await;
             assert_eq!(stolen["Error"], "", "the decision should not leak to another machine");
-            for id in [others, login_id(&stolen)] {
-                world.cluster.write(Command::DecideLogin { auth_id: id, approve: false }).await.unwrap();
-            }
+            world.cluster.write(Command::DecideLogin { auth_id: login_id(&stolen), approve: false }).await.unwrap();
         }
     }
 }

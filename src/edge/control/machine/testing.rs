@@ -47,6 +47,7 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
         lookups: LookupLimiter::new(cluster, limits, "registrations"),
         renewals: FailureLimiter::new(super::operations::register::RENEWALS_PER_MINUTE),
         order: Default::default(),
+        notified: Default::default(),
         tailnet_lock: super::tka::LockRegistrar::new(cluster),
         time_limit,
     };

@@ -4,6 +4,7 @@ use super::profile::{own_user, owner};
 use super::sent_state::fingerprint;
 use super::shared_list::{Object, SharedList, unclosed};
 use super::{Json, to_json};
+use crate::MAP_CACHING;
 use ipnet::IpNet;
 use quorumscale_policy::{Attributes, PeerVisibility};
 use quorumscale_state::tka::NodeKeySignature;
@@ -16,10 +17,6 @@ use std::sync::Arc;
 
 /// The maximum length of a DNS name, including the trailing dot.
 const NAME_LIMIT: usize = 254;
-
-/// The first `tailcfg.CapabilityVersion` at which clients can cache their map on disk. The cache lets them reach their
-/// peers after a restart even if no replica is available.
-const MAP_CACHING: CapVer = CapVer(135);
 
 /// The capabilities that a Funnel ingress must not have, because it runs on a replica's host.
 const NOT_FOR_INGRESS: [&str; 4] =

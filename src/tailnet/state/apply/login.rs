@@ -129,6 +129,12 @@ pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool) -> Outco
 
 pub(crate) fn waiting(txn: &Transaction, id: &AuthId) -> Result<Arc<PendingLogin>, Refused> {
     let login = txn.login(id).filter(|login| login.deadline > txn.now()).ok_or(Refused::LoginNotFound)?;
+    if joining::superseded::contains(txn, id) {
+        return Err(Refused::Conflict(
+            "this login was superseded, because its machine has joined or started another: use the machine's newest link"
+                .into(),
+        ));
+    }
     if login.verdict != LoginDecision::Waiting {
         return Err(Refused::LoginDecided);
     }

@@ -63,6 +63,7 @@ mod wireguard;
 
 use super::*;
 pub use invitation::INVITATION_KEPT;
+use joining::superseded::Attempt;
 pub use keys::REVOKED_KEPT;
 pub use login::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE};
 use tailnets::HostedChanges;
@@ -72,7 +73,7 @@ pub use webhooks::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
 
 /// See [`State::apply`].
 pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> (Applied, HostedChanges) {
-    transact(state, index, proposal, |txn| run_core(txn, proposal, None))
+    transact(state, index, proposal, Attempt::of(&proposal.command), |txn| run_core(txn, proposal, None))
 }
 
 /// The result of a feature's command.
@@ -139,7 +140,12 @@ pub(super) fn apply_feature(
     header: &Proposal<()>,
     command: FeatureCommand,
 ) -> (Applied, HostedChanges) {
-    transact(state, index, header, |txn| run_feature(txn, header, command))
+    let attempt = match &command {
+        FeatureCommand::WithOwnedTags { command, .. } => Attempt::of(command),
+        FeatureCommand::InTailnet { command, .. } => command.core().and_then(Attempt::of),
+        _ => None,
+    };
+    transact(state, index, header, attempt, |txn| run_feature(txn, header, command))
 }
 
 pub(crate) fn run_feature(txn: &mut Transaction, header: &Proposal<()>, command: FeatureCommand) -> Outcome {
@@ -188,11 +194,16 @@ fn transact<C>(
     state: &mut State,
     index: u64,
     proposal: &Proposal<C>,
+    attempt: Option<Attempt>,
     run: impl FnOnce(&mut Transaction) -> Outcome,
 ) -> (Applied, HostedChanges) {
     assert!(index > state.index(), "command {index} applied after {}", state.index());
     let mut txn = Transaction::begin(state, index, proposal.time, proposal.format);
-    let outcome = dedupe::apply_once(&mut txn, proposal, run);
+    let outcome = dedupe::apply_once(&mut txn, proposal, |txn| {
+        let done = run(txn)?;
+        attempt.filter(|_| txn.has_join_rules()).inspect(|attempt| attempt.supersede_others(txn));
+        Ok(done)
+    });
     txn.finish(outcome)
 }
 

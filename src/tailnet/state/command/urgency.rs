@@ -155,7 +155,7 @@ fn of_edit(edit: &FeatureEdit) -> Urgency {
         Trash(TrashEdit::Restore(_))
         | Tailnet(TailnetEdit::Create(_) | TailnetEdit::Import { .. })
         | Share(ShareEdit::Invite(_) | ShareEdit::Accept(_)) => Deferrable,
-        Restoration(_) | DelayWebhook { .. } | NodeNote { .. } => Upkeep,
+        Joining(_) | Restoration(_) | DelayWebhook { .. } | NodeNote { .. } => Upkeep,
         Trash(TrashEdit::Purge(_) | TrashEdit::Empty | TrashEdit::SetLimits(_))
         | Tailnet(TailnetEdit::Update { .. } | TailnetEdit::Delete { .. })
         | Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. } | ShareEdit::SetGuests { .. }) => Revocation,

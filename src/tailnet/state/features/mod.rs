@@ -2,11 +2,13 @@
 //!
 //! | Module | Contents |
 //! |---|---|
+//! | [`joining`] | superseded logins, and clients that have missed the end of their login |
 //! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
 //! | [`restoration`] | restored clusters, and the clients that they don't know |
 //! | [`sharing`] | the nodes that tailnets share |
 //! | [`trash`] | deleted resources |
 
+pub mod joining;
 pub mod people;
 pub mod restoration;
 pub mod sharing;
@@ -27,6 +29,7 @@ pub enum FeatureEdit {
     People(people::PeopleEdit),
     Tailnet(tailnets::TailnetEdit),
     Share(sharing::ShareEdit),
+    Joining(joining::JoiningEdit),
     /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
     DelayWebhook {
         id: u64,
@@ -54,6 +57,7 @@ impl FeatureEdit {
             Self::People(edit) => edit.apply(txn),
             Self::Tailnet(edit) => edit.apply(txn),
             Self::Share(edit) => edit.apply(txn),
+            Self::Joining(edit) => Ok(edit.apply(txn)),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::NodeNote { node, note } => {
                 let resource = apply::audit::Subject::node(txn, *node).resource;
@@ -76,6 +80,7 @@ impl FeatureEdit {
             | Self::DelayWebhook { .. }
             | Self::NodeNote { .. }
             | Self::Salted { .. } => 11,
+            Self::Joining(_) => 12,
         }
     }
 
@@ -95,6 +100,7 @@ impl FeatureEdit {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FeatureIndexes {
     pub trash: trash::TrashIndex,
+    pub joining: joining::JoiningIndex,
     /// Each user's next end date or expiring access request.
     pub access_end: OrdSet<(Time, UserId)>,
     pub guest_addresses: OrdSet<std::net::IpAddr>,
@@ -111,6 +117,10 @@ impl Features {
         trash::capture(txn, proposal);
         restoration::reconcile(txn, &proposal.command);
         sharing::reconcile(txn);
+        if txn.has_join_rules() {
+            joining::superseded::reconcile(txn);
+            joining::stale_maps::reconcile(txn, &proposal.command);
+        }
         Ok(())
     }
 

@@ -16,7 +16,9 @@ const TAILNETS_PER_TICK: usize = 256;
 const SMALL_EDIT: i64 = 256;
 
 /// The tables that are bounded separately, and that grow when something is deleted or revoked.
-const SIDE_EFFECTS: [u8; 13] = [
+const SIDE_EFFECTS: [u8; 15] = [
+    table::StaleMaps::NUMBER,
+    table::SupersededLogins::NUMBER,
     table::ClockTable::NUMBER,
     table::ClockHistoryTable::NUMBER,
     table::CountersTable::NUMBER,
@@ -71,7 +73,7 @@ impl TailnetCommand {
         }
     }
 
-    fn core(&self) -> Option<&Command> {
+    pub(crate) fn core(&self) -> Option<&Command> {
         match self {
             Self::Core(command) => Some(command),
             Self::Feature(FeatureCommand::AsCaller { command, .. } | FeatureCommand::WithOwnedTags { command, .. }) => {

@@ -15,6 +15,7 @@ pub mod public_address;
 pub mod recording;
 pub mod register;
 pub mod ssh;
+pub mod stale_map;
 pub mod stranded;
 
 use super::ClientMachine;

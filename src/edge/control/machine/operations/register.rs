@@ -1,5 +1,6 @@
 //! Registers, reconnects and logs out nodes.
 
+use super::stale_map;
 use crate::machine::auth_key::AuthKey;
 use crate::machine::identity::response_for;
 use crate::machine::login_waiters::LoginWaiters;
@@ -14,11 +15,12 @@ use ipnet::Ipv4Net;
 use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError, first_use};
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::joining::{JoiningEdit, superseded};
 #[allow(clippy::disallowed_types, reason = "a pending login can move to another tailnet")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{
-    AdoptedKey, AuthId, Command, Done, FEATURE_FORMAT, FeatureCommand, LoginDecision, MAX_LOGINS,
+    AdoptedKey, AuthId, Command, Done, FEATURE_FORMAT, FeatureCommand, FeatureEdit, LoginDecision, MAX_LOGINS,
     MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin, Owner, PendingLogin, Refused, Registration, State, Tag, Time,
     login_source,
 };
@@ -33,6 +35,8 @@ const MAX_WAITING_HOSTINFO: usize = 64 * 1024;
 /// How long a followup request is held before the same login URL is returned. This is below typical proxy timeouts, but
 /// still long because Tailscale's Rust client retries immediately.
 pub const FOLLOWUP_TIMEOUT: Duration = Duration::from_secs(75);
+/// Keeps clones that supersede each other's logins from using up their address's limit.
+const RESTART_DELAY: Duration = Duration::from_secs(30);
 /// How many logins, logouts and expiry changes a registered machine can send to one replica.
 pub const RENEWALS_PER_MINUTE: u32 = 30;
 
@@ -50,6 +54,7 @@ pub struct Registrar {
     /// Rate-limits registered machines, whose requests can each cost a write, an audit entry and webhook events.
     pub renewals: FailureLimiter<quorumscale_tailcfg::MachineKey>,
     pub order: RegistrationOrder,
+    pub notified: stale_map::Notified,
     pub tailnet_lock: LockRegistrar,
     /// [`FOLLOWUP_TIMEOUT`], except in tests.
     pub time_limit: Duration,
@@ -108,13 +113,22 @@ impl Registrar {
         request: RegisterRequest,
         requested_expiry: Option<Time>,
     ) -> Result<RegisterResponse, RegisterError> {
+        let is_plain = request.auth_key.is_none() && request.followup.is_none();
+        if is_plain
+            && let Some(response) = stale_map::admit(&self.cluster, &self.notified, peer, &request.node_key).await?
+        {
+            return Ok(response);
+        }
         let is_new = self.cluster.view().node_by_key(&request.node_key).is_none();
-        if is_new && request.auth_key.is_none() && request.followup.is_none() {
+        if is_new && is_plain {
             return self.start_first_login(peer, request, requested_expiry).await;
         }
         if request.auth_key.is_none()
             && let Some(response) = self.reconnect(peer, &request.node_key, requested_expiry).await?
         {
+            if is_plain && !response.node_key_expired {
+                self.supersede_logins(peer).await;
+            }
             return Ok(response);
         }
         if let Some(url) = &request.followup
@@ -131,6 +145,15 @@ impl Registrar {
         match request.auth_key.clone() {
             Some(key) => self.with_key(peer, request, &key).await,
             None => self.start_login(peer, request).await,
+        }
+    }
+
+    /// Cancels the logins of a client that has restarted with its old key. A failure must not keep it from connecting.
+    async fn supersede_logins(&self, peer: &ClientMachine) {
+        if superseded::pending(&self.cluster.view(), &peer.machine_key).next().is_some() {
+            let (cluster, edit) = (self.cluster.clone(), JoiningEdit::SupersedeLogins(peer.machine_key));
+            let write = async move { cluster.edit(Default::default(), FeatureEdit::Joining(edit)).await };
+            _ = self.order.run(peer.machine_key, write).await;
         }
     }
 
@@ -206,10 +229,17 @@ impl Registrar {
         if !self.cluster.view().login(&id).is_some_and(|login| is_ours(login)) {
             return Ok(None);
         }
+        if superseded::contains(&self.cluster.view(), &id) {
+            // The client is still waiting, so its requests were applied out of order, or it has a clone.
+            tokio::time::sleep(RESTART_DELAY.min(self.time_limit)).await;
+            return Ok(None);
+        }
         let view = self.logins.decided(&self.cluster, &id, self.time_limit).await;
         let Some(login) = view.login(&id) else { return Ok(None) };
         match login.verdict {
             LoginDecision::Waiting => Ok(Some(self.login_url_response(&id))),
+            // This request may have been abandoned, so only a further one starts a new login.
+            LoginDecision::Rejected if superseded::contains(&view, &id) => Ok(Some(self.login_url_response(&id))),
             LoginDecision::Registered(node) => {
                 let node = view.node(node).filter(|node| node.node_key == *node_key);
                 node.map(|node| response_for_new_key(&view, node)).transpose()

@@ -125,9 +125,15 @@ function facts({ os, clientVersion, address, tags, localUser, createdAt, expirat
 }
 
 /** @param {AuthStatus} decided */
-function outcome({ auth, status, node }) {
+function outcome({ auth, status, node, superseded }) {
   const noun = auth.kind === "login" ? "Login" : "SSH session";
   const name = auth.name || "The machine";
+  if (superseded)
+    return callout(
+      "info",
+      "This link was superseded",
+      `${name} has joined or started a newer login. If it is still waiting, open its newest link.`,
+    );
   if (status === "rejected")
     return callout("info", `${noun} rejected`, `${name} did not get access. It can send a new request.`);
   if (!node) return callout("good", `${noun} approved`, "You can close this page.");

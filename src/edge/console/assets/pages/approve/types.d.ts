@@ -28,6 +28,7 @@ export interface Inbox {
 export interface AuthStatus {
   auth: Pending;
   status: "pending" | "approved" | "rejected";
+  superseded?: boolean;
   node: Machine | null;
   existingNode?: Machine;
 }
