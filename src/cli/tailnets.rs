@@ -138,10 +138,16 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Create { name, domain, quotas } => {
             let body = json!({"name": name, "domain": domain, "quotas": TailnetQuotas::from(quotas)});
             let new: TailnetSummary = context.client()?.post("creating the tailnet", PATH, &body).await?;
+            // The tailnet exists by now, so a server that lacks this operation must not fail the command.
+            let server =
+                context.client()?.get::<serde_json::Value>("reading the URL", "/api/v1/auth/server").await.ok();
+            let login =
+                server.and_then(|it| Some(format!("\n\nClients log in at {}/t/{}", it["url"].as_str()?, new.name)));
+            let login = login.unwrap_or_default();
             let (TailnetSummary { name, id, domain, .. }, program) = (&new, context.invocation());
             let text = format!(
                 "Created tailnet {name} (ID {id}), with the domain {domain}. Next, add a user or open its console:\n\n  \
-                 {program} --tailnet {name} users create USERNAME\n  {program} --tailnet {name} console"
+                 {program} --tailnet {name} users create USERNAME\n  {program} --tailnet {name} console{login}"
             );
             context.show(text, &new)
         }

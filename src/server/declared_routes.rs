@@ -47,6 +47,7 @@ const ACME: Declarations = &[("/.well-known/acme-challenge/{token}", Limit::PerA
 
 const CLIENTS: Declarations = &[
     ("/key", Limit::Connections),
+    ("/t/{tailnet}/key", Limit::Connections),
     ("/ts2021", Limit::Connections),
     ("/verify", Limit::Connections),
     ("/.well-known/openid-configuration", Limit::PerAddress),

@@ -60,6 +60,7 @@ impl FormerUrl {
         let router = Router::new().fallback(move |mut request: Request| async move {
             let path = request.uri().path();
             let is_current = state.outgoing().is_some() && !path.starts_with("/.well-known/acme-challenge/");
+            let path = quorumscale_state::tailnets::split_login_path(path).map_or(path, |(_, rest)| rest);
             if is_current || (PATHS.contains(&path) && state.has_former()) {
                 request.extensions_mut().insert(ViaFormerUrl);
                 return public.oneshot(request).await;

@@ -121,7 +121,7 @@ impl Handler for MachineHandler {
         *can_redial = reuse::can_redial(&request, *transport, &self.shared.server_url.get());
         self.activity.describe(*can_redial, *is_on_virtual_ip);
         // A map request follows a registration immediately.
-        if request.uri().path() != "/machine/register" {
+        if !request.uri().path().ends_with("/machine/register") {
             self.reuse = Reuse::UntilAnswered;
         }
         request.extensions_mut().insert(self.activity.clone());

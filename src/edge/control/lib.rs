@@ -116,6 +116,8 @@ pub fn machine_router(options: &Options, issuer: Arc<id_token::Issuer>) -> Route
 fn routes(shared: Arc<Shared>) -> Router {
     Router::new()
         .route("/key", get(server_key::get))
+        // Under any name, so that nodes keep working when their tailnet is renamed.
+        .route("/t/{tailnet}/key", get(server_key::get))
         .route("/ts2021", get(upgrade::ts2021).post(upgrade::ts2021))
         .with_state(shared)
 }

@@ -1,36 +1,25 @@
 //! Client setup instructions and configuration profiles for Apple devices.
 
 use super::Options;
-use axum::extract::{Path, State};
+use super::platform::Platform;
+use super::tailnet::{link, login_server};
+use axum::extract::{Extension, Path};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use quorumscale_web::error::error_page;
 use quorumscale_web::page::{Page, escape};
 use std::sync::Arc;
 
-pub async fn apple(State(options): State<Arc<Options>>) -> Page {
-    let url = &options.server_url.get();
-    Page::new("Apple", "iPhone, iPad, Mac and Apple TV")
-        .section("iPhone and iPad")
-        .steps(&[
-            "Install Tailscale from the App Store and open it.",
-            "Tap the account icon in the top right corner, then \"Log in…\".",
-            "In the menu at the top right, choose \"Use custom coordination server\".",
-            "Enter the address below and log in.",
-        ])
-        .command(url)
-        .section("Mac")
-        .text("In a terminal:")
-        .command(&format!("tailscale login --login-server {url}"))
-        .text(
-            "Alternatively, Option-click the Tailscale icon in the menu bar, choose Debug > Custom Login Server > \
-             \"Add Account…\", and enter the address above.",
-        )
+pub async fn apple(Extension(options): Extension<Arc<Options>>) -> Page {
+    let url = &login_server(&options);
+    let page = Page::new("Apple", "iPhone, iPad, Mac and Apple TV");
+    Platform::Mac
+        .instructions(Platform::Ios.instructions(page, url), url)
         .section("Profiles for managed devices")
         .text("A configuration profile makes this server the default for Tailscale. Review it before you install it.")
-        .link("/apple/ios", "Profile for iPhone and iPad")
-        .link("/apple/macos-app-store", "Profile for Mac (App Store app)")
-        .link("/apple/macos-standalone", "Profile for Mac (standalone app)")
+        .link(&link(&options, "/apple/ios"), "Profile for iPhone and iPad")
+        .link(&link(&options, "/apple/macos-app-store"), "Profile for Mac (App Store app)")
+        .link(&link(&options, "/apple/macos-standalone"), "Profile for Mac (standalone app)")
         .section("Apple TV")
         .steps(&[
             "Install Tailscale from the App Store. Open it and install its VPN configuration, but do not log in yet.",
@@ -40,17 +29,12 @@ pub async fn apple(State(options): State<Arc<Options>>) -> Page {
         .command(url)
 }
 
-pub async fn windows(State(options): State<Arc<Options>>) -> Page {
-    Page::new("Windows", "Windows")
-        .steps(&[
-            "Download Tailscale for Windows from tailscale.com and install it.",
-            "Run the command below in Command Prompt or PowerShell, then open the login link.",
-        ])
-        .command(&format!("tailscale login --login-server {}", options.server_url))
+pub async fn windows(Extension(options): Extension<Arc<Options>>) -> Page {
+    Platform::Windows.instructions(Page::new("Windows", "Connect to this network"), &login_server(&options))
 }
 
 /// Serves a configuration profile that points the Tailscale app at this server.
-pub async fn profile(State(options): State<Arc<Options>>, Path(platform): Path<String>) -> Response {
+pub async fn profile(Extension(options): Extension<Arc<Options>>, Path(platform): Path<String>) -> Response {
     // The preference domains of Tailscale's apps.
     let domain = match platform.as_str() {
         "ios" => "io.tailscale.ipn.ios",
@@ -67,7 +51,7 @@ pub async fn profile(State(options): State<Arc<Options>>, Path(platform): Path<S
         (header::CONTENT_TYPE, "application/x-apple-aspen-config; charset=utf-8"),
         (header::CONTENT_DISPOSITION, "attachment; filename=\"quorumscale.mobileconfig\""),
     ];
-    (headers, mobileconfig(domain, &options.server_url.get())).into_response()
+    (headers, mobileconfig(domain, &login_server(&options))).into_response()
 }
 
 /// Renders a profile with a single payload, as specified in Apple's Configuration Profile Reference.

@@ -8,6 +8,7 @@
 //! | `/console/login` | Signing in to the web console through the provider |
 //! | `/admin` | A redirect to the pending approvals, or instructions if the console is off |
 //! | `/`, `/apple`, `/apple/{platform}`, `/windows` | Client setup |
+//! | `/t/{tailnet}` | A hosted tailnet's login address, and its client setup |
 //! | `/health`, `/livez`, `/readyz`, `/version` | Monitoring |
 //! | `/favicon.ico`, `/robots.txt` | Static responses for browsers and crawlers |
 //!
@@ -24,6 +25,7 @@ mod icon;
 mod login;
 mod oidc;
 mod page_limiter;
+mod platform;
 mod registered;
 mod routes;
 mod ssh_check;

@@ -164,36 +164,41 @@ pub fn now(view: &View) -> Time {
 }
 
 fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> Page {
-    let (id, flag) = (&login.id, tailnet::flag(options));
+    const WAITS: &str = "This machine is waiting to join the network.";
+    let (id, view) = (&login.id, options.cluster.view());
+    let page = Page::new("Node registration", "Node registration").watch(WAITING).html(&node_details(login));
+    let commands = |page| admin_commands(page, options, id);
     // Show the link to everyone: browsers omit the console's cookie when the user arrives from another site.
-    let approve = if options.has_console { approve_link(options, id) } else { String::new() };
-    let next_step = match (options.has_console, has_accounts(options)) {
-        (_, true) => " If it is yours, sign in with your passkey or password to add it.",
-        (true, false) => " To add machines yourself, ask an administrator to invite you.",
-        (false, false) => "",
+    let page = match (options.has_console, has_accounts(options)) {
+        (_, true) => page
+            .text(&format!("{WAITS} If it is yours, sign in with your passkey or password to add it."))
+            .html(&approve_link(options, id))
+            .folded("Approve on the command line (administrators)", commands),
+        (true, false) => commands(
+            page.text(&format!("{WAITS} To add machines yourself, ask an administrator to invite you."))
+                .html(&approve_link(options, id)),
+        ),
+        (false, false) => commands(page.text(WAITS)),
     };
-    let page = Page::new("Node registration", "Node registration")
-        .watch(WAITING)
-        .html(&node_details(login))
-        .text(&format!("This machine is waiting to join the network.{next_step}"))
-        .html(&approve)
-        .text(
-            "An administrator can approve it with the following command, replacing USERNAME with the user who will \
-             own the machine:",
-        )
-        // Scripts, including Headscale's tests, expect exactly one command on the page.
-        .command(&format!("{} auth register --auth-id {id} --user USERNAME{flag}", program()))
-        .text(&format!(
-            "If the user does not exist yet, create it with \"{} users create USERNAME{flag}\". If you do not recognize \
-             this machine, reject it by running \"auth reject\" with the same --auth-id.",
-            program()
-        ))
-        .note(&format!(
-            "You can run the command on any server in the cluster. Once the machine is approved, it connects and this \
-             page updates automatically. {}",
-            expiry_text(login, now)
-        ));
-    tailnet::offer_others(page, &options.cluster.view(), id)
+    let page = page.note(&format!(
+        "Once the machine is approved, it connects and this page updates automatically. {}",
+        expiry_text(login, now)
+    ));
+    tailnet::offer_others(page, &view, id)
+}
+
+fn admin_commands(page: Page, options: &Options, id: &AuthId) -> Page {
+    let (program, flag) = (program(), tailnet::flag(options));
+    page.text(
+        "An administrator can approve it with the following command, on any server in the cluster. Replace USERNAME with \
+         the user who will own the machine:",
+    )
+    // Scripts, including Headscale's tests, expect exactly one command on the page.
+    .command(&format!("{program} auth register --auth-id {id} --user USERNAME{flag}"))
+    .text(&format!(
+        "If the user does not exist yet, create it with \"{program} users create USERNAME{flag}\". If you do not recognize \
+         this machine, reject it by running \"auth reject\" with the same --auth-id."
+    ))
 }
 
 /// Returns true if anyone can sign in with a passkey or password.

@@ -1,7 +1,7 @@
 //! The last page of a login. If the registered node cannot connect, the page explains why.
 
 use super::Options;
-use super::home::APPROVALS;
+use super::home::approvals;
 use super::login::{now, program};
 use quorumscale_state::{Node, NodeAccess, NodeId};
 use quorumscale_web::page::Page;
@@ -39,7 +39,11 @@ fn awaiting_approval(options: &Options, node: &Node) -> Page {
              administrator to run:",
             node.given_name
         ))
-        .command(&format!("{} nodes approve -i {}", program(), node.id));
-    let page = if options.has_console { page.link(APPROVALS, "Approve in the console (administrators)") } else { page };
+        .command(&format!("{} nodes approve -i {}{}", program(), node.id, super::tailnet::flag(options)));
+    let page = if options.has_console {
+        page.link(&approvals(options), "Approve in the console (administrators)")
+    } else {
+        page
+    };
     page.note("Once the machine is approved, it connects automatically. You can close this page.")
 }

@@ -46,6 +46,10 @@ pub fn declared() -> Vec<Declaration> {
         ("/admin/", Static, READS, get(home::admin)),
         // Clients append `/admin` to the URL that their user typed, which may end with a slash.
         ("//admin", Static, READS, get(home::admin)),
+        ("/t/{tailnet}", Static, READS, get(home::home)),
+        ("/t/{tailnet}/", Static, READS, get(home::home)),
+        ("/t/{tailnet}/admin", Static, READS, get(home::admin)),
+        ("/t/{tailnet}//admin", Static, READS, get(home::admin)),
         ("/favicon.ico", Static, READS, get(icon::icon)),
         ("/apple", Static, READS, get(client_setup::apple)),
         ("/apple/{platform}", Static, READS, get(client_setup::profile)),
@@ -83,8 +87,8 @@ pub fn router_with(options: Options, limits: RequestLimits) -> Router {
         let pages = pages.fold(Router::new(), |router, (path, _, _, handler)| router.route(path, handler));
         let pages = match group {
             Group::Probe => return pages,
-            Group::Static | Group::AnyHost => pages,
-            Group::Console => pages.route_layer(select.clone()),
+            Group::AnyHost => pages,
+            Group::Static | Group::Console => pages.route_layer(select.clone()),
             Group::Login | Group::Provider => {
                 page_limiter::limited(pages.route_layer(select.clone()), options.cluster.clone(), options.limits)
             }

@@ -13,7 +13,7 @@ use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_cluster::tailnets::Opener;
 #[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::tailnets::Claim;
+use quorumscale_state::tailnets::{Claim, split_login_path};
 use quorumscale_state::{AuthId, PendingLogin, Refused, State as View, TailnetId};
 use quorumscale_web::error::{self, error_page};
 use quorumscale_web::page::Page;
@@ -34,8 +34,9 @@ pub async fn select(State(default): State<Arc<Options>>, mut request: Request, n
     let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
     let parameter = |name| form_urlencoded::parse(query.as_bytes()).find(|(key, _)| key == name).map(|(_, it)| it);
     let view = default.cluster.view();
+    let in_address = split_login_path(path).map(|(name, _)| name.into());
     let id = match path.rsplit('/').next().and_then(|id| id.parse().ok()).map(Claim::Request) {
-        _ if !view.has_hosted() => None,
+        _ if !view.has_hosted() && in_address.is_none() => None,
         // The login may have just started or moved on another replica. The page's polls can wait for that.
         Some(claim) => match view.claimant(&claim) {
             Some(TailnetId::DEFAULT) | None if query != "state" => {
@@ -50,7 +51,7 @@ pub async fn select(State(default): State<Arc<Options>>, mut request: Request, n
                 found => found,
             },
         },
-        None => match parameter("tailnet").map(|name| view.find_tailnet(&name)) {
+        None => match in_address.or_else(|| parameter("tailnet")).map(|name| view.find_tailnet(&name)) {
             Some(None) => return error_page(StatusCode::NOT_FOUND, NO_SUCH_TAILNET),
             found => found.flatten(),
         },
@@ -67,6 +68,16 @@ pub async fn select(State(default): State<Arc<Options>>, mut request: Request, n
 /// Returns the flag that a command needs to apply to this tailnet, with a leading space.
 pub fn flag(options: &Options) -> String {
     options.cluster.view().tailnet().map(|tailnet| format!(" --tailnet {}", tailnet.name)).unwrap_or_default()
+}
+
+/// Returns the URL with which clients log in to this tailnet.
+pub fn login_server(options: &Options) -> String {
+    options.cluster.view().login_server(&options.server_url.get())
+}
+
+/// Returns a link to this tailnet's version of a page.
+pub fn link(options: &Options, path: &str) -> String {
+    options.cluster.view().tailnet().map_or(path.into(), |tailnet| format!("{path}?tailnet={}", tailnet.id))
 }
 
 /// Adds the form for joining another tailnet, if the cluster has any. The page doesn't list them.

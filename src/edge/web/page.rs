@@ -108,6 +108,12 @@ impl Page {
         ))
     }
 
+    /// Adds content that is hidden until the visitor expands it.
+    #[doc(hidden)]
+    pub fn folded(self, summary: &str, content: impl FnOnce(Self) -> Self) -> Self {
+        content(self.html(&format!("<details><summary>{}</summary>", escape(summary)))).html("</details>")
+    }
+
     /// Adds raw HTML. The caller must escape any untrusted content.
     pub fn html(mut self, html: &str) -> Self {
         self.body.push_str(html);

@@ -75,7 +75,10 @@ async fn options_change_the_command(browser: &Chromium) {
     open_page(browser, "#/add").await;
     browser.fill("#field-subnets", "10.0.0.0/8, office").await;
     browser.shows("\"office\" is not a subnet route", PAGE_TIMEOUT).await;
-    assert_eq!(command(browser).await, "");
+    assert!(
+        command(browser).await.starts_with("sudo sysctl -w net.ipv4.ip_forward=1"),
+        "only the next step has a command"
+    );
     browser.fill("#field-subnets", "10.0.0.0/8 fd00::/64").await;
     for flag in ["advertise-exit-node", "ssh", "accept-routes"] {
         browser.click(&format!("#field-{flag}")).await;

@@ -26,6 +26,8 @@ async fn access_ends_on_time_across_a_leader_change() {
     }
     cluster.cli(1, &format!("access approve {long}"));
     reaches_database(&laptop, true).await;
+    let reachable = bob.ok("GET", "/account/reachable", json!({})).await;
+    assert!(reachable["nodes"][0]["ports"][0]["last"].is_u64(), "{reachable}");
     cluster.cli(1, &format!("access approve {}", bob.request_access(&cluster, "8s").await));
     cluster.cli(1, &format!("access revoke {long}"));
     cluster.cli(1, "users set-end-date carol 8s");
@@ -181,4 +183,34 @@ async fn external_mail_server_receives_invitations() {
     cluster.set_policy(1, POLICY);
     Person::signed_in(&cluster, &accept(&cluster, 1, &link, PASSWORD).await).request_access(&cluster, "1h").await;
     eventually("the admin is notified", TIMEOUT, || server.output().contains("bob requests group:oncall")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_admin_approves_a_device_by_logging_in() {
+    let cluster = Cluster::start(1).await;
+    cluster.cli(1, "settings set devices.approval true");
+    let (bob, carol) = (Person::invite(&cluster, "bob").await, Person::invite(&cluster, "carol --role auditor").await);
+    let dana = Person::invite(&cluster, "dana --role admin").await;
+    let log_in = async |client: &Tailscaled, person: &Person, as_account: bool| {
+        let _up = client.start_up(&cluster.url(1), &["--force-reauth"]);
+        let pending = || Some(cluster.get(1, "/api/v1/auth")?["pending"][0]["authId"].as_str()?.to_owned());
+        let id = crate::support::eventually_some("the login starts", TIMEOUT, pending).await;
+        match as_account {
+            true => person.ok("POST", &format!("/account/logins/{id}/approve"), json!({})).await,
+            false => person.ok("POST", "/auth/register", json!({"authId": id, "user": "bob"})).await,
+        };
+        let node = &cluster.get(1, &format!("/api/v1/auth/status?authId={id}")).unwrap()["node"];
+        client.prints(&["status", "--json", "--peers=false"], &text(&node["nodeKey"])).await;
+        (text(&node["id"]), node["awaitsApproval"] == true)
+    };
+    for (person, as_account, waits) in
+        [(&bob, true, true), (&bob, false, true), (&carol, true, true), (&dana, true, false)]
+    {
+        let client = Tailscaled::start().await;
+        let (id, is_waiting) = log_in(&client, person, as_account).await;
+        assert_eq!(is_waiting, waits, "node {id}");
+        cluster.cli(1, &format!("nodes approve -i {id}"));
+        cluster.cli(1, &format!("nodes approve -i {id} --revoke --force"));
+        assert_eq!(log_in(&client, person, as_account).await, (id, waits));
+    }
 }

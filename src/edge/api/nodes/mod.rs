@@ -10,7 +10,7 @@ pub mod listing;
 pub mod logins;
 pub mod machines;
 mod owner;
-mod peers;
+pub(crate) mod peers;
 pub mod pending;
 pub mod routes;
 pub mod wireguard;

@@ -50,12 +50,18 @@ struct PeerAccess {
     outbound: Vec<OpenPorts>,
 }
 
-#[derive(JsonSchema, Serialize)]
-struct OpenPorts {
+#[derive(PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize)]
+pub(crate) struct OpenPorts {
     /// The IP protocol number, or `null` for TCP, UDP and ICMP.
     protocol: Option<u8>,
     first: u16,
     last: u16,
+}
+
+impl OpenPorts {
+    pub fn new((protocol, ports): (Option<u8>, std::ops::RangeInclusive<u16>)) -> Self {
+        Self { protocol, first: *ports.start(), last: *ports.end() }
+    }
 }
 
 pub(crate) async fn show(
@@ -82,10 +88,7 @@ fn list(options: &Options, view: &Arc<View>, id: NodeId, mut search: Search, pag
         (Some(source), _) if source.jailed => Vec::new(),
         // A WireGuard peer has no packet filter.
         (_, Some(_)) => vec![OpenPorts { protocol: None, first: 0, last: u16::MAX }],
-        _ => {
-            let all = policy.open_ports(from, to).into_iter();
-            all.map(|(protocol, ports)| OpenPorts { protocol, first: *ports.start(), last: *ports.end() }).collect()
-        }
+        _ => policy.open_ports(from, to).into_iter().map(OpenPorts::new).collect(),
     };
     let peers = visible[page.within(visible.len())].iter().filter_map(|peer| view.node(*peer)).map(|peer| PeerAccess {
         id: peer.id.to_string(),

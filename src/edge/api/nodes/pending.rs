@@ -20,8 +20,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Returns the operations. An auth ID is enough to open a login page, so each requires permission to register
-/// nodes.
+/// Returns the operations. An auth ID is enough to open a login page, so viewing one requires permission to
+/// register nodes.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/auth", "listPendingAuth", "Lists pending logins and SSH sessions", list)
@@ -30,7 +30,19 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/auth/status", "getAuthStatus", "Shows the decision about a login or SSH session", status)
             .description("The decision is available until the login or session would have expired.")
             .needs(Permission::RegisterNodes),
+        Operation::get("/auth/server", "getLoginServer", "Shows the URL with which clients log in", login_server)
+            .needs(Permission::OwnSession),
     ]
+}
+
+#[derive(JsonSchema, Serialize)]
+struct LoginServer {
+    /// The value for `tailscale up --login-server`. Each tailnet has its own.
+    url: String,
+}
+
+async fn login_server(State(options): State<Arc<Options>>) -> Result<Json<LoginServer>, ApiError> {
+    Ok(Json(LoginServer { url: options.cluster.view().login_server(&options.server_url.get()) }))
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

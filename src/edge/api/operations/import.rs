@@ -133,7 +133,7 @@ fn hosted_notes(options: &Options, view: &View, content: &Import) -> Vec<String>
     let login = format!(
         "every client must log in again, because a cluster has only one server key: run \"tailscale login \
          --login-server {}\" on each. A machine keeps its name and addresses if the same user logs in",
-        options.server_url.get()
+        view.login_server(&options.server_url.get())
     );
     let names = format!("nodes and users get new IDs, and the nodes' names end in {}", view.base_domain());
     [names].into_iter().chain((!has_same_key).then_some(login)).collect()

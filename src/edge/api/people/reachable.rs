@@ -3,6 +3,7 @@
 use super::session::Myself;
 use crate::Options;
 use crate::nodes::listing::scan;
+use crate::nodes::peers::OpenPorts;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::ReadState;
@@ -27,6 +28,8 @@ struct Reachable {
     nodes: Vec<ReachableNode>,
     has_more: bool,
     services: BTreeSet<String>,
+    /// The ports that each service offers. The policy may allow fewer.
+    service_ports: BTreeMap<String, Vec<String>>,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -34,6 +37,8 @@ struct ReachableNode {
     name: String,
     addresses: Vec<String>,
     online: bool,
+    /// The ports that are open to at least one of your nodes.
+    ports: BTreeSet<OpenPorts>,
 }
 
 async fn list(
@@ -44,7 +49,8 @@ async fn list(
     scan(move || {
         let (policy, mut found, mut services) = (options.policies.in_force(&view), BTreeMap::new(), BTreeSet::new());
         let has_access = |node: &&Arc<Node>| view.authorize_applied(node).is_ok();
-        for own in view.nodes_of_user(me.user.id).filter(has_access) {
+        let own_nodes = || view.nodes_of_user(me.user.id).filter(has_access);
+        for own in own_nodes() {
             services.extend(policy.usable_services(own.id).iter().map(ToString::to_string));
             let peers = policy.visible_nodes(own.id).into_iter().filter_map(|peer| view.node(peer)).filter(has_access);
             for peer in peers.filter(|peer| peer.owner != own.owner && !peer.ingress) {
@@ -59,8 +65,11 @@ async fn list(
             name: view.domain_name(node).unwrap_or_else(|| node.given_name.clone()),
             addresses: node.addresses().map(|address| address.to_string()).collect(),
             online: view.is_shown_online(node),
+            ports: own_nodes().flat_map(|own| policy.open_ports(own.id, node.id)).map(OpenPorts::new).collect(),
         });
-        Ok(Json(Reachable { nodes: nodes.collect(), has_more: found.len() > MAX_NODES, services }))
+        let usable = view.services().filter(|service| services.contains(service.name.as_str()));
+        let service_ports = usable.map(|it| (it.name.to_string(), it.spec.ports.to_strings())).collect();
+        Ok(Json(Reachable { nodes: nodes.collect(), has_more: found.len() > MAX_NODES, services, service_ports }))
     })
     .await
 }

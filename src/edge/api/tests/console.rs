@@ -11,7 +11,7 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 37] = [
+const OPEN: [&str; 38] = [
     "addSignInMethod",
     "approveOwnLogin",
     "authRegister",
@@ -25,6 +25,7 @@ const OPEN: [&str; 37] = [
     "getAccount",
     "getAuthStatus",
     "getConsoleSession",
+    "getLoginServer",
     "getNode",
     "getNodeClientUpdate",
     "getNodeConnection",

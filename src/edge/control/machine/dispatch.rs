@@ -19,7 +19,7 @@ use quorumscale_cluster::tailnets::Opener;
 use quorumscale_state::joining::stale_maps;
 #[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::tailnets::Claim;
+use quorumscale_state::tailnets::{Claim, split_login_path};
 use quorumscale_state::{State, TailnetId, restoration};
 use quorumscale_tailcfg::{AuthKeyText, NodeKey};
 use serde::Deserialize;
@@ -44,6 +44,9 @@ struct Hints {
     followup: Option<String>,
     /// The client's system policy: a name, or `required:NAME`.
     tailnet: Option<String>,
+    /// The name in the client's login address.
+    #[serde(skip)]
+    address: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -53,14 +56,15 @@ struct Auth {
 }
 
 impl Dispatcher {
-    pub fn handle(self: &Arc<Self>, peer: ClientMachine, request: Request<Bytes>) -> BoxFuture<'static, Response> {
-        if self.hosted.is_some() && self.cluster.view().has_hosted() {
-            return self.clone().route(peer, request).boxed();
+    pub fn handle(self: &Arc<Self>, peer: ClientMachine, mut request: Request<Bytes>) -> BoxFuture<'static, Response> {
+        let address = take_address(&mut request);
+        if address.is_some() || self.hosted.is_some() && self.cluster.view().has_hosted() {
+            return self.clone().route(peer, address, request).boxed();
         }
         self.default.clone().oneshot(request.map(Body::from)).map(|Ok(response)| response).boxed()
     }
 
-    async fn route(self: Arc<Self>, peer: ClientMachine, request: Request<Bytes>) -> Response {
+    async fn route(self: Arc<Self>, peer: ClientMachine, address: Option<String>, request: Request<Bytes>) -> Response {
         let path = request.uri().path();
         let own: Vec<_> = self.cluster.view().tailnets_of_machine(&peer.machine_key).collect();
         if path.starts_with("/machine/ping/") || path.starts_with("/machine/c2n/") {
@@ -70,7 +74,8 @@ impl Dispatcher {
         if let Some(node) = in_path {
             return self.call(TailnetId::owning(node), request).await;
         }
-        let hints: Hints = serde_json::from_slice(request.body()).unwrap_or_default();
+        let address = address.filter(|_| path == REGISTER);
+        let hints = Hints { address, ..serde_json::from_slice(request.body()).unwrap_or_default() };
         let known = hints.tailnet(&self.cluster.view()).or_else(|| hints.former_tailnet(&self.cluster.view(), &peer));
         if let Some(problem) = hints.violation(&self.cluster.view(), known) {
             return refusal(&problem);
@@ -119,6 +124,15 @@ impl Dispatcher {
     }
 }
 
+/// Removes a tailnet's login address from the request's path, and returns the tailnet's name.
+fn take_address(request: &mut Request<Bytes>) -> Option<String> {
+    let (name, rest) = split_login_path(request.uri().path())?;
+    let (name, mut parts) = (name.to_owned(), request.uri().clone().into_parts());
+    parts.path_and_query = Some(rest.parse().ok()?);
+    *request.uri_mut() = parts.try_into().ok()?;
+    Some(name)
+}
+
 impl Hints {
     /// Returns the tailnet that has the node, the auth key or the login.
     fn tailnet(&self, view: &State) -> Option<TailnetId> {
@@ -140,11 +154,38 @@ impl Hints {
 
     /// Returns the tailnet in which a new login starts.
     fn suggestion(&self, view: &State) -> TailnetId {
-        let named = || view.find_tailnet(self.required().or(self.tailnet.as_deref())?);
-        let previous = || view.claimant(&Claim::NodeKey(self.old_node_key?));
+        let names = [self.required(), self.address.as_deref(), self.tailnet.as_deref()];
+        let named = names.into_iter().flatten().find_map(|name| view.find_tailnet(name));
+        named.or_else(|| self.previous(view)).unwrap_or(TailnetId::DEFAULT)
+    }
+
+    /// Returns the tailnet of the node that is logging in again.
+    fn previous(&self, view: &State) -> Option<TailnetId> {
         // A node of a deleted tailnet has to be able to join another.
         let exists = |id: &TailnetId| view.of_tailnet(*id).is_some_and(|state| state.purge_time().is_none());
-        named().or_else(|| previous().filter(exists)).unwrap_or(TailnetId::DEFAULT)
+        view.claimant(&Claim::NodeKey(self.old_node_key?)).filter(exists)
+    }
+
+    fn is_registered(&self, view: &State) -> bool {
+        self.node_key.is_some_and(|key| view.locate_node(&key).is_some())
+    }
+
+    /// Returns the refusal if the client may not use this tailnet.
+    fn violation(&self, view: &State, tailnet: Option<TailnetId>) -> Option<String> {
+        self.policy_violation(view, tailnet).or_else(|| self.wrong_address(view, tailnet))
+    }
+
+    /// The address of a renamed tailnet keeps working for any client that identifies the tailnet in another way.
+    fn wrong_address(&self, view: &State, tailnet: Option<TailnetId>) -> Option<String> {
+        let name = self.address.as_deref().filter(|_| !self.is_registered(view))?;
+        let problem = match (view.find_tailnet(name), tailnet) {
+            (None, None) if self.previous(view).is_none() => "this server doesn't have it",
+            (Some(named), Some(id)) if named != id && self.auth.is_some() => "the auth key is for another one",
+            _ => return None,
+        };
+        Some(format!(
+            "the login server names the tailnet {name:.64}, but {problem}: ask an admin for the right address"
+        ))
     }
 
     fn required(&self) -> Option<&str> {
@@ -152,12 +193,11 @@ impl Hints {
     }
 
     /// Returns the refusal if the client's system policy doesn't allow its tailnet. Clients don't check this.
-    fn violation(&self, view: &State, tailnet: Option<TailnetId>) -> Option<String> {
+    fn policy_violation(&self, view: &State, tailnet: Option<TailnetId>) -> Option<String> {
         let name = self.required()?;
-        let is_registered = self.node_key.is_some_and(|key| view.locate_node(&key).is_some());
         let problem = match view.find_tailnet(name) {
             // Such a value had no effect while the cluster had only one tailnet.
-            None if is_registered => return None,
+            None if self.is_registered(view) => return None,
             None => "this server doesn't have it",
             Some(required) if tailnet.is_none_or(|id| id == required) => return None,
             Some(_) => "this login or key is for another one",

@@ -7,7 +7,7 @@ async fn home_page_explains_how_to_connect() {
     let world = World::new();
     let page = world.get("/").await.text;
     assert!(page.contains("tailscale up --login-server https://vpn.example.com?a&amp;b"), "{page}");
-    for path in ["/windows", "/apple", "/console/"] {
+    for path in ["/apple", "/console/"] {
         assert!(page.contains(&format!("href=\"{path}\"")), "{path}: {page}");
     }
     assert!(!world.without_console().get("/").await.text.contains("/console/"));

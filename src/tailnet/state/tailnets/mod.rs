@@ -138,6 +138,14 @@ impl Tailnet {
     }
 }
 
+const LOGIN_PREFIX: &str = "/t/";
+
+/// Splits a path below a tailnet's login address into the tailnet's name and the rest.
+pub fn split_login_path(path: &str) -> Option<(&str, &str)> {
+    let rest = path.strip_prefix(LOGIN_PREFIX)?;
+    Some(rest.split_at(rest.find('/').unwrap_or(rest.len())))
+}
+
 /// Who can change a setting of a hosted tailnet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingScope {
@@ -217,6 +225,13 @@ impl State {
         text.parse() == Ok(self.tailnet_id().0)
             || !text.is_empty()
                 && [self.tailnet_name(), self.base_domain()].iter().any(|name| name.eq_ignore_ascii_case(text))
+    }
+
+    /// Returns the URL with which clients log in to this tailnet. Earlier releases only serve `server_url` itself.
+    pub fn login_server(&self, server_url: &str) -> String {
+        let is_served = self.replicas().all(|replica| replica.command_format >= crate::JOIN_RULES_FORMAT);
+        let path = self.tailnet().filter(|_| is_served).map(|tailnet| format!("{LOGIN_PREFIX}{}", tailnet.name));
+        format!("{}{}", server_url.trim_end_matches('/'), path.unwrap_or_default())
     }
 
     /// Returns the path of the console for this tailnet. The fragment follows it.

@@ -15,7 +15,7 @@ const V1: &Rules = &[
         getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
-        listPendingAuth listInbox isLockEnabled diagnose getNodeConnectivity"),
+        listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
     (Auditor, "", "listAccessRequests listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients listTailnets listShares \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \

@@ -10,6 +10,7 @@ import { form } from "../../ui/form.js";
 import { relativeTime } from "../../ui/format.js";
 import { help, section } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
+import { portLabel } from "../machines/explain.js";
 import { getOptional } from "./optional.js";
 
 /** @typedef {import("../../types").App} App */
@@ -130,19 +131,20 @@ export function requestsToDecide(app, onCount) {
 
 /** @param {App} app */
 export function reachable(app) {
-  /** @param {{ nodes: { name: string, addresses: string[], online: boolean }[], services: string[], hasMore: boolean }} all */
-  const render = ({ nodes, services, hasMore }) => {
+  /** @param {{ nodes: { name: string, addresses: string[], online: boolean, ports?: import("../../types").OpenPorts[] }[], services: string[], servicePorts?: Record<string, string[]>, hasMore: boolean }} all */
+  const render = ({ nodes, services, servicePorts, hasMore }) => {
     const rows = [
-      ...services.map((name) => [name, "Service"]),
-      ...nodes.map(({ name, addresses, online }) => [
+      ...services.map((name) => [name, servicePorts?.[name]?.join(", ") ?? "", "Service"]),
+      ...nodes.map(({ name, addresses, online, ports = [] }) => [
         cell(copyValue(name), addresses[0]),
+        ports.map(portLabel).join(", "),
         online ? statusDot("good", "Online") : statusDot("", "Offline"),
       ]),
     ];
     const empty = "Your machines cannot connect to anyone else's yet.";
     return section(
       { title: "What you can reach" },
-      pagedTable(["Name", "Status"], rows, empty, 10),
+      pagedTable(["Name", "Ports", "Status"], rows, empty, 10),
       hasMore && help("Your Tailscale app lists more machines."),
     );
   };

@@ -6,6 +6,7 @@ import { fieldGroup } from "../../ui/form.js";
 import { card, help, pageHeader } from "../../ui/layout.js";
 import { createAuthKey } from "../keys/authkey.js";
 import { isLockEnabled } from "../lock/signing.js";
+import { arrivals } from "./arrivals.js";
 import { OPTIONS, hasCommand, loginServer } from "./command.js";
 import { addPeer } from "./peer.js";
 import { addPeersFromFile } from "./peerfile.js";
@@ -41,7 +42,7 @@ export default async function add(app) {
       "div",
       { class: "columns" },
       card({ title: "Options" }, options.element, (app.canWrite || app.isMember) && authKey.element),
-      card({ title: "Instructions" }, instructions),
+      card({ title: "Instructions" }, instructions, arrivals(app)),
     ),
     app.canWrite &&
       card({

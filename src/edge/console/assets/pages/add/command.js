@@ -1,6 +1,7 @@
 // Builds the `tailscale up` command from the options on the page.
 
 import { get } from "../../core/api.js";
+import { getOptional } from "../account/optional.js";
 
 /** @typedef {Record<string, string>} Values */
 
@@ -13,6 +14,14 @@ export const hasCommand = ({ system }) => system !== "iOS" && system !== "Androi
 /** @param {Values} values */
 const isLinux = ({ system }) => system === "Linux";
 
+/** Returns the visitor's operating system. An iPad's browser identifies itself as a Mac's. */
+function ownSystem() {
+  const [agent, isTouch] = [navigator.userAgent, navigator.maxTouchPoints > 1];
+  if (/iPhone|iPad/.test(agent)) return "iOS";
+  if (agent.includes("Macintosh")) return isTouch ? "iOS" : "macOS";
+  return ["Android", "Windows"].find((name) => agent.includes(name)) ?? "Linux";
+}
+
 /**
  * The options. Each switch is named after its flag.
  * @type {import("../../ui/types").Field[]}
@@ -23,6 +32,7 @@ export const OPTIONS = [
     label: "Operating system",
     type: "segmented",
     options: ["Linux", "Windows", "macOS", "iOS", "Android"],
+    value: ownSystem(),
   },
   {
     name: "advertise-exit-node",
@@ -59,11 +69,14 @@ export const OPTIONS = [
 ];
 
 /**
- * Returns the URL that clients log in to. Members cannot read the cluster's status.
+ * Returns the URL that clients log in to.
  * @param {import("../../types").App} app
  * @returns {Promise<string>}
  */
 export async function loginServer(app) {
+  const server = await getOptional("/auth/server");
+  if (server) return server.url;
+  // During an upgrade, the request can reach a replica that lacks the operation.
   return app.isMember ? location.origin : (await get("/cluster")).server_url.replace(/\/$/, "");
 }
 

@@ -1,5 +1,6 @@
 // The instructions for connecting each operating system.
 
+import { withTailnet } from "../../core/tailnet.js";
 import { copyable } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { errorText } from "../../ui/format.js";
@@ -21,6 +22,7 @@ export function steps(setup) {
   return [
     install(setup.values.system),
     hasCommand(setup.values) ? runCommand(setup) : configureApp(setup),
+    setup.values.system === "Linux" && isRouter(setup.values) && enableForwarding(),
     approve(setup),
     setup.isLocked && sign(setup),
   ];
@@ -31,13 +33,26 @@ function install(system) {
   const store = { iOS: "the App Store", Android: "the Play Store or F-Droid" }[system ?? ""];
   return step("Install Tailscale", [
     ["Get the client from ", store ?? newTab("https://tailscale.com/download", "tailscale.com/download"), "."],
-    system === "Windows" && [" See also the ", newTab("/windows", "other setup options for Windows"), "."],
+    system === "Windows" && [" See also the ", newTab(withTailnet("/windows"), "other setup options for Windows"), "."],
     system === "macOS" && [
       " For the App Store version, see the ",
-      newTab("/apple", "instructions for Apple devices"),
+      newTab(withTailnet("/apple"), "instructions for Apple devices"),
       ".",
     ],
   ]);
+}
+
+/** @param {Record<string, string>} values */
+const isRouter = (values) => Boolean(values.subnets) || values["advertise-exit-node"] === "true";
+
+function enableForwarding() {
+  const file = "/etc/sysctl.d/99-tailscale.conf";
+  const settings = "net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1";
+  return step(
+    "Turn on IP forwarding",
+    "Without it, Linux drops the traffic that other machines send through this one.",
+    copyable(`sudo sysctl -w ${settings} | sudo tee -a ${file}`),
+  );
 }
 
 /** @param {Setup} setup */
@@ -72,8 +87,7 @@ function sign({ values, key }) {
 
 /** @param {Setup} setup */
 function approve({ values, key, isMember }) {
-  const hasRoutes = values.subnets || values["advertise-exit-node"] === "true";
-  const routes = hasRoutes && " Subnet routes and exit nodes need their own approval.";
+  const routes = isRouter(values) && " Subnet routes and exit nodes need their own approval.";
   if (key && hasCommand(values))
     return step("Find the machine", [
       "It appears under ",

@@ -15,6 +15,15 @@ const PROTOCOLS = new Map([
   [132, "sctp"],
 ]);
 
+/** @param {import("../../types").OpenPorts} range */
+const protocolName = ({ protocol }) => (protocol === null ? undefined : (PROTOCOLS.get(protocol) ?? String(protocol)));
+
+/** @param {import("../../types").OpenPorts} range */
+export function portLabel(range) {
+  const ports = range.last - range.first === 65535 ? "all ports" : [...new Set([range.first, range.last])].join("-");
+  return `${protocolName(range) ?? ""} ${ports}`.trim();
+}
+
 /**
  * Renders open ports as buttons that show the responsible rules.
  * @param {string} source
@@ -23,10 +32,8 @@ const PROTOCOLS = new Map([
  */
 export function portButtons(source, target, open) {
   if (!open.length) return h("span", { class: "soft" }, "no ports");
-  const buttons = open.map(({ protocol: number, first, last }) => {
-    const protocol = number === null ? undefined : (PROTOCOLS.get(number) ?? String(number));
-    const ports = last - first === 65535 ? "all ports" : [...new Set([first, last])].join("-");
-    const label = `${protocol ?? ""} ${ports}`.trim();
+  const buttons = open.map((range) => {
+    const [protocol, label, last] = [protocolName(range), portLabel(range), range.last];
     const showRules = async () => {
       const explanation = await explain({ source, destination: `${target}:${last}`, protocol });
       await dialog(`Can ${source} reach ${target}?`, (close) => [
