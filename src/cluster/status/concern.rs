@@ -63,6 +63,7 @@ pub enum Concern {
     Stranded,
     TwoSecrets,
     Unstable,
+    UpgradeDropped,
     VirtualIp,
 }
 

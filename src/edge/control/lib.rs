@@ -31,6 +31,7 @@ mod admission;
 mod client_ip;
 mod connection;
 mod cork;
+mod dropped_upgrades;
 mod machine;
 mod noise;
 mod reuse;
@@ -97,6 +98,7 @@ pub fn router_with(options: Options, subject: Live<id_token::Subject>, hosted: O
     let issuer = id_token::Issuer::new(options.cluster.clone(), options.server_url.clone(), subject);
     let default = machine::router(&options, issuer.clone());
     let shared = Arc::new(Shared {
+        dropped_upgrades: Default::default(),
         machine: Arc::new(machine::Dispatcher { cluster: options.cluster.clone(), default, hosted }),
         quorum: options.cluster.quorum(),
         cluster: options.cluster,
@@ -132,6 +134,7 @@ struct Shared {
     stop: CancellationToken,
     connections: Arc<Semaphore>,
     admission: Admission,
+    dropped_upgrades: dropped_upgrades::DroppedUpgrades,
 }
 
 #[cfg(test)]

@@ -54,6 +54,7 @@ fn app(cluster: Cluster, machine: Router, limits: Limits) -> (Router, watch::Sen
         stop: stop.clone(),
         connections,
         admission,
+        dropped_upgrades: Default::default(),
     };
     (routes(Arc::new(shared)), quorum, stop)
 }

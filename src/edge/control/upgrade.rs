@@ -113,6 +113,10 @@ fn check_available(shared: &Shared) -> Result<(), UpgradeError> {
 async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, UpgradeError> {
     check_available(shared)?;
     let key = shared.cluster.noise_key().ok_or(UpgradeError::NotSetUp)?;
+    // A scanner or a browser sends no handshake.
+    if !request.headers().contains_key(header::UPGRADE) && initiation_in_header(request.headers()).is_ok() {
+        shared.dropped_upgrades.record(&shared.cluster, client_ip(request.extensions()));
+    }
     let protocol =
         request.headers().get(header::UPGRADE).ok_or(UpgradeError::NoProtocol)?.as_bytes().to_ascii_lowercase();
     let web_socket = match protocol.as_slice() {
