@@ -399,12 +399,22 @@ impl Reader {
         duration::go(&text).map_err(|error| self.problem(key, &text, error)).ok()
     }
 
-    /// Returns a list of strings. A scalar is split on whitespace.
+    /// Returns a list of strings. See [`Value::items_of`] for a scalar.
     pub(super) fn list(&mut self, key: &str) -> Vec<String> {
         self.record_kind(key, "list");
         match self.value(key) {
             None | Some(Value::Null) => Vec::new(),
-            Some(Value::Text(text)) => text.split_whitespace().map(String::from).collect(),
+            Some(Value::Text(text)) => {
+                let text = text.clone();
+                Value::items_of(&text).unwrap_or_else(|_| {
+                    self.problem(
+                        key,
+                        &text,
+                        r#"is not a valid list: write ["a", "b"], or separate the items with spaces"#,
+                    );
+                    Vec::new()
+                })
+            }
             Some(Value::List(items)) => items.iter().map(Value::display).collect(),
             Some(map @ Value::Map(_)) => {
                 let value = map.display();

@@ -114,7 +114,7 @@ impl Setting {
     /// Converts a value from a file or the environment, where spaces separate the items of a list.
     pub(super) fn value_from_file(&self, value: &Tree) -> Value {
         let json = match (self.kind, value) {
-            (Kind::List, Tree::Text(text)) => text.split_whitespace().collect(),
+            (Kind::List, Tree::Text(text)) => Tree::items_of(text).unwrap_or_default().into(),
             (_, value) => value.to_json(),
         };
         self.convert(&json).unwrap_or(json)

@@ -110,6 +110,20 @@ fn environment_variable_precedence() {
 }
 
 #[test]
+fn list_variables_accept_json_and_spaces() {
+    let setting = crate::settings::Setting::find("dns.nameservers.global").unwrap();
+    let with = |text| load(None, &with_env([("HEADSCALE_DNS_NAMESERVERS_GLOBAL", text)]));
+    for text in [r#"["[fd00::1]:53","10.0.0.1"]"#, " [ '[fd00::1]:53', 10.0.0.1 ]\n", "[fd00::1]:53  10.0.0.1"] {
+        let config = with(text).unwrap().config;
+        assert_eq!(config.dns.nameservers, ["[fd00::1]:53", "10.0.0.1"], "{text}");
+        assert_eq!(config.source.value(setting).unwrap().0, serde_json::json!(config.dns.nameservers), "{text}");
+    }
+    assert!(with("[]").unwrap().config.dns.nameservers.is_empty());
+    let error = with(r#"["10.0.0.1""#).unwrap_err().to_string();
+    assert!(error.contains("HEADSCALE_DNS_NAMESERVERS_GLOBAL") && error.contains("not a valid list"), "{error}");
+}
+
+#[test]
 fn reads_lists_and_maps_from_environment() {
     let env = with_env([
         ("HEADSCALE_DNS_NAMESERVERS_GLOBAL", "127.0.0.11 1.1.1.1"),
