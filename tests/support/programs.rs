@@ -18,15 +18,15 @@ pub fn program(name: &str) -> PathBuf {
         Some(directory) => directory.into(),
         None => build(),
     });
-    let oldest = oldest_clients().filter(|_| ["tsclient", "tailscale", "tailscaled"].contains(&name));
-    let path = oldest.as_ref().unwrap_or(directory).join(name);
+    let other = other_clients().filter(|_| ["tsclient", "tailscale", "tailscaled"].contains(&name));
+    let path = other.as_ref().unwrap_or(directory).join(name);
     assert!(path.is_file(), "{} is missing: run tests/clients/build", path.display());
     path
 }
 
-/// Returns the directory of the oldest supported Go clients, if `tests/e2e/run-oldest-client` is running the tests.
-fn oldest_clients() -> Option<PathBuf> {
-    std::env::var_os("QUORUMSCALE_OLDEST_CLIENTS").map(PathBuf::from)
+/// Returns the directory of the oldest or newest Go clients, if their suite is running the tests.
+fn other_clients() -> Option<PathBuf> {
+    std::env::var_os("QUORUMSCALE_OTHER_CLIENTS").map(PathBuf::from)
 }
 
 fn build() -> PathBuf {

@@ -17,10 +17,12 @@ pub(super) const DISABLE_IPV4: &str = "disable-ipv4";
 /// Marks an exit node that clients may suggest.
 pub(super) const SUGGEST_EXIT_NODE: &str = "suggest-exit-node";
 
+/// Makes a client use the classic WireGuard handshake with a peer whose entry has this attribute.
+pub const DISABLE_HYBRID: &str = "https://tailscale.com/cap/disable-hybrid-handshakes";
+
 /// The attributes that clients also read from their peers: whether subdomains of the peer's name resolve to the peer,
 /// and which handshake to use.
-pub(super) const PEER_ATTRIBUTES: [&str; 2] =
-    ["dns-subdomain-resolve", "https://tailscale.com/cap/disable-hybrid-handshakes"];
+pub(super) const PEER_ATTRIBUTES: [&str; 2] = ["dns-subdomain-resolve", DISABLE_HYBRID];
 
 impl Policy {
     /// Returns whether the policy selects the exit nodes to suggest. If not, clients may suggest any that they can use.

@@ -124,7 +124,7 @@ mod wire_filter;
 mod wire_ssh;
 
 pub use attr_config::{AttributeDenied, AttributeType};
-pub use attrs::Attributes;
+pub use attrs::{Attributes, DISABLE_HYBRID};
 pub use budget::{Budget, Cancellation};
 pub use check::Diagnosis;
 pub use compiled_policies::CompiledPolicies;

@@ -188,7 +188,7 @@ impl Renderer {
     fn add_differing_peers(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
         let special = context.policy.special().iter().map(|id| id.0).filter(|id| sent.peers.contains(*id));
         let mut candidates: BTreeSet<u64> = special.chain(sent.visibilities.keys().copied()).collect();
-        if context.is_ipv6_only() {
+        if context.changes_all_peers() {
             candidates.extend(sent.peers.iter());
         }
         for id in candidates {

@@ -33,8 +33,7 @@ impl Renderer {
     /// they are in.
     fn sparse_blocks(&self, context: &RenderContext, sent: &mut SentState) -> Vec<Arc<PeerBlock>> {
         let visible = context.policy.visible_nodes(context.viewer.id);
-        if context.is_ipv6_only() {
-            // The cached blocks are for viewers that get their peers' IPv4 addresses.
+        if context.changes_all_peers() {
             let others = visible.iter().filter(|id| **id != context.viewer.id).filter_map(|id| context.state.node(*id));
             let peers = self.render_peers(others, context, sent);
             return (!peers.is_empty()).then(|| Arc::new(PeerBlock::new(peers))).into_iter().collect();
@@ -160,7 +159,7 @@ impl Renderer {
         let mut blocks = Vec::with_capacity(list.segments.len());
         for segment in &list.segments {
             let is_own = segment.number == context.viewer.id.0 / IDS;
-            if segment.is_common && !is_own && !context.is_ipv6_only() {
+            if segment.is_common && !is_own && !context.changes_all_peers() {
                 sent.peers.set_word(segment.number, segment.ids);
                 sent.expired.set_word(segment.number, segment.expired);
                 segment.users.iter().for_each(|user| _ = sent.users.insert(*user));

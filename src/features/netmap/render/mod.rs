@@ -45,7 +45,9 @@ use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_policy::client_messages::MessageSettings;
 use quorumscale_policy::regional::RegionalRouters;
 use quorumscale_policy::sharing::Guest;
-use quorumscale_policy::{Attributes, CompiledPolicies, NetworkOptions, PacketFilter, PeerVisibility, PolicyView};
+use quorumscale_policy::{
+    Attributes, CompiledPolicies, DISABLE_HYBRID, NetworkOptions, PacketFilter, PeerVisibility, PolicyView,
+};
 use quorumscale_state::{Node, NodeId, Service, State};
 use quorumscale_tailcfg::DerpMap;
 use serde::Serialize;
@@ -96,6 +98,7 @@ struct RenderContext<'a> {
     regional_routers: Arc<RegionalRouters>,
     /// The cached result of [`Self::is_ipv6_only`].
     ipv6_only: OnceLock<bool>,
+    avoids_hybrid: OnceLock<bool>,
 }
 
 impl Renderer {
@@ -211,6 +214,7 @@ impl Renderer {
             guests,
             regional_routers: self.policies.regional_routers(),
             ipv6_only: OnceLock::new(),
+            avoids_hybrid: OnceLock::new(),
         })
     }
 
@@ -284,7 +288,20 @@ impl RenderContext<'_> {
     fn visibility(&self, peer: &Node) -> PeerVisibility {
         let mut visibility = self.policy.regional_visibility(self.state, &self.regional_routers, self.viewer.id, peer);
         visibility.no_ipv4 |= peer.ipv6.is_some() && self.is_ipv6_only();
+        if self.avoids_hybrid_handshakes() && !visibility.attributes.contains(&DISABLE_HYBRID) {
+            visibility.attributes.push(DISABLE_HYBRID);
+        }
         visibility
+    }
+
+    /// Returns true if the viewer's own attributes change every peer's entry, so that it cannot use shared ones.
+    fn changes_all_peers(&self) -> bool {
+        self.is_ipv6_only() || self.avoids_hybrid_handshakes()
+    }
+
+    /// Both ends must choose the same handshake, and each looks only at the other's entry.
+    fn avoids_hybrid_handshakes(&self) -> bool {
+        *self.avoids_hybrid.get_or_init(|| self.own_visibility().attributes.contains(&DISABLE_HYBRID))
     }
 
     /// Returns true if the policy disables the viewer's IPv4 address, and the viewer has no use for those of its peers.

@@ -8,7 +8,7 @@ use crate::MAP_CACHING;
 use ipnet::IpNet;
 use quorumscale_policy::{Attributes, PeerVisibility};
 use quorumscale_state::tka::NodeKeySignature;
-use quorumscale_state::{Node, NodeAccess, Owner, Service, Settings, State, Tag, Time};
+use quorumscale_state::{Node, NodeAccess, Owner, Service, Settings, State, Tag, TailnetId, Time};
 use quorumscale_tailcfg::tka::Base64;
 use quorumscale_tailcfg::{CapVer, ShownHostinfo};
 use serde_json::value::RawValue;
@@ -17,6 +17,9 @@ use std::sync::Arc;
 
 /// The maximum length of a DNS name, including the trailing dot.
 const NAME_LIMIT: usize = 254;
+
+/// The first `tailcfg.CapabilityVersion` with `StableTailnetID`.
+const TAILNET_ID: CapVer = CapVer(148);
 
 /// The capabilities that a Funnel ingress must not have, because it runs on a replica's host.
 const NOT_FOR_INGRESS: [&str; 4] =
@@ -148,11 +151,22 @@ pub fn own(
         ..complete(fields, visibility, &services.hosted_addresses(), &name)
     };
     let cap_map = own_cap_map(&fields.node, features, attributes, services);
+    let tailnet = (fields.node.cap_ver >= TAILNET_ID).then(|| TailnetId::of_node(fields.node.id).to_string());
     let Some(usable) = &services.usable else {
-        return Some(Object::Whole(to_json(&quorumscale_tailcfg::Node { cap_map, ..node })));
+        return Some(Object::Whole(to_json(&OwnNode { node: quorumscale_tailcfg::Node { cap_map, ..node }, tailnet })));
     };
-    let head = format!(r#"{},"CapMap":{},"#, unclosed(&to_json(&node)), unclosed(&to_json(&cap_map)));
+    let head =
+        format!(r#"{},"CapMap":{},"#, unclosed(&to_json(&OwnNode { node, tailnet })), unclosed(&to_json(&cap_map)));
     Some(Object::around(head, usable, "}}".into()))
+}
+
+/// A node with the fields that only its own client receives.
+#[derive(serde::Serialize)]
+struct OwnNode<'a> {
+    #[serde(flatten)]
+    node: quorumscale_tailcfg::Node<'a>,
+    #[serde(rename = "StableTailnetID", skip_serializing_if = "Option::is_none")]
+    tailnet: Option<String>,
 }
 
 /// Hashes the parts of [`own`] that the client didn't report itself. Sending changes to the other parts would make the

@@ -345,6 +345,28 @@ async fn peer_attributes_are_sent_and_revoked() {
 }
 
 #[tokio::test]
+async fn both_ends_agree_on_the_handshake() {
+    use quorumscale_policy::DISABLE_HYBRID;
+    async fn disabled(client: &mut Client, field: &str) -> Vec<bool> {
+        let message: Value = serde_json::from_slice(&client.read().await.unwrap()).unwrap();
+        message[field].as_array().unwrap().iter().map(|peer| peer["CapMap"].get(DISABLE_HYBRID).is_some()).collect()
+    }
+    let tailnet = Tailnet::new(LONG).await;
+    let (a, b, _) = (tailnet.node("a").await, tailnet.node("b").await, tailnet.node("c").await);
+    let policy = |text: &str| Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None };
+    let only_a = json!({"nodeAttrs": [{"target": ["100.64.0.1"], "attr": [DISABLE_HYBRID]}]}).to_string();
+    tailnet.write(policy(&only_a)).await;
+    let mut other = tailnet.open(b).await;
+    assert_eq!(disabled(&mut other, "Peers").await, [true, false]);
+    let mut client = tailnet.open(a).await;
+    assert_eq!(disabled(&mut client, "Peers").await, [true, true]);
+    for (text, expected) in [("{}", false), (&only_a, true)] {
+        tailnet.write(policy(text)).await;
+        assert_eq!(disabled(&mut client, "PeersChanged").await, [expected; 2], "{text}");
+    }
+}
+
+#[tokio::test]
 async fn client_without_ipv4_gets_only_ipv6_addresses_of_peers() {
     // The Rust client doesn't support nodes without IPv4, so skip the strict check.
     async fn next(client: &mut Client) -> Value {
@@ -480,9 +502,10 @@ async fn replicas_are_relays_and_dial_candidates() {
     assert!(map["Regions"].get("7").is_some());
     let candidates = plan["Candidates"].as_array().unwrap();
     let delays: Vec<_> = candidates.iter().map(|c| c["DialStartDelaySec"].as_f64().unwrap()).collect();
-    assert_eq!(delays, [0.0, 0.3, 0.6]);
-    let priorities: Vec<_> = candidates.iter().map(|c| c["Priority"].as_u64().unwrap()).collect();
-    assert_eq!(priorities, [3, 2, 1]);
+    assert_eq!(delays, [0.0, 0.3, 0.6, 0.9]);
+    assert_eq!(candidates[3].get("IP"), None, "the login URL is last");
+    let priorities: Vec<_> = candidates.iter().map(|c| c["Priority"].as_u64().unwrap_or(0)).collect();
+    assert_eq!(priorities, [3, 2, 1, 0]);
     assert!(candidates.iter().all(|c| c["DialTimeoutSec"].as_f64().unwrap() > 0.0));
 
     tailnet.write(Command::ReplicaRemoved(ReplicaId(2))).await;
