@@ -20,6 +20,9 @@ ARG BASE=debian:bookworm-slim
 FROM ${BASE} AS runtime
 # An empty volume inherits the ownership of these directories.
 RUN install -d -m 700 -o 65532 -g 65532 /var/lib/quorumscale /run/quorumscale /etc/quorumscale /etc/quorumscale/cluster
+# For Headscale's compose files. A tmpfs belongs to root, and inherits only the mode of its directory.
+RUN install -d -m 700 -o 65532 -g 65532 /var/lib/headscale && install -d -m 1777 /run/headscale && mkdir /ko-app && \
+    ln -s /usr/local/bin/quorumscale /usr/local/bin/headscale && ln -s /usr/local/bin/quorumscale /ko-app/headscale
 USER 65532:65532
 VOLUME /var/lib/quorumscale
 # Without a configuration file, this makes the server listen on all addresses and keep its data in the volume.

@@ -138,6 +138,10 @@ funnel:
 # when running as root, or quorumscale-data next to the configuration file.
 data_dir: quorumscale-data
 
+# Imports the Headscale database that this configuration names when a single server starts without
+# users or nodes. Default: true.
+# import_on_start: true
+
 # The admin socket, through which the CLI reaches the local server. Default:
 # /run/quorumscale/quorumscale.sock for a configuration file in /etc/quorumscale,
 # /var/run/headscale/headscale.sock when running as root, otherwise data_dir/quorumscale.sock.

@@ -212,7 +212,7 @@ groups:
       - alert: QuorumscaleClientAccessImpaired
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",
-          kind=~"joins-degraded|joins-unverified|client-port|probes|virtual-ip|plain-http|former-url|upgrade-dropped"}) == 1
+          kind=~"joins-degraded|joins-unverified|client-port|probes|virtual-ip|plain-http|former-url|upgrade-dropped|not-imported"}) == 1
         for: 10m
         labels: { severity: warning }
         annotations:

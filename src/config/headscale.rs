@@ -4,7 +4,7 @@
 use super::build::general;
 use super::load::{Environment, LoadError, origin};
 use super::reader::Reader;
-use super::{NodeRules, Prefixes, duration};
+use super::{Config, NodeRules, Prefixes, duration};
 use quorumscale_util::sensitive::Sensitive;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -95,20 +95,56 @@ pub struct HeadscalePostgres {
 pub fn load_headscale(file: &Path) -> Result<HeadscaleConfig, LoadError> {
     let environment = Environment { env: BTreeMap::new(), directories: Vec::new(), root: false, package: None };
     let mut reader = Reader::open(Some(file.to_owned()), &environment)?;
-    let config = HeadscaleConfig {
-        server_url: reader.text("server_url").unwrap_or_default(),
-        prefixes: general::prefixes(&mut reader),
-        node: general::node(&mut reader),
-        provider_expiry: provider_expiry(&mut reader),
-        randomize_client_port: reader.boolean("randomize_client_port").unwrap_or(false),
-        base_domain: reader.text("dns.base_domain").unwrap_or_default().trim_end_matches('.').to_lowercase(),
-        noise_private_key_path: path(&mut reader, "noise.private_key_path", "/var/lib/headscale/noise_private.key"),
-        policy: policy(&mut reader),
-        database: database(&mut reader),
-        unset: CHANGED_DEFAULTS.into_iter().filter(|key| !reader.is_set(key)).collect(),
-    };
+    let config = read(&mut reader);
     let (_, problems) = reader.finish();
     if problems.is_empty() { Ok(config) } else { Err(LoadError::Values { origin: origin(Some(file)), problems }) }
+}
+
+fn read(reader: &mut Reader) -> HeadscaleConfig {
+    HeadscaleConfig {
+        server_url: reader.text("server_url").unwrap_or_default(),
+        prefixes: general::prefixes(reader),
+        node: general::node(reader),
+        provider_expiry: provider_expiry(reader),
+        randomize_client_port: reader.boolean("randomize_client_port").unwrap_or(false),
+        base_domain: reader.text("dns.base_domain").unwrap_or_default().trim_end_matches('.').to_lowercase(),
+        noise_private_key_path: path(reader, "noise.private_key_path", "/var/lib/headscale/noise_private.key"),
+        policy: policy(reader),
+        database: database(reader),
+        unset: CHANGED_DEFAULTS.into_iter().filter(|key| !reader.is_set(key)).collect(),
+    }
+}
+
+/// The Headscale installation whose configuration this server was started with.
+pub struct Predecessor {
+    pub config: HeadscaleConfig,
+    /// False if the configuration has been prepared for a manual import.
+    pub is_replaced_in_place: bool,
+}
+
+impl Predecessor {
+    /// Returns `None` unless the configuration names a database. That database may not exist.
+    pub fn of(own: &Config) -> Option<Self> {
+        let mut reader = own.source.reader().clone();
+        // The packaged service is set up next to Headscale, and must find its database without the remapping.
+        let is_packaged = std::mem::take(&mut reader.is_packaged);
+        let config = read(&mut reader);
+        let may_be_running = match &config.database {
+            HeadscaleDatabase::Postgres(_) => reader.is_set("data_dir"),
+            HeadscaleDatabase::Sqlite(_) if reader.is_set("database.sqlite.path") => false,
+            // Headscale 0.30 has a default path.
+            HeadscaleDatabase::Sqlite(path) if path.as_ref()?.starts_with(&own.data_dir) => false,
+            HeadscaleDatabase::Sqlite(_) => return None,
+        };
+        let is_single =
+            own.cluster.stateful_set.is_none() && own.cluster.peers.iter().all(|peer| peer.id == own.cluster.id);
+        let is_replaced_in_place = imports_on_start(&mut reader) && is_single && !is_packaged && !may_be_running;
+        Some(Self { config, is_replaced_in_place })
+    }
+}
+
+pub(super) fn imports_on_start(reader: &mut Reader) -> bool {
+    reader.boolean("import_on_start").unwrap_or(true)
 }
 
 /// Returns the OIDC login lifetime, which defaults to 180 days in Headscale 0.28.

@@ -39,7 +39,7 @@ pub(super) enum Status {
 
 use Status::{Alias, Ignored, Removed, Renamed, Supported, SupportedMap, Synonym, Unsupported};
 
-const NO_DATABASE: &str = "data is stored in data_dir, not in an external database";
+const NO_DATABASE: &str = "data is stored in data_dir, and Headscale's database is only read for an import";
 const NO_TUNING: &str = "this tuning option is specific to Headscale";
 const NO_CERTIFICATES: &str = "use dns.authoritative.listen_addr to enable node certificates";
 const NO_TAILSQL: &str = "this server does not use a SQL database";
@@ -72,6 +72,7 @@ const FILE_KEYS: &[Key] = &[
     key("console.admins", Supported),
     key("console.viewers", Supported),
     key("data_dir", Supported),
+    key("import_on_start", Supported),
     key("offline_grace", Supported),
     key("unix_socket", Supported),
     key("unix_socket_permission", Supported),

@@ -44,7 +44,9 @@ pub use build::own_region;
 pub use console::Console;
 pub use example::TEXT as EXAMPLE;
 pub use funnel::{FunnelConfig, FunnelLimits, FunnelListener, FunnelPort};
-pub use headscale::{HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, load_headscale};
+pub use headscale::{
+    HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, Predecessor, load_headscale,
+};
 pub use load::{ClientConfig, Environment, LoadError, LoadedConfig, Notice, load, load_client};
 #[allow(deprecated)]
 pub use missing_files::missing_files;

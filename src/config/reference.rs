@@ -98,7 +98,8 @@ fn tailnet_wide() -> String {
 
 /// Returns true if Headscale does not have this key.
 fn is_own(path: &str) -> bool {
-    const OWN: [&str; 14] = [
+    const OWN: [&str; 15] = [
+        "import_on_start",
         "derp.map",
         "node.routes.regional",
         "data_dir",

@@ -2,6 +2,8 @@
 
 use super::StartError;
 use quorumscale_config::Config;
+use rustix::fs::Access;
+use rustix::io::Errno;
 use std::fs::{DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -16,8 +18,33 @@ pub fn prepare(config: &Config) -> Result<(), StartError> {
     let is_inside = socket.starts_with(data);
     let mode = if is_inside { 0o700 | traversal } else { 0o700 };
     create(data, mode).map_err(|e| refused("data_dir", data, e))?;
+    check_writable(&[data, &socket])?;
     tighten(data, mode);
     create(&socket, 0o700 | traversal).map_err(|e| refused("unix_socket", &config.unix_socket, e))
+}
+
+/// Fails if existing directories belong to another user, as the volumes of Headscale's container do.
+fn check_writable(directories: &[&Path]) -> Result<(), StartError> {
+    let is_denied = |path: &&&Path| path.is_dir() && rustix::fs::access(**path, Access::WRITE_OK) == Err(Errno::ACCESS);
+    // Nobody should be told to take over a shared directory such as /run.
+    let is_ours =
+        |path: &&&Path| path.ends_with("headscale") || path.ends_with("quorumscale") || path.join("db.sqlite").exists();
+    let mut denied: Vec<_> =
+        directories.iter().filter(is_denied).filter(is_ours).map(|path| path.display().to_string()).collect();
+    denied.dedup();
+    if denied.is_empty() {
+        return Ok(());
+    }
+    let (user, group) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+    let chown = match std::env::var_os("QUORUMSCALE_IN_CONTAINER") {
+        Some(_) => "docker compose run --rm --user 0 --entrypoint chown SERVICE",
+        None => "sudo chown",
+    };
+    let remedy = format!(
+        "Permission denied; choose a location that the server's user can write to, or run:\n  {chown} -R {user}:{group} {}",
+        denied.join(" ")
+    );
+    Err(StartError::new(format!("user {user} cannot write to {}", denied.join(" or ")), remedy))
 }
 
 /// Returns the error for a configured path that can't be created. A configuration copied from another server often has

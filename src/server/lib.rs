@@ -19,6 +19,7 @@ mod metrics_listener;
 mod name_server;
 mod placement;
 mod policy_file;
+mod predecessor;
 mod region;
 mod relay;
 mod relay_maps;
@@ -121,6 +122,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     }
     // No node may join before the names of the extra DNS records are reserved.
     let names_reserved = cluster.hold_clients();
+    predecessor::take_over(&config, &cluster, &stop).await?;
     if let PolicySource::File(Some(path)) = &config.policy {
         policy_file::check_first(path, &cluster.view()).await?;
     }

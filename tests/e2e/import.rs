@@ -120,6 +120,54 @@ async fn import_keeps_logins_and_addresses() {
     assert_imported_keys_work(&cluster, &fleet, &url).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn first_start_imports_or_explains_why_not() {
+    let keys = tempfile::tempdir().expect("a directory");
+    let (noise, database) = (keys.path().join("noise_private.key"), keys.path().join("db.sqlite"));
+    std::fs::write(&noise, PrivateKey::generate().reveal()).expect("a key");
+    let config =
+        format!("noise: {{ private_key_path: {noise:?} }}\ndatabase: {{ sqlite: {{ path: {database:?} }} }}\n");
+    let config = format!("{config}policy: {{ mode: database }}\n");
+    let mut cluster = Cluster::start_with(1, Settings { config, ..Settings::default() }).await;
+    let mut laptop = Tailscaled::start().await;
+    laptop.join(&cluster.url(1), "laptop", &cluster.key_of_new_user("alice"), &[]);
+    let before = cluster.nodes(1);
+    let original = headscale(&cluster, &noise, &before).join("db.sqlite");
+    cluster.stop(1).await;
+    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
+
+    std::fs::write(&database, "not a database, but long enough to be taken for one").unwrap();
+    cluster.start_replica(1);
+    let error = cluster.wait_for_failure(1).await;
+    assert!(error.contains("import headscale --headscale-config"), "{error}");
+
+    std::fs::copy(original, &database).unwrap();
+    let running = rusqlite::Connection::open(&database).unwrap();
+    running.pragma_update(None, "journal_mode", "wal").unwrap();
+    running.query_row("SELECT count(*) FROM nodes", [], |_| Ok(())).unwrap();
+    cluster.start_replica(1);
+    cluster.status_contains(1, "has not been imported", true).await;
+    cluster.stop(1).await;
+    drop(running);
+
+    let bytes = std::fs::read(&database).unwrap();
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    assert_same_nodes(&before, &cluster.nodes(1));
+    assert!(cluster.cli(1, "policy get").contains("tag:server"));
+    laptop.restart().await;
+    cluster.shows_online(1, "laptop", true, RECONNECT_TIMEOUT).await;
+    let config = cluster.replica_dir(1).join("config.yaml");
+    let again = cluster.cli(1, &format!("import headscale --headscale-config {} --yes", config.display()));
+    assert!(again.contains("Nothing to do"), "{again}");
+
+    cluster.cli(1, "nodes delete -i 1 --force");
+    cluster.stop(1).await;
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    assert!(cluster.nodes(1).is_empty() && std::fs::read(&database).unwrap() == bytes);
+}
+
 /// Checks that imported keys still work and that a wrong key is rejected.
 async fn assert_imported_keys_work(cluster: &Cluster, fleet: &Fleet, url: &str) {
     let api_key = |end: &str| format!("hskey-api-{}-{}{end}", API_KEY.0, &API_KEY.1.repeat(32)[..62]);

@@ -37,6 +37,8 @@ pub enum Concern {
     NoQuorum,
     /// Cloned nodes, and nodes that use a former `server_url`.
     Nodes,
+    /// The tailnet is empty, although the configuration names a Headscale database.
+    NotImported,
     OidcRefresh,
     /// A note from a program that embeds this crate.
     Other,

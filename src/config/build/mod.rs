@@ -32,6 +32,7 @@ use quorumscale_policy::client_messages::MessageSettings;
 /// Builds the full configuration.
 pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config {
     let data_dir = general::data_dir(reader, root);
+    super::headscale::imports_on_start(reader);
     let listen_addr = general::listen_addr(reader);
     let tls = tls::tls(reader, listen_addr);
     let server_url = general::server_url(reader, listen_addr, tls.is_some());

@@ -72,7 +72,7 @@ impl Source {
         Ok(load::load(self.file(), &environment)?.config)
     }
 
-    pub(super) fn reader(&self) -> &Reader {
+    pub(crate) fn reader(&self) -> &Reader {
         &self.0.reader
     }
 

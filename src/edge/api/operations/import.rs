@@ -7,7 +7,7 @@ use crate::{Options, PolicyMode};
 use axum::http::StatusCode;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_policy::Policy;
-use quorumscale_state::{Command, Done, Import, Proposal, RequestId, Settings, State as View, Time};
+use quorumscale_state::{Command, Done, Import, Origin, Proposal, RequestId, Settings, State as View, Time};
 use quorumscale_tailcfg::MachineKey;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
@@ -29,7 +29,7 @@ pub(crate) async fn apply(
 ) -> Result<ImportAnswer, ApiError> {
     let content = request.content.open().map_err(|error| ApiError::conflict(ACTION).because(error))?;
     let view = options.cluster.linearizable().await?;
-    let command = command(options, &request, &content, author)?;
+    let command = command(&options.cluster, options.policy_mode == PolicyMode::Database, &request, &content, author)?;
     let after = dry_run_result(&view, &command)?;
     let mut response = ImportAnswer { applied: false, repeated: view.imported().is_some(), notes: Vec::new() };
     if !response.repeated {
@@ -45,6 +45,18 @@ pub(crate) async fn apply(
     response.notes.extend(write(&options.cluster, ctx, command).await?);
     response.applied = true;
     Ok(response)
+}
+
+/// Validates and applies an import before the server accepts requests, and returns its notes. It includes the policy even
+/// in file mode, so that the nodes never exist without one.
+pub async fn at_startup(cluster: &Cluster, request: ImportRequest) -> Result<Vec<String>, ApiError> {
+    const AUTHOR: &str = "import_on_start";
+    let content = request.content.open().map_err(|error| ApiError::conflict(ACTION).because(error))?;
+    let command = command(cluster, true, &request, &content, RequestAuthor(AUTHOR.into()))?;
+    let (after, mut notes) = (dry_run_result(&cluster.view(), &command)?, Vec::new());
+    content.policy.iter().try_for_each(|text| validate_policy(text, &after, &mut notes))?;
+    notes.extend(write(cluster, WriteContext(Origin::new(AUTHOR, "the server").into()), command).await?);
+    Ok(notes)
 }
 
 /// Writes the import, retrying while the outcome is unknown. A large import can be slow to replicate, and applying it
@@ -63,7 +75,8 @@ async fn write(cluster: &Cluster, ctx: WriteContext, command: Command) -> Result
 }
 
 fn command(
-    options: &Options,
+    cluster: &Cluster,
+    with_policy: bool,
     request: &ImportRequest,
     content: &Import,
     author: RequestAuthor,
@@ -73,13 +86,8 @@ fn command(
         return Err(ApiError::conflict(ACTION).because("noisePrivateKey does not match noise_public"));
     }
     // Only the default tailnet can take over the server's key.
-    let sealed = if options.cluster.tailnet().is_default() { seal(&options.cluster, request)? } else { String::new() };
-    Ok(Command::Import {
-        content: request.content.clone(),
-        sealed,
-        with_policy: options.policy_mode == PolicyMode::Database,
-        author: author.0,
-    })
+    let sealed = if cluster.tailnet().is_default() { seal(cluster, request)? } else { String::new() };
+    Ok(Command::Import { content: request.content.clone(), sealed, with_policy, author: author.0 })
 }
 
 fn seal(cluster: &Cluster, request: &ImportRequest) -> Result<String, ApiError> {
@@ -121,6 +129,10 @@ fn check_policy(options: &Options, content: &Import, after: &View, notes: &mut V
         notes.push(format!("{POLICY_STAYS}: policy.mode is \"file\" on this replica, so its policy file stays active"));
         return Ok(());
     }
+    validate_policy(text, after, notes)
+}
+
+fn validate_policy(text: &str, after: &View, notes: &mut Vec<String>) -> Result<(), ApiError> {
     let policy = Policy::check(text, after);
     let policy = policy.map_err(|error| ApiError::conflict("the imported policy is invalid").because(error))?;
     notes.extend(policy.warnings().iter().map(|warning| format!("policy: {warning}")));

@@ -2,7 +2,7 @@
 
 use crate::Options;
 use crate::operations::import;
-pub use crate::operations::import::{POLICY_STAYS, TIMEOUT};
+pub use crate::operations::import::{POLICY_STAYS, TIMEOUT, at_startup};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;

@@ -1,0 +1,107 @@
+//! Takes over from Headscale when the server is started with its configuration and data.
+
+use super::StartError;
+use quorumscale_api::import::{self, MAX_IMPORT};
+use quorumscale_api::types::error_text::few;
+use quorumscale_api::types::{ImportRequest, PrivateKeyText};
+use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_config::{Config, HeadscaleDatabase, Predecessor};
+use quorumscale_import::headscale::{self, Sources};
+use quorumscale_state::{PackedImport, State};
+use quorumscale_util::supervisor::spawn_cancellable;
+use rustix::process::{FlockType, fcntl_getlk};
+use std::path::Path;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Imports Headscale's database into an empty single server. In any other setup, warns while the tailnet is empty.
+pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationToken) -> Result<(), StartError> {
+    let Some(predecessor) = Predecessor::of(config).filter(|_| is_empty(&cluster.view())) else { return Ok(()) };
+    let (database, is_in_use) = match &predecessor.config.database {
+        HeadscaleDatabase::Sqlite(Some(path)) if path.try_exists().unwrap_or(true) => {
+            (path.display().to_string(), is_locked(path))
+        }
+        HeadscaleDatabase::Sqlite(_) => return Ok(()),
+        HeadscaleDatabase::Postgres(server) => (format!("{:?} in PostgreSQL", server.name), false),
+    };
+    let config_file = config.file.clone().unwrap_or_else(|| "config.yaml".into());
+    let command = format!("quorumscale -c {0} import headscale --headscale-config {0}", config_file.display());
+    if is_in_use || !predecessor.is_replaced_in_place {
+        let warning = format!(
+            "the tailnet is empty, because Headscale's database {database} has not been imported. Before clients connect \
+             here, stop Headscale and run \"{command}\""
+        );
+        tracing::warn!("{warning}");
+        cluster.report(Concern::NotImported, Some(warning));
+        spawn_cancellable(stop, clear_warning(cluster.clone()));
+        return Ok(());
+    }
+    tracing::info!("importing Headscale's database {database}");
+    let sources = Sources {
+        config: predecessor.config,
+        config_file,
+        database: None,
+        noise_key: None,
+        policy: None,
+        without_policy: false,
+    };
+    let Err(error) = import(cluster, &sources).await else { return Ok(()) };
+    cluster.clone().shutdown().await;
+    let reason = format!(
+        "{error}\nHeadscale's data is unchanged. Fix this and start again. To import it manually instead, start the server \
+         with QUORUMSCALE_IMPORT_ON_START=false, and run:\n  {command}"
+    );
+    Err(StartError::new(format!("cannot import Headscale's database {database}"), reason))
+}
+
+async fn import(cluster: &Cluster, sources: &Sources) -> Result<(), Box<dyn std::error::Error>> {
+    let is_ready = async {
+        while cluster.noise_key().is_none() || cluster.linearizable().await.is_err() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(BOOTSTRAP_TIMEOUT, is_ready).await.map_err(|_| "the server's own storage is not ready")?;
+    // After a crash, the log can be ahead of the state that the server started with.
+    if !is_empty(&cluster.view()) {
+        return Ok(());
+    }
+    let data = headscale::read(sources).await?;
+    if !data.report.problems.is_empty() {
+        return Err(few(&data.report.problems, "; ").into());
+    }
+    let content = PackedImport::of(&data.import);
+    if serde_json::to_vec(&content)?.len() > MAX_IMPORT {
+        return Err(
+            format!("it exceeds {MAX_IMPORT} bytes: delete unused nodes and expired keys in Headscale first").into()
+        );
+    }
+    let request = ImportRequest { dry_run: false, noise_private_key: PrivateKeyText(data.noise), content };
+    let notes = import::at_startup(cluster, request).await.map_err(|error| error.to_string())?;
+    data.report.notes.iter().chain(&notes).for_each(|note| tracing::warn!("import: {note}"));
+    tracing::info!(
+        users = data.import.users.len(),
+        nodes = data.import.nodes.len(),
+        "imported from {}",
+        data.import.source
+    );
+    Ok(())
+}
+
+fn is_empty(state: &State) -> bool {
+    let has_records = state.users().next().is_some() || state.pre_auth_keys().next().is_some();
+    !has_records && state.node_count() + state.service_count() == 0 && state.imported().is_none() && !state.has_hosted()
+}
+
+/// Returns true if another process has the database open. In WAL mode, which is Headscale's default, it holds a lock.
+fn is_locked(database: &Path) -> bool {
+    std::fs::File::open(database)
+        .is_ok_and(|file| matches!(fcntl_getlk(file, &FlockType::WriteLock.into()), Ok(Some(_))))
+}
+
+async fn clear_warning(cluster: Cluster) {
+    _ = cluster.applied().wait_for(|_| !is_empty(&cluster.view())).await;
+    cluster.report(Concern::NotImported, None);
+    std::future::pending().await
+}
