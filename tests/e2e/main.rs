@@ -35,6 +35,7 @@ mod headscale_tools;
 mod import;
 mod import_large;
 mod import_postgres;
+mod joining;
 mod lasting_faults;
 mod lock_upgrade;
 mod log_stream;

@@ -62,5 +62,5 @@ pub use stock::{RustClient, Tailscaled};
 pub use stream::MapStream;
 pub use tls::https_get;
 pub use ts2021::{Machine, Registered, Session, raw_upgrade, server_key};
-pub use wait::{eventually, eventually_some};
+pub use wait::{Polling, eventually, eventually_some};
 pub use watchers::{Disconnect, Mark, Watchers};

@@ -101,16 +101,25 @@ impl Tailscaled {
 
     /// Kills the daemon and restarts it with the same state. It loses the replicas' addresses but keeps its login URL.
     pub async fn restart(&mut self) {
-        self.process.kill();
+        self.power_off();
         std::fs::remove_file(self.socket()).expect("the old socket can be removed");
         self.process = Process::start(&mut self.launch, &self.dir.path().join("log"));
         self.wait_for_socket().await;
     }
 
+    /// Kills the daemon until [`Self::restart`].
+    pub fn power_off(&mut self) {
+        self.process.kill();
+    }
+
+    /// Returns the daemon's own part of `tailscale status`, or null if it is not running.
+    pub fn status(&self) -> serde_json::Value {
+        serde_json::from_slice(&self.tailscale(&["status", "--json", "--peers=false"]).stdout).unwrap_or_default()
+    }
+
     /// Returns true while the daemon has a map stream. A cached map does not count.
     pub fn is_connected(&self) -> bool {
-        let status = serde_json::from_slice(&self.tailscale(&["status", "--json", "--peers=false"]).stdout);
-        status.is_ok_and(|status: serde_json::Value| status["Self"]["Online"] == true)
+        self.status()["Self"]["Online"] == true
     }
 
     /// Returns the packet filter that the daemon enforces, as JSON. This is much cheaper than running `tailscale`.
@@ -203,7 +212,9 @@ impl Tailscaled {
     pub fn start_up(&self, server: &str, extra: &[&str]) -> Process {
         let login = format!("--login-server={server}");
         let arguments = [&["up", "--reset", &login, "--accept-dns=false"], extra].concat();
-        Process::start(&mut self.command(&arguments), &self.dir.path().join("up"))
+        let log = self.dir.path().join("up");
+        _ = std::fs::remove_file(&log);
+        Process::start(&mut self.command(&arguments), &log)
     }
 
     pub fn log(&self) -> String {

@@ -6,7 +6,7 @@ const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_millis(400);
 
 /// Paces a loop that waits for something. Most checks run a program, so they become less frequent in a long wait.
-pub(super) struct Polling {
+pub struct Polling {
     started: Instant,
     timeout: Duration,
 }

@@ -107,9 +107,9 @@ fn login_limit_is_per_address() {
     }
     let refused = world.refused(Command::StartLogin(login(world.now, 1, "99")));
     assert_eq!(refused, Refused::TooManyLogins(900 - 63 + 1));
-    let elsewhere = PendingLogin { source: "192.0.2.2".parse().expect("an address"), ..login(world.now, 1, "aa") };
+    let elsewhere = PendingLogin { source: "192.0.2.2".parse().expect("an address"), ..login(world.now, 2, "aa") };
     world.ok(Command::StartLogin(elsewhere));
-    let decided = login(world.now, 1, "5").id;
+    let decided = login(world.now, 1, "63").id;
     world.ok(Command::DecideLogin { auth_id: decided, approve: false });
     world.ok(Command::StartLogin(login(world.now, 1, "99")));
 }
@@ -195,4 +195,17 @@ fn login_limits_can_be_raised() {
     assert!(matches!(world.refused(one_more), Refused::TooManyLogins(_)));
     let in_all = start(&world, 70, 1_000, 70);
     assert!(matches!(world.refused(in_all), Refused::TooManyLogins(_)));
+}
+
+#[test]
+fn machine_keeps_one_pending_login() {
+    let mut world = World::new();
+    let logins: Vec<_> = (10..30).map(|n| login(world.now, 1, &n.to_string())).collect();
+    logins.iter().for_each(|login| _ = world.ok(Command::StartLogin(login.clone())));
+    assert_eq!(world.state.pending_logins(world.now).count(), 1);
+    assert!(world.refused(approve(&logins[18], 1, alice())).to_string().contains("superseded"));
+    world.ok(approve(&logins[19], 1, alice()));
+    world.wait(901);
+    world.ok(Command::Tick);
+    assert!(!joining::superseded::contains(&world.state, &logins[0].id));
 }
