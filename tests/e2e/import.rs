@@ -16,24 +16,7 @@ const POLICY: &str = r#"{
 }"#;
 
 /// The SQLite schema of Headscale 0.29.
-pub const SCHEMA: &str = "
-    CREATE TABLE migrations(id text, PRIMARY KEY(id));
-    CREATE TABLE users(id integer PRIMARY KEY AUTOINCREMENT, name text, display_name text, email text,
-        provider_identifier text, provider text, profile_pic_url text, created_at datetime, updated_at datetime,
-        deleted_at datetime);
-    CREATE TABLE pre_auth_keys(id integer PRIMARY KEY AUTOINCREMENT, key text, prefix text, hash blob, user_id integer,
-        reusable numeric, ephemeral numeric DEFAULT false, used numeric DEFAULT false, tags text, expiration datetime,
-        created_at datetime);
-    CREATE TABLE api_keys(id integer PRIMARY KEY AUTOINCREMENT, prefix text, hash blob, expiration datetime,
-        last_seen datetime, created_at datetime);
-    CREATE TABLE nodes(id integer PRIMARY KEY AUTOINCREMENT, machine_key text, node_key text, disco_key text,
-        endpoints text, host_info text, ipv4 text, ipv6 text, hostname text, given_name varchar(63), user_id integer,
-        register_method text, tags text, auth_key_id integer, last_seen datetime, expiry datetime, approved_routes text,
-        created_at datetime, updated_at datetime, deleted_at datetime);
-    CREATE TABLE policies(id integer PRIMARY KEY AUTOINCREMENT, data text, created_at datetime, updated_at datetime,
-        deleted_at datetime);
-    CREATE TABLE database_versions(id integer PRIMARY KEY, version text NOT NULL, updated_at datetime);
-    INSERT INTO database_versions VALUES (1, 'v0.29.2', '2026-07-01 00:00:00+00:00');";
+pub const SCHEMA: &str = include_str!("../fixtures/headscale-schema.sql");
 
 /// Made-up keys in Headscale 0.29's URL-safe base64 format: the visible prefix, and a pattern that is repeated 32 times
 /// to form the secret.
