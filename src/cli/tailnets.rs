@@ -155,7 +155,10 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Rename { name, new_name } => {
             let tailnet = update(context, &name, json!({"name": new_name})).await?;
             context.show(
-                format!("Renamed the tailnet to {}. Its domain is still {}.", tailnet.name, tailnet.domain),
+                format!(
+                    "Renamed the tailnet to {0}. Its domain is still {1}. New machines log in at /t/{0}.",
+                    tailnet.name, tailnet.domain
+                ),
                 &tailnet,
             )
         }

@@ -81,6 +81,13 @@ async fn client_asks_for_a_login_however_it_lost_its_own() {
         cluster.cli(1, &format!("auth register --user alice --auth-id {id}"));
         enters(&client, "Running").await;
     }
+    let mut ephemeral = Tailscaled::start().await;
+    ephemeral.join(&url, "runner", &cluster.cli(1, "preauthkeys create --user alice --ephemeral"), &[]);
+    ephemeral.power_off();
+    cluster.cli(1, "nodes delete -i 4 --force");
+    ephemeral.restart().await;
+    enters(&ephemeral, "NeedsLogin").await;
+
     client.power_off();
     cluster.cli(1, "users disable -i 1 --force");
     client.restart().await;
@@ -112,6 +119,18 @@ async fn hosted_tailnet_has_its_own_login_address() {
     let node = client.status()["Self"]["ID"].as_str().unwrap().to_owned();
     client.power_off();
     cluster.cli(1, &format!("--tailnet works nodes delete -i {node} --force"));
+    client.restart().await;
+    enters(&client, "NeedsLogin").await;
+
+    let key = cluster.cli(1, "--tailnet works preauthkeys create --user grace --reusable");
+    client.join(&url, "laptop", &key, &[]);
+    client.tailscale(&["logout"]);
+    let id = start_login(&client, &url, &[]).await;
+    cluster.cli(1, &format!("--tailnet works auth register --user grace --auth-id {id}"));
+    enters(&client, "Running").await;
+    client.power_off();
+    cluster.cli(1, "tailnets delete works --force");
+    cluster.cli(1, "trash purge tailnet:works --force");
     client.restart().await;
     enters(&client, "NeedsLogin").await;
 }

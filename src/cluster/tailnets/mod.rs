@@ -16,6 +16,7 @@ pub use invitations::Offer;
 use crate::write::credential;
 use crate::{Cluster, ClusterStatus, RequestContext, Unavailable, WriteError};
 use futures::future::BoxFuture;
+use quorumscale_state::joining::superseded;
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::TailnetEdit;
@@ -135,6 +136,11 @@ impl Cluster {
             unstable: None,
             pods: Vec::new(),
         })
+    }
+
+    /// Returns true if a machine has an undecided login in any tailnet.
+    pub fn has_pending_login(&self, machine: &quorumscale_tailcfg::MachineKey) -> bool {
+        self.root_view().all_tailnets().any(|state| superseded::pending(state, machine).next().is_some())
     }
 
     /// Returns a login that this hosted tailnet could adopt. Those without a tailnet wait in the default one.

@@ -47,6 +47,9 @@ struct Hints {
     /// The name in the client's login address.
     #[serde(skip)]
     address: Option<String>,
+    /// The only hosted tailnet in which the machine has a node, which a former address must have named.
+    #[serde(skip)]
+    home: Option<TailnetId>,
 }
 
 #[derive(Deserialize)]
@@ -75,7 +78,9 @@ impl Dispatcher {
             return self.call(TailnetId::owning(node), request).await;
         }
         let address = address.filter(|_| path == REGISTER);
-        let hints = Hints { address, ..serde_json::from_slice(request.body()).unwrap_or_default() };
+        let hosted: Vec<_> = own.iter().copied().filter(|id| !id.is_default()).collect();
+        let home = hosted.first().copied().filter(|_| hosted.len() == 1 && address.is_some());
+        let hints = Hints { address, home, ..serde_json::from_slice(request.body()).unwrap_or_default() };
         let known = hints.tailnet(&self.cluster.view()).or_else(|| hints.former_tailnet(&self.cluster.view(), &peer));
         if let Some(problem) = hints.violation(&self.cluster.view(), known) {
             return refusal(&problem);
@@ -163,7 +168,7 @@ impl Hints {
     fn previous(&self, view: &State) -> Option<TailnetId> {
         // A node of a deleted tailnet has to be able to join another.
         let exists = |id: &TailnetId| view.of_tailnet(*id).is_some_and(|state| state.purge_time().is_none());
-        view.claimant(&Claim::NodeKey(self.old_node_key?)).filter(exists)
+        self.old_node_key.and_then(|key| view.claimant(&Claim::NodeKey(key))).or(self.home).filter(exists)
     }
 
     fn is_registered(&self, view: &State) -> bool {

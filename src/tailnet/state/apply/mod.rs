@@ -140,12 +140,7 @@ pub(super) fn apply_feature(
     header: &Proposal<()>,
     command: FeatureCommand,
 ) -> (Applied, HostedChanges) {
-    let attempt = match &command {
-        FeatureCommand::WithOwnedTags { command, .. } => Attempt::of(command),
-        FeatureCommand::InTailnet { command, .. } => command.core().and_then(Attempt::of),
-        _ => None,
-    };
-    transact(state, index, header, attempt, |txn| run_feature(txn, header, command))
+    transact(state, index, header, Attempt::of_feature(&command), |txn| run_feature(txn, header, command))
 }
 
 pub(crate) fn run_feature(txn: &mut Transaction, header: &Proposal<()>, command: FeatureCommand) -> Outcome {

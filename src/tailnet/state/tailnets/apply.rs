@@ -73,7 +73,7 @@ impl TailnetCommand {
         }
     }
 
-    pub(crate) fn core(&self) -> Option<&Command> {
+    fn core(&self) -> Option<&Command> {
         match self {
             Self::Core(command) => Some(command),
             Self::Feature(FeatureCommand::AsCaller { command, .. } | FeatureCommand::WithOwnedTags { command, .. }) => {

@@ -303,6 +303,9 @@ fn keep_from(replaced: &State, txn: &mut Transaction) {
 pub(super) fn purge(root: &mut Transaction, id: TailnetId) {
     let events = root.hosted(id).map(|state| sharing::end_all(state)).unwrap_or_default();
     root.share_events.extend(events);
+    if let Some(state) = root.hosted(id).filter(|_| root.has_join_rules()).cloned() {
+        crate::joining::stale_maps::inherit(root, &state);
+    }
     remove(root, id);
 }
 

@@ -150,7 +150,7 @@ impl Registrar {
 
     /// Cancels the logins of a client that has restarted with its old key. A failure must not keep it from connecting.
     async fn supersede_logins(&self, peer: &ClientMachine) {
-        if superseded::pending(&self.cluster.view(), &peer.machine_key).next().is_some() {
+        if self.cluster.has_pending_login(&peer.machine_key) {
             let (cluster, edit) = (self.cluster.clone(), JoiningEdit::SupersedeLogins(peer.machine_key));
             let write = async move { cluster.edit(Default::default(), FeatureEdit::Joining(edit)).await };
             _ = self.order.run(peer.machine_key, write).await;

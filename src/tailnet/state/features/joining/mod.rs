@@ -32,4 +32,5 @@ pub(crate) struct JoiningIndex {
     pub pending: OrdSet<(MachineKey, AuthId)>,
     superseded: OrdSet<(std::net::IpAddr, AuthId)>,
     stale_keys: OrdMap<NodeKey, NodeId>,
+    transient: OrdSet<NodeId>,
 }

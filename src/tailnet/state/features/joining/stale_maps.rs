@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 
 /// Most deleted nodes never return. Beyond this number, the records of the oldest nodes are dropped.
 const MAX: usize = 10_000;
+/// The share of ephemeral nodes and of purged tailnets, which would otherwise displace all others.
+const MAX_TRANSIENT: usize = 1000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StaleMap {
@@ -18,6 +20,7 @@ pub struct StaleMap {
     pub node_key: NodeKey,
     pub machine_key: MachineKey,
     pub cap_ver: CapVer,
+    is_transient: bool,
 }
 
 pub fn of_node(state: &State, node: NodeId) -> Option<&StaleMap> {
@@ -30,9 +33,10 @@ pub fn of_client<'a>(state: &'a State, machine: &MachineKey, key: &NodeKey) -> O
 }
 
 pub(crate) fn reindex(ix: &mut Indexes, id: &NodeId, old: Option<&StaleMap>, new: Option<&StaleMap>) {
-    let keys = &mut ix.features.joining.stale_keys;
-    old.into_iter().for_each(|old| _ = keys.remove(&old.node_key));
-    keys.extend(new.map(|new| (new.node_key, *id)));
+    let super::JoiningIndex { stale_keys, transient, .. } = &mut ix.features.joining;
+    old.into_iter().for_each(|old| _ = (stale_keys.remove(&old.node_key), transient.remove(id)));
+    stale_keys.extend(new.map(|new| (new.node_key, *id)));
+    transient.extend(new.filter(|new| new.is_transient).map(|_| *id));
 }
 
 /// Follows the nodes and users that a command has written.
@@ -51,26 +55,36 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: &Command) {
             (true, true) => txn.delete::<StaleMaps>(&id),
             (false, false) => {
                 let old = txn.record_before::<Nodes>(&id).filter(|old| Some(old.node_key) != valid_key);
-                old.filter(|old| had_valid_map(txn, old)).inspect(|old| remember(txn, old));
+                old.filter(|old| had_valid_map(txn, old)).inspect(|old| remember(txn, old, old.ephemeral));
             }
             _ => {}
         }
     }
 }
 
-/// An ephemeral node's client keeps no map. Others notice the expiry date in theirs, unless an admin has moved it.
-fn had_valid_map(txn: &Transaction, old: &Node) -> bool {
-    let is_surprised = || old.expiry_set_by_admin || !txn.before().needs_login(old, txn.now());
-    old.disco_key.is_some() && !old.ephemeral && !old.ingress && !old.expired && is_surprised()
+/// Takes over the clients of a hosted tailnet that is being purged.
+pub(crate) fn inherit(root: &mut Transaction, hosted: &State) {
+    hosted
+        .nodes()
+        .filter(|node| node.disco_key.is_some())
+        .take(MAX_TRANSIENT)
+        .for_each(|node| remember(root, node, true));
 }
 
-fn remember(txn: &mut Transaction, &Node { id, node_key, machine_key, cap_ver, .. }: &Node) {
+/// A client notices the expiry date in its map, unless an admin has moved it.
+fn had_valid_map(txn: &Transaction, old: &Node) -> bool {
+    let is_surprised = || old.expiry_set_by_admin || !txn.before().needs_login(old, txn.now());
+    old.disco_key.is_some() && !old.ingress && !old.expired && is_surprised()
+}
+
+fn remember(txn: &mut Transaction, &Node { id, node_key, machine_key, cap_ver, .. }: &Node, is_transient: bool) {
     forget_key(txn, &node_key);
-    let all = &txn.tables.stale_maps;
-    if let Some(oldest) = all.keys().next().copied().filter(|_| all.len() >= MAX) {
+    let (all, transient) = (&txn.tables.stale_maps, &txn.indexes.features.joining.transient);
+    let is_full = all.len() >= MAX || is_transient && transient.len() >= MAX_TRANSIENT;
+    if let Some(oldest) = transient.get_min().or(all.keys().next()).copied().filter(|_| is_full) {
         txn.delete::<StaleMaps>(&oldest);
     }
-    txn.put::<StaleMaps>(id, StaleMap { node: id, node_key, machine_key, cap_ver });
+    txn.put::<StaleMaps>(id, StaleMap { node: id, node_key, machine_key, cap_ver, is_transient });
 }
 
 fn forget_key(txn: &mut Transaction, key: &NodeKey) {

@@ -54,6 +54,20 @@ impl Attempt {
         }
     }
 
+    pub fn of_feature(command: &FeatureCommand) -> Option<Self> {
+        match command {
+            FeatureCommand::WithOwnedTags { command, .. } => Self::of(command),
+            FeatureCommand::Edit {
+                edit: FeatureEdit::Joining(super::JoiningEdit::SupersedeLogins(machine)), ..
+            } => Some(Self { machine: *machine, login: None }),
+            FeatureCommand::InTailnet { command, .. } => match &**command {
+                tailnets::TailnetCommand::Core(command) => Self::of(command),
+                tailnets::TailnetCommand::Feature(command) => Self::of_feature(command),
+            },
+            _ => None,
+        }
+    }
+
     /// Cancels the machine's other logins in every tailnet.
     pub fn supersede_others(&self, root: &mut Transaction) {
         let has_others = |state: &&State| pending(state, &self.machine).any(|it| Some(&it.id) != self.login.as_ref());
