@@ -139,8 +139,13 @@ async fn hosted_tailnet_has_its_own_login_address() {
 async fn dropped_upgrade_is_reported_once() {
     let cluster = Cluster::start(1).await;
     for _ in 0..3 {
-        let reply =
-            request("POST", &format!("{}/ts2021", cluster.url(1)), &[("X-Tailscale-Handshake", "AAAA")], b"").await;
+        let reply = request(
+            "POST",
+            &format!("{}/ts2021", cluster.url(1)),
+            &[("X-Tailscale-Handshake", &format!("{}=", "A".repeat(135)))],
+            b"",
+        )
+        .await;
         assert_eq!(reply.unwrap().status, 400);
     }
     cluster.status_contains(1, "a proxy removed the Upgrade header", true).await;

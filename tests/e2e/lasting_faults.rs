@@ -125,6 +125,18 @@ async fn expired_certificate_fails_the_status() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn restart_does_not_hide_an_unreachable_url() {
+    let mut cluster = Cluster::start(1).await;
+    eventually("the join check passes", TIMEOUT, || cluster.replica_dir(1).join("data/join-check-passed").exists())
+        .await;
+    cluster.stop(1).await;
+    let listener = |port| format!("listen_addr: {}:{port}", cluster.address(1));
+    cluster.reconfigure(1, &listener(8080), &listener(8081));
+    cluster.start_replica(1);
+    cluster.status_contains(1, "CLIENTS CANNOT JOIN", true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn frozen_client_is_named_until_it_has_the_policy() {
     let cluster = Cluster::start(3).await;
     let (laptop, server) = (Tailscaled::start().await, Tailscaled::start().await);

@@ -41,8 +41,9 @@ impl DroppedUpgrades {
         };
         *reporter = Reporter::Quiet;
         let text = format!(
-            "a client at {ip} cannot connect, because a proxy removed the Upgrade header from POST /ts2021. Make the \
-             proxy forward it, or bypass one that cannot, such as Cloudflare Tunnel; see docs/guides/client-access.md"
+            "a handshake from {ip} was rejected, most likely because a proxy removed the Upgrade header from POST /ts2021. \
+             If clients time out, make the proxy forward it, or bypass one that cannot, such as Cloudflare Tunnel; see \
+             docs/guides/client-access.md"
         );
         tracing::warn!("{text}");
         cluster.report(Concern::UpgradeDropped, Some(text));

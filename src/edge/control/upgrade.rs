@@ -29,6 +29,7 @@ const PROTOCOL: &str = "tailscale-control-protocol";
 const HANDSHAKE: &str = "X-Tailscale-Handshake";
 /// The maximum length of an encoded initiation. A valid one has 136 characters.
 const MAX_HANDSHAKE: usize = 1024;
+const INITIATION_SIZE: usize = 101;
 /// The timeout for completing the upgrade or sending a handshake error.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of a WebSocket message, enough for several Noise frames.
@@ -114,7 +115,9 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
     check_available(shared)?;
     let key = shared.cluster.noise_key().ok_or(UpgradeError::NotSetUp)?;
     // A scanner or a browser sends no handshake.
-    if !request.headers().contains_key(header::UPGRADE) && initiation_in_header(request.headers()).is_ok() {
+    if !request.headers().contains_key(header::UPGRADE)
+        && initiation_in_header(request.headers()).is_ok_and(|it| it.len() == INITIATION_SIZE)
+    {
         shared.dropped_upgrades.record(&shared.cluster, client_ip(request.extensions()));
     }
     let protocol =

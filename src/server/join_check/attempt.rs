@@ -48,6 +48,8 @@ pub enum Failure {
     Unreachable(String),
     #[error("the certificate {0}")]
     Certificate(String),
+    #[error("a proxy returned {0}")]
+    Gateway(StatusCode),
     #[error("the replica is not ready")]
     NotReady,
     #[error("{0}")]
@@ -81,6 +83,12 @@ impl Attempt<'_> {
     async fn fetch_key(&self) -> Result<Vec<CertificateDer<'static>>, Failure> {
         let reply = self.send(Request::get(format!("/key?v={CAPABILITY_VERSION}"))).await?;
         let (head, body) = reply.response.into_parts();
+        if [StatusCode::BAD_GATEWAY, StatusCode::GATEWAY_TIMEOUT].contains(&head.status) {
+            return Err(Failure::Gateway(head.status));
+        }
+        if head.status == StatusCode::SERVICE_UNAVAILABLE {
+            return Err(Failure::NotReady);
+        }
         if !head.status.is_success() {
             return Err(unreachable(format_args!("/key returned {}", head.status)));
         }

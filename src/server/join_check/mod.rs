@@ -24,6 +24,8 @@ const INTERVAL: Duration = Duration::from_secs(10);
 const SHORT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a problem must last, so that a restart or a move of the virtual IP is not reported.
 const CONFIRMATION: Duration = Duration::from_secs(6);
+/// The file in `data_dir` with the last URL that passed, so that a restart doesn't turn a failure into a warning.
+const PASSED_FILE: &str = "join-check-passed";
 const MAX_ADDRESSES: usize = 16;
 const VERDICTS: [Concern; 3] = [Concern::JoinsFail, Concern::JoinsDegraded, Concern::JoinsUnverified];
 
@@ -58,10 +60,16 @@ impl JoinCheck {
         let (own_url, passing) = (self.url.to_string(), self.passing.subscribe());
         self.cluster.serve_call(move |ListPassing { url }| Some(passing.borrow().clone().filter(|_| url == own_url)));
         self.publish(None);
+        let (file, url) = (self.file.data_dir.join(PASSED_FILE), self.url.to_string());
+        let mut is_saved = tokio::fs::read_to_string(&file).await.is_ok_and(|saved| saved == url);
+        self.passing.send_replace(is_saved.then(BTreeSet::new));
         let (mut last, mut since) = (None, Instant::now());
         loop {
             self.cluster.report(Concern::PlainHttp, self.plain_http_warning());
             let round = self.round().await;
+            if !is_saved && self.passing.borrow().is_some() {
+                is_saved = tokio::fs::write(&file, &url).await.is_ok();
+            }
             // Clients never see the certificate of a replica that is behind a proxy that terminates TLS.
             let own = round.as_ref().and_then(Round::own_problem).filter(|_| self.file.trusted_proxies.is_empty());
             let verdict = round.as_ref().and_then(Round::verdict);

@@ -86,6 +86,7 @@ fn remedy(failure: &Failure) -> &'static str {
     match failure {
         Failure::NoRoute | Failure::Unreachable(_) => CHECK_PATH,
         Failure::Certificate(_) => "Renew or replace the certificate",
+        Failure::Gateway(_) => "Point the proxy at the replicas' listen_addr",
         Failure::NotReady => "Run \"cluster status\" on that replica",
         Failure::Upgrade(_) => "A proxy must use HTTP/1.1, and forward the Upgrade and Connection headers of a POST",
     }
@@ -112,6 +113,7 @@ mod tests {
             (vec![expired.clone()], false, Concern::JoinsFail, "Renew"),
             (vec![Err(Failure::Upgrade("400".into()))], false, Concern::JoinsFail, "A proxy must"),
             (vec![down.clone()], true, Concern::JoinsFail, "replica 1 at 192.0.2.1: refused"),
+            (vec![Err(Failure::Gateway(http::StatusCode::BAD_GATEWAY))], false, Concern::JoinsFail, "returned 502"),
             (vec![], true, Concern::JoinsFail, "does not resolve"),
             (vec![down.clone()], false, Concern::JoinsUnverified, "hairpinning"),
             (vec![Ok(Trust::UnknownIssuer)], true, Concern::JoinsUnverified, "SSL_CERT_FILE"),
