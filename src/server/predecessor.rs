@@ -7,21 +7,38 @@ use quorumscale_api::types::{ImportRequest, PrivateKeyText};
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, HeadscaleDatabase, Predecessor};
 use quorumscale_import::headscale::{self, Sources};
-use quorumscale_state::{PackedImport, State};
+use quorumscale_state::{PackedImport, State, Time};
 use quorumscale_util::supervisor::spawn_cancellable;
 use rustix::process::{FlockType, fcntl_getlk};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use tokio_util::sync::CancellationToken;
 
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Imports Headscale's database into an empty single server. In any other setup, warns while the tailnet is empty.
 pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationToken) -> Result<(), StartError> {
-    let Some(predecessor) = Predecessor::of(config).filter(|_| is_empty(&cluster.view())) else { return Ok(()) };
+    let Some(predecessor) = Predecessor::of(config) else { return Ok(()) };
+    if !is_empty(&cluster.view()) {
+        warn(cluster, changed_since_import(config, &predecessor, &cluster.view()));
+        return Ok(());
+    }
+    let warn_while_empty = |reason: String| {
+        warn(cluster, Some(format!("the tailnet is empty, because Headscale's database {reason}")));
+        spawn_cancellable(stop, clear_warning(cluster.clone()));
+        Ok(())
+    };
+    let has_key = predecessor.config.noise_private_key_path.as_deref().is_some_and(Path::exists);
     let (database, is_in_use) = match &predecessor.config.database {
         HeadscaleDatabase::Sqlite(Some(path)) if path.try_exists().unwrap_or(true) => {
             (path.display().to_string(), is_locked(path))
+        }
+        HeadscaleDatabase::Sqlite(Some(path)) if has_key => {
+            let remedy = "If you are replacing Headscale, check the path and the mounts, and restart";
+            return warn_while_empty(format!(
+                "{} does not exist, although its Noise key does. {remedy}",
+                path.display()
+            ));
         }
         HeadscaleDatabase::Sqlite(_) => return Ok(()),
         HeadscaleDatabase::Postgres(server) => (format!("{:?} in PostgreSQL", server.name), false),
@@ -29,14 +46,8 @@ pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationTo
     let config_file = config.file.clone().unwrap_or_else(|| "config.yaml".into());
     let command = format!("quorumscale -c {0} import headscale --headscale-config {0}", config_file.display());
     if is_in_use || !predecessor.is_replaced_in_place {
-        let warning = format!(
-            "the tailnet is empty, because Headscale's database {database} has not been imported. Before clients connect \
-             here, stop Headscale and run \"{command}\""
-        );
-        tracing::warn!("{warning}");
-        cluster.report(Concern::NotImported, Some(warning));
-        spawn_cancellable(stop, clear_warning(cluster.clone()));
-        return Ok(());
+        let remedy = format!("Before clients connect here, stop Headscale and run \"{command}\"");
+        return warn_while_empty(format!("{database} has not been imported. {remedy}"));
     }
     tracing::info!("importing Headscale's database {database}");
     let sources = Sources {
@@ -51,7 +62,7 @@ pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationTo
     cluster.clone().shutdown().await;
     let reason = format!(
         "{error}\nHeadscale's data is unchanged. Fix this and start again. To import it manually instead, start the server \
-         with QUORUMSCALE_IMPORT_ON_START=false, and run:\n  {command}"
+         with QUORUMSCALE_IMPORT_ON_START=false, and run this, with any flag named above:\n  {command}"
     );
     Err(StartError::new(format!("cannot import Headscale's database {database}"), reason))
 }
@@ -87,6 +98,26 @@ async fn import(cluster: &Cluster, sources: &Sources) -> Result<(), Box<dyn std:
         data.import.source
     );
     Ok(())
+}
+
+fn warn(cluster: &Cluster, warning: Option<String>) {
+    cluster.report(Concern::NotImported, warning.inspect(|warning| tracing::warn!("{warning}")));
+}
+
+/// Returns a warning if Headscale has run again since the import, as it does during a rollback.
+fn changed_since_import(config: &Config, predecessor: &Predecessor, state: &State) -> Option<String> {
+    let HeadscaleDatabase::Sqlite(Some(path)) = &predecessor.config.database else { return None };
+    let (path, imported) = (path.display(), state.imported().filter(|_| predecessor.is_replaced_in_place)?.at);
+    let files = ["", "-wal"].into_iter().filter_map(|suffix| std::fs::metadata(format!("{path}{suffix}")).ok());
+    let changed = files.filter(|file| file.len() > 0).filter_map(|file| file.modified().ok()).max()?;
+    (changed > UNIX_EPOCH + imported.since(Time(0))).then(|| {
+        format!(
+            "Headscale's database {path} has changed since its import at {imported}, and this server lacks those changes. \
+             To import it again, stop the server, and move \"store\" and \"snapshots\" out of {}. To keep this server's data \
+             instead, set import_on_start to false",
+            config.data_dir.display()
+        )
+    })
 }
 
 fn is_empty(state: &State) -> bool {

@@ -149,6 +149,19 @@ async fn first_start_imports_or_explains_why_not() {
     cluster.start_replica(1);
     cluster.healthy().await;
     assert!(cluster.nodes(1).is_empty() && std::fs::read(&database).unwrap() == bytes);
+
+    // Headscale runs again during a rollback.
+    cluster.stop(1).await;
+    rusqlite::Connection::open(&database).unwrap().execute("UPDATE nodes SET given_name = 'desk'", []).unwrap();
+    cluster.start_replica(1);
+    cluster.status_contains(1, "has changed since its import", true).await;
+    cluster.stop(1).await;
+    for name in ["store", "snapshots"] {
+        std::fs::remove_dir_all(cluster.replica_dir(1).join("data").join(name)).unwrap();
+    }
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    assert_eq!(cluster.nodes(1)[0]["givenName"], "desk");
 }
 
 /// Checks that imported keys still work and that a wrong key is rejected.

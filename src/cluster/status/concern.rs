@@ -37,7 +37,7 @@ pub enum Concern {
     NoQuorum,
     /// Cloned nodes, and nodes that use a former `server_url`.
     Nodes,
-    /// The tailnet is empty, although the configuration names a Headscale database.
+    /// The tailnet lacks the data of the Headscale database that the configuration names.
     NotImported,
     OidcRefresh,
     /// A note from a program that embeds this crate.
