@@ -71,7 +71,10 @@ async fn http01_certificate_is_shared_by_replicas() {
     pebble.set_addresses(NAME, &[cluster.address(one)]).await;
     cluster.signal(two, "HUP");
     let certificate = wait_for_certificate(&cluster, &[1, 2, 3], &root, &[]).await;
-    let has_no_warnings = || cluster.status(two).is_some_and(|status| status["warnings"] == serde_json::json!([]));
+    // Only the CA can resolve the name, which the join check reports.
+    let is_expected = |warning: &serde_json::Value| warning.to_string().contains("the name does not resolve");
+    let has_no_warnings =
+        || cluster.status(two).is_some_and(|it| it["warnings"].as_array().unwrap().iter().all(is_expected));
     eventually("the warnings are cleared", TIMEOUT, has_no_warnings).await;
 
     // A restarted replica serves the certificate immediately, without contacting the CA.

@@ -109,14 +109,14 @@ impl Machine<'_> {
         self.is_on = true;
     }
 
-    /// Starts `tailscale up`, and gives it time to exit or to print its instructions.
+    /// Starts `tailscale up`, and gives it time to exit or to print a login URL.
     async fn start_up(&mut self, flag: Option<&str>) {
         self.up = None;
         let name = format!("--hostname={}", self.name);
         let flags = [&[name.as_str()], flag.as_slice()].concat();
         let up = self.up.insert(self.client.start_up(&self.tailnet.cluster.url(1), &flags));
         let polling = Polling::within(Duration::from_secs(5));
-        while up.exit_status().is_none() && !up.output().contains("visit") && polling.pause().await {}
+        while up.exit_status().is_none() && printed_login(up).is_none() && polling.pause().await {}
     }
 
     fn tailscale(&self, line: &str) {
@@ -183,7 +183,7 @@ impl Machine<'_> {
 
     /// Does what the client asks for, until it is connected.
     async fn recover(&mut self) {
-        for _ in 0..4 {
+        for _ in 0..6 {
             let status = self.settle().await;
             match text(&status["BackendState"]).as_str() {
                 _ if self.is_reauthenticating(&status) => self.log_in(Some("--force-reauth")).await,
