@@ -98,11 +98,13 @@ async fn client_asks_for_a_login_however_it_lost_its_own() {
 async fn hosted_tailnet_has_its_own_login_address() {
     let cluster = Cluster::start(1).await;
     let (mut client, url) = (Tailscaled::start().await, format!("{}/t/lab", cluster.url(1)));
-    assert!(client.up(&url, &[]).unwrap_err().contains("names the tailnet lab, but this server doesn't have it"));
+    // A refused client keeps retrying, and its error could end the next `tailscale up`.
+    let refusal = async |flags: &[&str]| Tailscaled::start().await.up(&url, flags).unwrap_err();
+    assert!(refusal(&[]).await.contains("names the tailnet lab, but this server doesn't have it"));
     assert!(cluster.cli(1, "tailnets create lab").contains(&url));
     cluster.cli(1, "--tailnet lab users create grace");
     let foreign = format!("--authkey={}", cluster.key_of_new_user("alice"));
-    assert!(client.up(&url, &[&foreign]).unwrap_err().contains("the auth key is for another one"));
+    assert!(refusal(&[&foreign]).await.contains("the auth key is for another one"));
     let home = page(&url, "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X)").await;
     let shown = home.split_once("<details>").unwrap().0;
     assert!(shown.contains("App Store") && shown.contains(&url) && !shown.contains("sudo"), "{shown}");
