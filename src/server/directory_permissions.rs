@@ -26,7 +26,7 @@ pub fn prepare(config: &Config) -> Result<(), StartError> {
 /// Fails if existing directories belong to another user, as the volumes of Headscale's container do.
 fn check_writable(directories: &[&Path]) -> Result<(), StartError> {
     let is_denied = |path: &&&Path| path.is_dir() && rustix::fs::access(**path, Access::WRITE_OK) == Err(Errno::ACCESS);
-    // Nobody should be told to take over a shared directory such as /run.
+    // Never suggest chown for a shared directory such as /run.
     let is_ours =
         |path: &&&Path| path.ends_with("headscale") || path.ends_with("quorumscale") || path.join("db.sqlite").exists();
     let mut denied: Vec<_> =

@@ -1,4 +1,4 @@
-//! Reports a proxy that removes the `Upgrade` header. Its clients only time out, so nobody else learns the cause.
+//! Reports a proxy that removes the `Upgrade` header. Its clients time out without showing the cause.
 
 use quorumscale_cluster::{Cluster, Concern};
 use std::net::IpAddr;

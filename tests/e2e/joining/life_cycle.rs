@@ -181,7 +181,7 @@ impl Machine<'_> {
         login.inspect(|id| self.admin(&format!("auth register --user alice --auth-id {id}")));
     }
 
-    /// Does what the client asks for, until it is connected.
+    /// Follows the client's instructions until it is connected.
     async fn recover(&mut self) {
         for _ in 0..6 {
             let status = self.settle().await;

@@ -1,5 +1,5 @@
 //! Leaves each machine at most one pending login. A client keeps only the node key of its latest attempt, so approving
-//! an earlier one would install a key that nobody has.
+//! an earlier one would install a key that no client has.
 
 use crate::apply::Transaction;
 use crate::index::Indexes;
