@@ -24,9 +24,21 @@ pub struct Journal(Arc<Shared>);
 struct Shared {
     path: Option<PathBuf>,
     backlog: Mutex<Backlog>,
+    authors: Mutex<Authors>,
     /// The contents of the file. The lock also orders the writes.
     saved: tokio::sync::Mutex<Backlog>,
     confirmed: Mutex<Option<Time>>,
+}
+
+/// The authors of the deferred entries whose requests had a credential, by ID.
+type Authors = std::collections::BTreeMap<String, AuditAuthor>;
+
+#[derive(Default, Serialize, Deserialize)]
+struct JournalFile {
+    #[serde(flatten)]
+    backlog: Backlog,
+    #[serde(default)]
+    authors: Authors,
 }
 
 /// The records that wait for a quorum.
@@ -59,34 +71,45 @@ pub struct DeferredAudit {
     pub action: AdminAction,
 }
 
-impl DeferredAudit {
-    /// Returns the author, if the request had a credential. It follows the ID, because this type cannot get more fields.
-    #[doc(hidden)]
-    pub fn author(&self) -> Option<AuditAuthor> {
-        serde_json::from_str(self.id.split_once(' ')?.1).ok()
-    }
-}
-
 impl Journal {
     /// Opens the journal in a data directory. A damaged file is logged, and must not keep the replica from starting.
     pub fn open(data_dir: &Path) -> Self {
         let path = data_dir.join(FILE_NAME);
-        let backlog = read(&path).unwrap_or_else(|error| {
+        let JournalFile { backlog, mut authors } = read(&path).unwrap_or_else(|error| {
             tracing::warn!(path = %path.display(), %error, "cannot read the journal; its events and audit entries are lost");
-            Backlog::default()
+            JournalFile::default()
         });
+        // Release 0.4.0 appended the author to the ID.
+        let appended = |id: &String| Some((id.clone(), serde_json::from_str(id.split_once(' ')?.1).ok()?));
+        authors.extend(backlog.audit.iter().filter_map(|entry| appended(&entry.id)));
         let saved = backlog.clone().into();
-        Self(Arc::new(Shared { path: Some(path), backlog: backlog.into(), saved, confirmed: Mutex::default() }))
+        Self(Arc::new(Shared {
+            path: Some(path),
+            backlog: backlog.into(),
+            authors: authors.into(),
+            saved,
+            confirmed: Mutex::default(),
+        }))
     }
 
     pub fn backlog(&self) -> Backlog {
         self.0.backlog.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    #[doc(hidden)]
+    pub fn author_of(&self, entry: &DeferredAudit) -> Option<AuditAuthor> {
+        self.authors().get(&entry.id).cloned()
+    }
+
+    fn authors(&self) -> std::sync::MutexGuard<'_, Authors> {
+        self.0.authors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Changes the backlog in memory. [`Self::save`] makes the change durable.
     pub fn update(&self, change: impl FnOnce(&mut Backlog)) {
         let mut backlog = self.0.backlog.lock().unwrap_or_else(PoisonError::into_inner);
         change(&mut backlog);
+        self.authors().retain(|id, _| backlog.audit.iter().any(|entry| entry.id == *id));
         let Backlog { events, outage, .. } = &mut *backlog;
         for list in std::iter::once(events).chain(outage.as_mut().map(|outage| &mut outage.events)) {
             list.drain(..list.len().saturating_sub(MAX_EVENTS));
@@ -95,11 +118,19 @@ impl Journal {
 
     /// Logs an action now, and queues its audit entry. Callers bound the number of entries.
     pub async fn audit(&self, origin: Origin, action: AdminAction) {
+        self.audit_by(None, origin, action).await
+    }
+
+    /// Like [`Self::audit`], for a request that may have a credential.
+    #[doc(hidden)]
+    pub async fn audit_by(&self, author: Option<AuditAuthor>, origin: Origin, action: AdminAction) {
         let AdminAction { action: name, subject, detail } = &action;
         tracing::warn!(by = origin.by, from = origin.from, action = name, subject, detail, "audit entry deferred");
-        let author = crate::write::credential::author().map(|author| format!(" {}", serde_json::json!(author)));
-        let id = format!("journal-{}{}", hex::encode(rand::random::<[u8; 16]>()), author.unwrap_or_default());
-        self.update(|backlog| backlog.audit.push(DeferredAudit { id, origin, action }));
+        let id = format!("journal-{}", hex::encode(rand::random::<[u8; 16]>()));
+        self.update(|backlog| {
+            self.authors().extend(author.map(|author| (id.clone(), author)));
+            backlog.audit.push(DeferredAudit { id, origin, action });
+        });
         self.save().await;
     }
 
@@ -112,7 +143,8 @@ impl Journal {
             return;
         }
         saved.clone_from(&backlog);
-        let written = tokio::task::spawn_blocking(move || write(&path, &backlog)).await;
+        let content = JournalFile { backlog, authors: self.authors().clone() };
+        let written = tokio::task::spawn_blocking(move || write(&path, &content)).await;
         if let Ok(Err(error)) = written {
             tracing::warn!(%error, "cannot save the journal; a restart would lose its events and audit entries");
         }
@@ -153,21 +185,21 @@ impl Outage {
     }
 }
 
-fn read(path: &Path) -> io::Result<Backlog> {
+fn read(path: &Path) -> io::Result<JournalFile> {
     match std::fs::read(path) {
         Ok(bytes) => Ok(serde_json::from_slice(&bytes)?),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Backlog::default()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(JournalFile::default()),
         Err(error) => Err(error),
     }
 }
 
-fn write(path: &Path, backlog: &Backlog) -> io::Result<()> {
-    if *backlog == Backlog::default() {
+fn write(path: &Path, content: &JournalFile) -> io::Result<()> {
+    if content.backlog == Backlog::default() {
         return if path.exists() { std::fs::remove_file(path) } else { Ok(()) };
     }
     let temporary = path.with_extension("tmp");
     let mut file = std::fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-    file.write_all(&serde_json::to_vec(backlog)?)?;
+    file.write_all(&serde_json::to_vec(content)?)?;
     file.sync_all()?;
     std::fs::rename(temporary, path)?;
     path.parent().map_or(Ok(()), |directory| std::fs::File::open(directory)?.sync_all())
@@ -179,12 +211,18 @@ mod tests {
 
     #[tokio::test]
     async fn deferred_entry_keeps_its_author() {
-        let (journal, token) = (Journal::default(), AuditAuthor::Token { client: "a b".into() });
+        let dir = tempfile::tempdir().unwrap();
+        let (journal, token) = (Journal::open(dir.path()), AuditAuthor::Token { client: "a b".into() });
         let action = AdminAction { action: "console.signout".into(), subject: String::new(), detail: String::new() };
-        let audit = || journal.audit(Origin::new("someone", "somewhere"), action.clone());
-        audit().await;
-        crate::as_author(token.clone(), audit()).await;
-        assert_eq!(journal.backlog().audit.iter().map(DeferredAudit::author).collect::<Vec<_>>(), [None, Some(token)]);
+        let origin = Origin::new("someone", "somewhere");
+        let id = "journal-00 \"Session\"".into();
+        journal
+            .update(|backlog| backlog.audit.push(DeferredAudit { id, origin: origin.clone(), action: action.clone() }));
+        journal.audit(origin.clone(), action.clone()).await;
+        journal.audit_by(Some(token.clone()), origin, action).await;
+        let journal = Journal::open(dir.path());
+        let authors: Vec<_> = journal.backlog().audit.iter().map(|entry| journal.author_of(entry)).collect();
+        assert_eq!(authors, [Some(AuditAuthor::Session), None, Some(token)]);
     }
 
     #[tokio::test]

@@ -80,12 +80,11 @@ pub use status::{
 };
 pub use status::{PodStatus, Rejoin};
 pub use store::{StoreError, has_data};
-pub use write::credential::{as_author, as_operator, with_credential};
 pub use write::request_context::RequestContext;
 
 use futures::future::BoxFuture;
 use membership::MembershipChange;
-use quorumscale_state::{Batch, Command, Done, FeatureCommand, ReplicaId, State};
+use quorumscale_state::{AnyCommand, Batch, Command, Done, Envelope, ReplicaId, State};
 use quorumscale_util::live::Live;
 use quorumscale_util::opaque::Opaque;
 use quorumscale_util::sensitive::Sensitive;
@@ -104,6 +103,8 @@ pub struct Cluster {
     replica: Arc<RunningReplica>,
     /// `None` for the default tailnet.
     scope: Option<Arc<tailnets::Scope>>,
+    /// `None` for the replica itself.
+    caller: Option<Arc<quorumscale_state::Caller>>,
 }
 
 /// Stops the replica when the last handle is dropped, if it was not shut down before.
@@ -157,7 +158,7 @@ impl Cluster {
     /// connected to its cluster, or after some seconds without a connection.
     pub async fn start(options: Options) -> Result<Self, StartError> {
         let replica = replica::start::start(options).await?;
-        Ok(Self { replica: Arc::new(RunningReplica::new(replica)), scope: None })
+        Ok(Self { replica: Arc::new(RunningReplica::new(replica)), scope: None, caller: None })
     }
 
     /// Returns this replica's ID.
@@ -195,46 +196,33 @@ impl Cluster {
     /// Applies a command. When this returns, [`Cluster::view`] on this replica contains the change.
     /// After any failure and retry, the command is applied at most once.
     pub async fn write(&self, command: Command) -> Result<Done, WriteError> {
-        self.write_once(RequestContext::default(), command).await
+        self.submit(RequestContext::default(), command).await
     }
 
     /// Applies a command like [`Cluster::write`], on behalf of an external request. The context may carry an
     /// `Idempotency-Key`, and the command is added to the audit log if the context has an origin.
     pub fn write_once(&self, ctx: RequestContext, command: Command) -> BoxFuture<'_, Result<Done, WriteError>> {
+        self.submit(ctx, command)
+    }
+
+    /// Applies any command in this handle's tailnet, as this handle's caller. Every other way to write calls this.
+    #[doc(hidden)]
+    pub fn submit(
+        &self,
+        ctx: RequestContext,
+        command: impl Into<AnyCommand>,
+    ) -> BoxFuture<'_, Result<Done, WriteError>> {
+        self.send(self.envelope(&ctx, command.into()), ctx)
+    }
+
+    fn send(&self, envelope: Envelope, ctx: RequestContext) -> BoxFuture<'_, Result<Done, WriteError>> {
         Box::pin(async move {
             let started_at = tokio::time::Instant::now();
-            let command = self.replica.writer.with_credential(&ctx, command);
-            let done = self.submit(ctx, command).await?;
+            let _permit = self.wait_for_quota(&envelope).await?;
+            let done = self.replica.writer.write(ctx, envelope).await?;
             self.replica.local_status.counters.count_write(started_at.elapsed());
             Ok(done)
         })
-    }
-
-    /// Applies a command of format 11 or later, like [`Cluster::write`].
-    #[doc(hidden)]
-    pub fn write_feature(&self, command: FeatureCommand) -> BoxFuture<'_, Result<Done, WriteError>> {
-        Box::pin(self.submit(RequestContext::default(), command.into()))
-    }
-
-    /// Like [`Self::write_feature`], for a command that is audited.
-    #[doc(hidden)]
-    pub fn write_audited(
-        &self,
-        ctx: RequestContext,
-        command: FeatureCommand,
-    ) -> BoxFuture<'_, Result<Done, WriteError>> {
-        Box::pin(self.submit(ctx, command.into()))
-    }
-
-    /// Like [`Self::write_once`], for a feature's own command.
-    #[doc(hidden)]
-    pub fn edit(
-        &self,
-        ctx: RequestContext,
-        edit: quorumscale_state::FeatureEdit,
-    ) -> BoxFuture<'_, Result<Done, WriteError>> {
-        // The caller may set the credential after it has created the future.
-        Box::pin(async move { self.submit(ctx, write::credential::edit(edit).into()).await })
     }
 
     /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
@@ -408,7 +396,7 @@ impl Cluster {
         ctx: RequestContext,
         request: invite::InvitationRequest,
     ) -> BoxFuture<'_, Result<invite::IssuedInvitation, MembershipError>> {
-        Box::pin(self.replica.issuer.invite(ctx, request))
+        Box::pin(self.replica.issuer.invite(self.clone(), ctx, request))
     }
 
     /// Sets the YAML configuration that invited replicas copy. Only the first call has an effect.

@@ -33,7 +33,7 @@ pub(super) async fn follow_retention(cluster: Cluster, settings: TailnetSettings
         }
         // The replicas' files may differ, so the state machine gets the leader's values. The next write causes a retry.
         if trash::limits(&view) != limits && cluster.is_leader() && cluster.supports(FEATURE_FORMAT) {
-            let _ = cluster.edit(Default::default(), FeatureEdit::Trash(TrashEdit::SetLimits(limits))).await;
+            let _ = cluster.submit(Default::default(), FeatureEdit::Trash(TrashEdit::SetLimits(limits))).await;
         }
         drop(view);
         if applied.changed().await.is_err() {

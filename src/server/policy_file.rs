@@ -161,7 +161,7 @@ impl PolicyFileWatcher {
         let author = format!("file {} on replica {}", self.path.display(), self.cluster.id());
         let origin = Origin::new(author.clone(), format!("replica {}", self.cluster.id()));
         let command = Command::PutPolicy { text, author, expected_version: None, restores: None };
-        match self.cluster.write_once(origin.into(), command).await {
+        match self.cluster.submit(origin.into(), command).await {
             Ok(_) => {
                 tracing::info!(path = %self.path.display(), "applied the policy file to the cluster");
                 Ok(())

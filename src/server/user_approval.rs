@@ -16,7 +16,7 @@ pub(super) async fn follow(cluster: Cluster, settings: TailnetSettings) {
         // If this fails, the next write causes a retry.
         if people::requires_approval(&view) != is_required && cluster.is_leader() && cluster.supports(FEATURE_FORMAT) {
             let _ =
-                cluster.edit(Default::default(), FeatureEdit::People(PeopleEdit::RequireApproval(is_required))).await;
+                cluster.submit(Default::default(), FeatureEdit::People(PeopleEdit::RequireApproval(is_required))).await;
         }
         drop(view);
         if applied.changed().await.is_err() {

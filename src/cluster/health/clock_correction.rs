@@ -13,7 +13,7 @@ use crate::raft::node::RaftNode;
 use crate::write::Writer;
 use crate::write::compat::ReleaseGate;
 use quorumscale_state::{
-    AnyCommand, CLOCK_PULSE, CLOCK_TOLERANCE, Command, FEATURE_FORMAT, FeatureCommand, State, Time,
+    AnyCommand, CLOCK_PULSE, CLOCK_TOLERANCE, Command, FEATURE_FORMAT, InternalCommand, State, Time,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +53,7 @@ impl ClockKeeper {
         loop {
             self.node.metronome().tick(CHECK_INTERVAL).await;
             if let Some(command) = self.due()
-                && let Err(error) = self.writer.write_any(RequestContext::default(), command).await
+                && let Err(error) = self.writer.write(RequestContext::default(), command).await
             {
                 tracing::debug!(%error, "cannot update cluster time yet");
             }
@@ -84,7 +84,7 @@ impl ClockKeeper {
         };
         is_due.then(|| {
             tracing::warn!("cluster time is {} s ahead of the replicas' clocks: moving it back", lead.as_secs());
-            FeatureCommand::CorrectClock { observer: self.node.id() }.into()
+            InternalCommand::CorrectClock { observer: self.node.id() }.into()
         })
     }
 }

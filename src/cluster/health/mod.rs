@@ -15,7 +15,7 @@ use crate::peer_monitor::Reachability;
 use crate::raft::node::RaftNode;
 use crate::raft::rollback::RollbackGuard;
 use crate::{Problem, ProblemKind};
-use quorumscale_state::{AnyCommand, Command, Urgency};
+use quorumscale_state::{Command, Envelope, Urgency};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -86,10 +86,9 @@ impl LocalHealth {
 
     /// Returns why a command must be rejected now, if it must. The commands needed to remove diverged replicas are
     /// always allowed.
-    pub fn refusal(&self, command: &AnyCommand) -> Option<String> {
-        let halted =
-            self.integrity.halted().filter(|_| !matches!(command, AnyCommand::Core(Command::ReplicaRemoved(_))));
-        halted.or_else(|| self.space.refusal(self.node.id(), || command.urgency(&self.node.feed().view())))
+    pub fn refusal(&self, command: &Envelope) -> Option<String> {
+        let halted = self.integrity.halted().filter(|_| !matches!(command.at_root(), Some(Command::ReplicaRemoved(_))));
+        halted.or_else(|| self.space.refusal(self.node.id(), || command.rules(&self.node.feed().view()).urgency))
     }
 
     /// Returns the problems that this replica has detected with its host and with the cluster.

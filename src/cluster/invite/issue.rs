@@ -70,6 +70,7 @@ impl Issuer {
     /// Creates an invitation.
     pub async fn invite(
         self: &Arc<Self>,
+        handle: crate::Cluster,
         ctx: RequestContext,
         request: InvitationRequest,
     ) -> Result<IssuedInvitation, MembershipError> {
@@ -77,12 +78,13 @@ impl Issuer {
             return Err(MembershipError::refused(crate::membership::refusal::Refusal::Automatic));
         }
         let this = self.clone();
-        let issued = self.node.runtime().spawn(async move { this.issue_invitation(ctx, request).await }).await;
+        let issued = self.node.runtime().spawn(async move { this.issue_invitation(handle, ctx, request).await }).await;
         issued.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 
     async fn issue_invitation(
         &self,
+        handle: crate::Cluster,
         ctx: RequestContext,
         request: InvitationRequest,
     ) -> Result<IssuedInvitation, MembershipError> {
@@ -131,7 +133,7 @@ impl Issuer {
         };
         let expires = self.writer.now() + LIFETIME;
         let step = InvitationStep::Issue { hash: SecretHash::of(&token.secret()), expires, replaces };
-        let written = self.writer.write(ctx, Command::AdvanceInvitation { id: token.invitation(), step }).await;
+        let written = handle.submit(ctx, Command::AdvanceInvitation { id: token.invitation(), step }).await;
         written.map_err(|error| match error {
             WriteError::Unavailable(unavailable) => unavailable.into(),
             WriteError::Refused(refused) => MembershipError::Refused(refused.to_string()),

@@ -15,7 +15,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use prost::Message;
 use quorumscale_state::{
-    AnyCommand, AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash, TailnetId,
+    AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash, TailnetId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -213,7 +213,7 @@ impl ApplyBatch {
             EntryPayload::Normal(logged) => {
                 let index = entry.log_id.index;
                 let proposal = decode(index, &logged)?;
-                if let AnyCommand::Core(Command::ReplicaRemoved(id)) = proposal.command {
+                if let Some(&Command::ReplicaRemoved(id)) = proposal.command.at_root() {
                     applied.removed.insert(id);
                 }
                 let (result, hosted) = state.apply_with_hosted(index, proposal);

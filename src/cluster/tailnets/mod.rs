@@ -13,7 +13,6 @@ pub use feed::HostedEvent;
 pub(crate) use feed::{HostedFeeds, Scope};
 pub use invitations::Offer;
 
-use crate::write::credential;
 use crate::{Cluster, ClusterStatus, RequestContext, Unavailable, WriteError};
 use futures::future::BoxFuture;
 use quorumscale_state::joining::superseded;
@@ -21,28 +20,22 @@ use quorumscale_state::joining::superseded;
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::TailnetEdit;
 use quorumscale_state::{
-    AnyCommand, AuthId, Command, Done, FeatureCommand, FeatureEdit, LoginDecision, PendingLogin, State, TailnetId,
+    AuthId, Caller, Credential, Done, Envelope, FeatureEdit, InternalCommand, LoginDecision, PendingLogin, State,
+    TailnetId,
 };
 use quorumscale_util::sensitive::Sensitive;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::broadcast;
+use tokio::sync::{SemaphorePermit, broadcast};
 
 /// The purpose that a tailnet's key is encrypted for.
 const KEY_PURPOSE: &str = "tailnet key";
 /// How long a write waits for its tailnet's quota before it is refused.
 const MAX_WAIT: Duration = Duration::from_secs(5);
-/// The number of client reports that count as one write.
-const REPORTS_PER_WRITE: usize = 32;
 
 /// Returns the component that serves a hosted tailnet, and starts the tailnet on this replica if it is idle. The result
 /// is `None` if there is no such tailnet.
 pub type Opener<T> = Arc<dyn Fn(TailnetId) -> BoxFuture<'static, Option<T>> + Send + Sync>;
-
-/// Returns true if the current request is a cluster operator's, in a hosted tailnet.
-pub fn is_operator() -> bool {
-    credential::operator().is_some()
-}
 
 /// Access to all tailnets, for the code that routes between them.
 #[derive(Clone)]
@@ -69,7 +62,7 @@ impl Tailnets {
     /// Returns the handle for a tailnet. If the tailnet doesn't exist, its view is empty and its writes are refused.
     pub fn open(&self, id: TailnetId) -> Cluster {
         let scope = (!id.is_default()).then(|| self.0.replica.node.feed().hosted().scope(id));
-        Cluster { replica: self.0.replica.clone(), scope }
+        Cluster { replica: self.0.replica.clone(), scope, caller: None }
     }
 
     /// Subscribes to the changes in all hosted tailnets. After a lag, the subscriber must resubscribe and reread the view.
@@ -98,8 +91,8 @@ impl Cluster {
 
     /// Moves a pending login into this tailnet. Knowing its ID is the permission to do so.
     pub fn adopt_login<'a>(&'a self, auth_id: &'a AuthId) -> BoxFuture<'a, Result<Done, WriteError>> {
-        let command = FeatureCommand::MoveLogin { auth_id: auth_id.clone(), to: self.tailnet() };
-        Box::pin(self.replica.writer.write_any(RequestContext::default(), command.into()))
+        let command = InternalCommand::MoveLogin { auth_id: auth_id.clone(), to: self.tailnet() };
+        self.replica.writer.write(RequestContext::default(), command)
     }
 
     /// Returns the size of a hosted tailnet's records.
@@ -111,11 +104,10 @@ impl Cluster {
     pub fn delete_own_tailnet(&self, ctx: RequestContext, by: String) -> BoxFuture<'_, Result<Done, WriteError>> {
         let edit = FeatureEdit::Tailnet(TailnetEdit::Delete { id: self.tailnet(), by });
         // The default tailnet cannot check this tailnet's credentials.
-        let own = || credential::author().map(quorumscale_state::Credential::Verified);
-        let credential = credential::operator().and_then(|it| it.credential).or_else(own);
-        let command = FeatureCommand::Edit { credential, edit };
+        let operator = self.caller.as_ref().and_then(|caller| caller.operator.clone()?.credential);
+        let caller = operator.or(self.author().map(Credential::Verified)).map(Caller::from).unwrap_or_default();
         // The key would be remembered in the default tailnet, whose principals are different ones.
-        Box::pin(self.replica.writer.write_any(RequestContext { idempotency_key: None, ..ctx }, command.into()))
+        self.replica.writer.write(RequestContext { idempotency_key: None, ..ctx }, Envelope { caller, ..edit.into() })
     }
 
     /// Returns the status that a hosted tailnet's admins may see. It has their own problems, and omits the replicas.
@@ -173,41 +165,24 @@ impl Cluster {
         Some(Sensitive::new(key.as_slice().try_into().ok()?))
     }
 
-    /// Writes a command in this handle's tailnet, within that tailnet's quota.
-    pub(crate) async fn submit(&self, ctx: RequestContext, command: AnyCommand) -> Result<Done, WriteError> {
-        let writer = &self.replica.writer;
-        let Some(scope) = &self.scope else { return writer.write_any(ctx, command).await };
-        let operator = credential::operator();
-        let _permit = match operator {
-            // An operator must be able to intervene in a tailnet that has exhausted its quota.
-            Some(_) => None,
-            None => {
-                let wait = self.wait_for_quota(scope, &command)?;
-                // Even an elapsed timer would take up to a millisecond.
-                if !wait.is_zero() {
-                    tokio::time::sleep(wait).await;
-                }
-                scope.in_flight.acquire().await.ok()
-            }
-        };
-        let command = FeatureCommand::InTailnet { tailnet: scope.id, operator, command: Box::new(command.into()) };
-        writer.write_any(ctx, command.into()).await
-    }
-
-    /// Charges a command to the quota, and returns how long it has to wait.
-    fn wait_for_quota(&self, scope: &Scope, command: &AnyCommand) -> Result<Duration, Unavailable> {
+    /// Charges a command to a hosted tailnet's quota, and waits for its turn.
+    pub(crate) async fn wait_for_quota(&self, envelope: &Envelope) -> Result<Option<SemaphorePermit<'_>>, Unavailable> {
+        // An operator must be able to intervene in a tailnet that has exhausted its quota.
+        let Some(scope) = self.scope.as_ref().filter(|_| !self.is_operator()) else { return Ok(None) };
         let rate = self.view().tailnet().map(|tailnet| tailnet.quotas).unwrap_or_default().writes_per_second;
-        let cost = match command {
-            AnyCommand::Core(Command::Report(reports)) => reports.len().div_ceil(REPORTS_PER_WRITE),
-            _ => 1,
-        };
+        let cost = envelope.rules(&self.root_view()).cost;
         let wait = self.replica.node.feed().hosted().writes.reserve(scope.id, cost as f64, rate.into(), MAX_WAIT);
-        wait.map_err(|_| {
+        let wait = wait.map_err(|_| {
             metrics::counter!("quorumscale_limited_total", "what" => "tailnet writes").increment(1);
             Unavailable::Refused(format!(
                 "this tailnet is limited to {rate} writes per second: slow down, or ask a cluster operator to raise \
                  its quota"
             ))
-        })
+        })?;
+        // Even an elapsed timer would take up to a millisecond.
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+        Ok(scope.in_flight.acquire().await.ok())
     }
 }

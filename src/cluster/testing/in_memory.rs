@@ -32,13 +32,14 @@ impl Cluster {
                 _data_dir: Some(data_dir),
             }),
             scope: None,
+            caller: None,
         }
     }
 
     /// Applies a command, and blocks the caller's thread until it is applied.
     pub fn write_now(&self, command: Command) -> Result<Done, WriteError> {
         let cluster = self.clone();
-        self.block_on(|_| async move { cluster.submit(RequestContext::default(), command.into()).await })
+        self.block_on(|_| async move { cluster.submit(RequestContext::default(), command).await })
     }
 
     /// Adds a member that cannot be reached.

@@ -176,7 +176,7 @@ pub async fn create(cluster: &Cluster, name: &str) {
     let started_at = Instant::now();
     loop {
         match cluster
-            .write_once(RequestContext { idempotency_key: Some(format!("key-{name}")), origin: None }, user(name))
+            .submit(RequestContext { idempotency_key: Some(format!("key-{name}")), origin: None }, user(name))
             .await
         {
             Ok(_) => return,

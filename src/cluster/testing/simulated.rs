@@ -81,7 +81,7 @@ impl SimulatedReplica {
     /// Starts Raft, and returns when [`Cluster::start`] would.
     pub async fn run(&self) -> Result<Cluster, StartError> {
         start::run(&self.replica).await?;
-        Ok(Cluster { replica: Arc::new(RunningReplica::new(self.replica.clone())), scope: None })
+        Ok(Cluster { replica: Arc::new(RunningReplica::new(self.replica.clone())), scope: None, caller: None })
     }
 
     /// Handles a gRPC call from the replica with these credentials.

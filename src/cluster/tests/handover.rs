@@ -295,7 +295,7 @@ async fn writes_are_audited_only_after_upgrade() {
     .await;
     let origin = || RequestContext::from(quorumscale_state::Origin::new("root", "here"));
     for (id, name) in [(leader, "alice"), (other, "bob")] {
-        replicas.at(id).write_once(origin(), user(name)).await.unwrap();
+        replicas.at(id).submit(origin(), user(name)).await.unwrap();
     }
     assert_eq!(replicas.at(other).view().audit().count(), 0);
     assert!(replicas.at(other).view().command_format() <= 2, "the old release can apply the whole log");
@@ -303,7 +303,7 @@ async fn writes_are_audited_only_after_upgrade() {
     replicas.announce().await;
     let upgraded = |id: &u64| replicas.at(*id).view().replica(ReplicaId(old)).unwrap().version != "0.0.9";
     eventually("the other replicas see the upgrade", || [leader, other].iter().all(upgraded)).await;
-    replicas.at(other).write_once(origin(), user("carol")).await.unwrap();
+    replicas.at(other).submit(origin(), user("carol")).await.unwrap();
     let view = replicas.at(other).view();
     assert_eq!(view.audit().map(|record| record.subject.as_str()).collect::<Vec<_>>(), ["user 3 (carol)"]);
     replicas.stop_all().await;

@@ -3,7 +3,7 @@
 use crate::Unavailable;
 use crate::raft::node::RaftNode;
 use quorumscale_state::{
-    AnyCommand, AnyProposal, Command, FEATURE_FORMAT, JOIN_RULES_FORMAT, Proposal, ReplicaId, STRICT_ACCESS_FORMAT,
+    AnyProposal, Command, Envelope, FEATURE_FORMAT, JOIN_RULES_FORMAT, Proposal, ReplicaId, STRICT_ACCESS_FORMAT,
 };
 use std::sync::Arc;
 
@@ -28,11 +28,11 @@ impl ReleaseGate {
     /// At startup, each replica writes the newest format it supports to its record. If it is later downgraded, it stops
     /// at the first unknown entry and reports why. A member without a record has never run in this cluster and doesn't
     /// block the command.
-    pub fn check_known(&self, command: &AnyCommand) -> Result<(), Unavailable> {
+    pub fn check_known(&self, command: &Envelope) -> Result<(), Unavailable> {
         match self.too_old_for(command.format()) {
             Some(replica) => {
                 let (replica, release) = (replica.id, replica.version.clone());
-                Err(Unavailable::Mixed { replica, release, command: command.name().into() })
+                Err(Unavailable::Mixed { replica, release, command: command.command.name().into() })
             }
             None => Ok(()),
         }
@@ -42,12 +42,12 @@ impl ReleaseGate {
     /// upgrade, writes without an audit entry are better than no writes.
     pub fn settle_format(&self, proposal: &mut AnyProposal) {
         if proposal.origin.is_some() && self.too_old_for(Proposal::ORIGIN_FORMAT).is_some() {
-            tracing::debug!("not auditing {}: a replica runs an older release", proposal.command.name());
+            tracing::debug!("not auditing {}: a replica runs an older release", proposal.command.command.name());
             proposal.origin = None;
         }
         proposal.format = required_format(&proposal.command, proposal.origin.is_some());
         // A replica's record decides whether the cluster is upgraded, so writing one must not assume that it is.
-        if matches!(proposal.command, AnyCommand::Core(Command::Bootstrap { .. } | Command::ReplicaUp(_))) {
+        if matches!(proposal.command.at_root(), Some(Command::Bootstrap { .. } | Command::ReplicaUp(_))) {
             return;
         }
         if let Some(rules) = RULE_FORMATS.into_iter().find(|format| self.supports(*format)) {
@@ -89,7 +89,7 @@ impl ReleaseGate {
 }
 
 /// Returns the format that a replica must support to apply a command.
-pub fn required_format(command: &AnyCommand, has_origin: bool) -> u32 {
+pub fn required_format(command: &Envelope, has_origin: bool) -> u32 {
     command.format().max(if has_origin { Proposal::ORIGIN_FORMAT } else { FIRST_FORMAT })
 }
 

@@ -2,7 +2,7 @@
 //!
 //! # The write path
 //!
-//! 1. An edge (a request handler) parses a request into a `Command` and calls `Cluster::write`. This is the only way to
+//! 1. An edge (a request handler) parses a request into a command and calls `Cluster::submit`. This is the only way to
 //!    change replicated state.
 //! 2. The replica gives the command a deadline and an ID, which consists of a random number that identifies the process
 //!    and a sequence number. A follower forwards the command to the leader.
@@ -23,8 +23,8 @@
 //! not stored, so an earlier, unanswered attempt may still take effect after a retry was refused.
 
 pub mod attempt;
+mod caller;
 pub mod compat;
-pub mod credential;
 mod forward;
 pub mod optimistic;
 pub mod request_context;
@@ -43,11 +43,11 @@ use crate::write::forward::Forwarder;
 use crate::write::request_ids::RequestIds;
 use crate::{RequestContext, Unavailable, WriteError, wire};
 use futures::StreamExt;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use openraft::errors::ClientWriteError;
 use openraft::raft::WriteResult;
 pub use quorumscale_cluster_types::PROPOSAL_LIMIT;
-use quorumscale_state::{AnyCommand, AnyProposal, Command, Done, Proposal, ReplicaId, Time};
+use quorumscale_state::{AnyProposal, Done, Envelope, Proposal, ReplicaId, Time};
 use quorumscale_util::batcher::{BatchLimits, Batcher};
 use quorumscale_util::request_id::TraceId;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -121,19 +121,15 @@ impl Writer {
     }
 
     /// Applies a command. The write continues if the caller is canceled.
-    pub async fn write(self: &Arc<Self>, ctx: RequestContext, command: Command) -> Result<Done, WriteError> {
-        let command = self.with_credential(&ctx, command);
-        self.write_any(ctx, command).await
+    pub fn write(
+        self: &Arc<Self>,
+        ctx: RequestContext,
+        command: impl Into<Envelope>,
+    ) -> BoxFuture<'_, Result<Done, WriteError>> {
+        Box::pin(self.spawn(ctx, command.into()))
     }
 
-    /// Adds the current request's credential to a command.
-    pub fn with_credential(&self, ctx: &RequestContext, command: Command) -> AnyCommand {
-        let is_supported = || ctx.origin.is_some() && self.release_gate.supports(quorumscale_state::FEATURE_FORMAT);
-        credential::attach(command, is_supported)
-    }
-
-    /// Applies any command, like [`Self::write`].
-    pub async fn write_any(self: &Arc<Self>, ctx: RequestContext, command: AnyCommand) -> Result<Done, WriteError> {
+    async fn spawn(self: &Arc<Self>, ctx: RequestContext, command: Envelope) -> Result<Done, WriteError> {
         // A spawned task does not inherit the trace ID.
         let (this, trace) = (self.clone(), TraceId::current());
         let task = async move {
@@ -153,7 +149,7 @@ impl Writer {
     async fn write_now(
         &self,
         ctx: RequestContext,
-        command: AnyCommand,
+        command: Envelope,
         trace: Option<TraceId>,
     ) -> Result<Done, WriteError> {
         let _measured = METERS.write();
@@ -173,7 +169,7 @@ impl Writer {
         let RequestContext { idempotency_key, origin } = ctx;
         let (time, format) = (Time::default(), compat::required_format(&command, origin.is_some()));
         let proposal = Proposal { format, request: request.id, deadline: time, time, idempotency_key, origin, command };
-        let bytes = encode(&proposal);
+        let bytes = proposal.encode();
         if bytes.len() > PROPOSAL_LIMIT {
             return Err(Unavailable::TooLarge(bytes.len()).into());
         }
@@ -254,7 +250,7 @@ impl Writer {
         // that is in flight.
         proposal.time = self.clocks.now();
         proposal.deadline = self.time_when_applied(proposal.time) + time_limit;
-        let logged = LoggedProposal(encode(&proposal).into());
+        let logged = LoggedProposal(proposal.encode().into());
         let bytes = logged.0.len();
         // Proposals that arrive while a batch is written to the disks form the next batch.
         let raft = self.node.raft().clone();
@@ -346,8 +342,4 @@ async fn write_raft(raft: Raft, batch: Vec<LoggedProposal>) -> Vec<Result<WriteR
 
 fn timed_out() -> Unavailable {
     Unavailable::Timeout(WRITE_TIMEOUT.as_secs())
-}
-
-fn encode(proposal: &AnyProposal) -> Vec<u8> {
-    serde_json::to_vec(proposal).expect("a proposal is serializable as JSON")
 }

@@ -21,7 +21,7 @@ impl Cluster {
         let mut outcome = Err(Refused::Stale.into());
         for _ in 0..MAX_ATTEMPTS {
             let view = self.linearizable().await?;
-            outcome = self.write_once(ctx.clone(), decide(&view)?).await;
+            outcome = self.submit(ctx.clone(), decide(&view)?).await;
             if !matches!(outcome, Err(WriteError::Refused(Refused::Stale))) {
                 break;
             }

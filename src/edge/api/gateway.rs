@@ -106,9 +106,12 @@ pub(crate) async fn select_on_socket(
         Some(name) => default.find(None, |view| view.find_tailnet(name)).await.ok_or_else(|| not_found(name))?,
         None => in_path(&default.view(), &parts).unwrap_or(TailnetId::DEFAULT),
     };
-    default.open(id, parts.extensions.remove()).await?.enter(&mut parts.extensions);
-    let response = next.run(Request::from_parts(parts, body));
-    Ok(if id.is_default() { response.await } else { quorumscale_cluster::as_operator(None, response).await })
+    let api = default.open(id, parts.extensions.remove()).await?;
+    api.enter(&mut parts.extensions);
+    if !id.is_default() {
+        parts.extensions.insert(api.options.acting_as(quorumscale_state::Caller::operator(None)));
+    }
+    Ok(next.run(Request::from_parts(parts, body)).await)
 }
 
 /// Middleware for requests that carry a credential in their headers. [`crate::auth::authorize`] verifies it.

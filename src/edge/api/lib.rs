@@ -137,6 +137,15 @@ pub struct Options {
     pub outbound: quorumscale_util::outbound::Outbound,
 }
 
+impl Options {
+    /// Returns the options for a request, all of whose writes are made as `caller`.
+    #[doc(hidden)]
+    pub fn acting_as(&self, caller: impl Into<quorumscale_state::Caller>) -> Arc<Self> {
+        let cluster = self.cluster.acting_as(caller);
+        Arc::new(Self { settings: self.settings.through(&cluster), cluster, ..self.clone() })
+    }
+}
+
 /// The source of this replica's policy (`policy.mode`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyMode {

@@ -11,7 +11,6 @@ use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_cluster::tailnets::is_operator;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{PackedTailnet, Quotas};
@@ -192,7 +191,11 @@ impl CurrentTailnet {
             id: view.tailnet_id().to_string(),
             name: view.tailnet_name().into(),
             is_suspended: !view.is_active(),
-            is_operator: if view.has_hosted() { principal.has(Permission::Administer) } else { is_operator() },
+            is_operator: if view.has_hosted() {
+                principal.has(Permission::Administer)
+            } else {
+                options.cluster.is_operator()
+            },
             stored_bytes: options.cluster.stored_bytes(),
             quotas: view.tailnet().map(|tailnet| tailnet.quotas.into()),
         })

@@ -85,7 +85,7 @@ impl Sharing {
 
 async fn assign(tailnets: Tailnets, id: TailnetId, edit: ShareEdit) -> TailnetId {
     let cluster = tailnets.open(id);
-    if let Err(error) = cluster.edit(Default::default(), FeatureEdit::Share(edit)).await {
+    if let Err(error) = cluster.submit(Default::default(), FeatureEdit::Share(edit)).await {
         tracing::debug!(tailnet = %id, %error, "cannot assign addresses to shared nodes yet");
         tokio::time::sleep(RETRY).await;
     }

@@ -63,14 +63,14 @@ impl Fixture {
 
     async fn configure(&self, config: LogStreamConfig) {
         let command = Command::EditLogStream { edit: LogStreamEdit::Set(Box::new(config)) };
-        self.cluster.write_once(Origin::new("admin", "192.0.2.1").into(), command).await.unwrap();
+        self.cluster.submit(Origin::new("admin", "192.0.2.1").into(), command).await.unwrap();
     }
 
     /// Adds entries on behalf of a member, whose quota is 1,000.
     async fn add_entries(&self, count: usize, detail: &str) {
         let origin = Origin { actor: Some(Actor::Member(UserId(1))), ..Origin::new("alice", "192.0.2.1") };
         let note = AdminAction { action: "node.login".into(), subject: detail.into(), detail: detail.into() };
-        let writes = (0..count).map(|_| self.cluster.write_once(origin.clone().into(), Command::Note(note.clone())));
+        let writes = (0..count).map(|_| self.cluster.submit(origin.clone().into(), Command::Note(note.clone())));
         futures::future::try_join_all(writes).await.unwrap();
     }
 

@@ -7,7 +7,7 @@
 use super::Inner;
 use super::mailbox::StreamEnd;
 use super::registry::StreamId;
-use quorumscale_state::{FEATURE_FORMAT, FeatureCommand, NodeId, SessionId};
+use quorumscale_state::{FEATURE_FORMAT, InternalCommand, NodeId, SessionId};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -53,7 +53,7 @@ impl Inner {
                 return self.end(stream, StreamEnd::Replaced);
             }
             if !view.is_duplicate(session) && self.cluster.supports(FEATURE_FORMAT) {
-                match self.cluster.write_feature(FeatureCommand::FlagDuplicate { session }).await {
+                match self.cluster.submit(Default::default(), InternalCommand::FlagDuplicate { session }).await {
                     Ok(_) => tracing::warn!(node = %stream.node, "several running clients share this node's key"),
                     Err(error) => tracing::debug!(%error, "cannot flag a cloned node yet"),
                 }

@@ -24,7 +24,7 @@ use super::provider::ProviderError;
 use super::refusals::{Breaker, Circumstances, Refusal, is_mass_refusal};
 use super::{DiscoveredProvider, Oidc, access_rules, seal, user_access};
 use futures::StreamExt;
-use quorumscale_cluster::{Cluster, Unavailable, WriteError, as_author};
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_state::{
     AuditAuthor, Command, Origin, RefreshToken, STRICT_ACCESS_FORMAT, State, Time, User, UserAccess, UserId,
 };
@@ -315,7 +315,7 @@ impl<'a> Refresher<'a> {
             let Some(access) = self.cluster().view().user(user).map(|known| access(known)) else { return false };
             let command =
                 Command::SetUserAccess { user, access, token: token.clone(), used_token: Some(used.sealed.clone()) };
-            match as_author(AuditAuthor::Provider, self.cluster().write_once(origin.clone().into(), command)).await {
+            match self.cluster().acting_as(AuditAuthor::Provider).submit(origin.clone().into(), command).await {
                 Err(WriteError::Unavailable(error))
                     if !matches!(error, Unavailable::TooLarge(_) | Unavailable::Mixed { .. }) =>
                 {

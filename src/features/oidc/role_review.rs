@@ -28,7 +28,7 @@ pub async fn revoke_unlisted_roles(cluster: &Cluster, providers: &[Oidc]) -> Res
         // Passing the token makes the write fail if a refresh has changed the user in the meantime.
         let used_token = view.refresh_token(id).map(|token| token.sealed.clone());
         let command = Command::SetUserAccess { user: id, access, token: None, used_token };
-        cluster.write_once(Origin::new("settings", "oidc.roles").into(), command).await?;
+        cluster.submit(Origin::new("settings", "oidc.roles").into(), command).await?;
     }
     Ok(())
 }

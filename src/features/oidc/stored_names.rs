@@ -2,7 +2,7 @@
 
 use super::identity::is_from;
 use super::{DiscoveredProvider, Oidc};
-use quorumscale_cluster::{WriteError, as_author};
+use quorumscale_cluster::WriteError;
 use quorumscale_config::Usernames;
 use quorumscale_state::{AuditAuthor, Command, Origin, User};
 use std::time::Duration;
@@ -46,8 +46,10 @@ impl Oidc {
         for user in view.users().filter(|user| needs_review(user, idp)) {
             let origin = Origin::new(format!("oidc {}", idp.rules.issuer), "trust_usernames");
             let name = self.addresses(idp, &view).numbered_name(user);
-            let rename = cluster.write_once(origin.into(), Command::RenameUser { id: user.id, name });
-            as_author(AuditAuthor::Provider, rename).await?;
+            cluster
+                .acting_as(AuditAuthor::Provider)
+                .submit(origin.into(), Command::RenameUser { id: user.id, name })
+                .await?;
         }
         Ok(())
     }

@@ -41,8 +41,8 @@ pub async fn note(
     note: AdminAction,
 ) -> Result<(), WriteError> {
     let written = match node.filter(|_| cluster.supports(FEATURE_FORMAT)) {
-        Some(node) => cluster.edit(ctx, FeatureEdit::NodeNote { node, note }),
-        None => cluster.write_once(ctx, Command::Note(note)),
+        Some(node) => cluster.submit(ctx, FeatureEdit::NodeNote { node, note }),
+        None => cluster.submit(ctx, Command::Note(note)),
     };
     written.await.map(drop)
 }

@@ -3,7 +3,7 @@
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_policy::{CompiledPolicies, PolicyView};
 use quorumscale_state::{
-    AuthId, Command, FEATURE_FORMAT, FeatureCommand, Node, Owner, PendingLogin, Refused, RegisterMethod, Role, State,
+    AuthId, Command, FEATURE_FORMAT, InternalCommand, Node, Owner, PendingLogin, Refused, RegisterMethod, Role, State,
     Tag, TakeoverPermit, Time, UserId,
 };
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ pub async fn permit_takeover(
     let node = view.nodes_of_machine(&login.machine_key).find(is_entitled);
     if let Some(node) = node.filter(|_| cluster.supports(FEATURE_FORMAT)) {
         let permit = TakeoverPermit::new(&view, node, id, user.id);
-        cluster.write_feature(FeatureCommand::PermitTakeover { node: node.id, permit }).await?;
+        cluster.submit(Default::default(), InternalCommand::PermitTakeover { node: node.id, permit }).await?;
     }
     Ok(())
 }

@@ -40,7 +40,7 @@ impl NewKey {
         let prefix = hex::encode(rand::random::<[u8; 6]>());
         let Some(request) = ctx.idempotency_key.clone() else {
             let key = Self::new(start, prefix, rand::random());
-            return cluster.write_once(ctx, command(&key)).await.map(|done| (key, done));
+            return cluster.submit(ctx, command(&key)).await.map(|done| (key, done));
         };
         let derive = |prefix: String| {
             let secret = cluster.derive("new key", format!("{start}{prefix} {request}").as_bytes());
@@ -53,7 +53,7 @@ impl NewKey {
             view.is_replay(&request, &command(&key)).then(|| (key, done.clone()))
         };
         let key = derive(prefix);
-        match cluster.write_once(ctx, command(&key)).await {
+        match cluster.submit(ctx, command(&key)).await {
             // A retry differs from the first request in its random prefix.
             Err(reused @ WriteError::Refused(Refused::IdempotencyKeyReused(_))) => {
                 replay(&cluster.view()).ok_or(reused)

@@ -145,7 +145,7 @@ impl TailnetSettings {
             let changes = derive(&view)?;
             let Plan { edit, before, after } = self.plan(&view, &changes)?;
             if let Some(edit) = edit {
-                match self.cluster.write_once(context.clone(), Command::EditSettings { edit }).await {
+                match self.cluster.submit(context.clone(), Command::EditSettings { edit }).await {
                     Err(WriteError::Refused(Refused::Stale)) => continue,
                     written => drop(written?),
                 }
@@ -170,7 +170,7 @@ impl TailnetSettings {
         };
         let context = RequestContext { idempotency_key: None, ..context.clone() };
         if before != now
-            && let Err(error) = self.cluster.write_once(context, Command::Note(note)).await
+            && let Err(error) = self.cluster.submit(context, Command::Note(note)).await
         {
             tracing::warn!(%error, "cannot add the new value of {} to the audit log", setting.key);
         }

@@ -106,6 +106,12 @@ impl TailnetSettings {
         }
     }
 
+    /// Returns a handle that writes through `cluster`, which is a caller's handle for the same tailnet.
+    #[doc(hidden)]
+    pub fn through(&self, cluster: &Cluster) -> Self {
+        Self { cluster: cluster.clone(), ..self.clone() }
+    }
+
     /// Warns when a change adds an identity provider that fails `check`.
     pub fn with_provider_check(self, check: ProviderCheck) -> Self {
         Self { provider_check: Some(check), ..self }

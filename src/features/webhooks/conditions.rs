@@ -7,7 +7,7 @@ use quorumscale_state::AlertKind::{self, *};
 use quorumscale_state::Unapproved::Pending;
 use quorumscale_state::people::access::{self, RequestStatus};
 use quorumscale_state::{
-    Alert, AlertData, ConditionGroup, FeatureCommand, HostHealth, MAX_CONDITIONS, NodeId, State, Time,
+    Alert, AlertData, ConditionGroup, HostHealth, InternalCommand, MAX_CONDITIONS, NodeId, State, Time,
 };
 use quorumscale_util::live::Live;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +47,7 @@ pub fn watch_conditions(cluster: Cluster, certificate_end: Live<Option<Time>>) -
                 };
                 let before = std::mem::replace(seen, current.keys().cloned().collect());
                 if let Some(command) = changes(&view, *group, &before, current)
-                    && let Err(error) = cluster.write_feature(command).await
+                    && let Err(error) = cluster.submit(Default::default(), command).await
                 {
                     tracing::debug!(%error, "cannot queue an alert yet");
                 }
@@ -61,11 +61,11 @@ fn changes(
     group: ConditionGroup,
     before: &BTreeSet<String>,
     mut current: BTreeMap<String, AlertData>,
-) -> Option<FeatureCommand> {
+) -> Option<InternalCommand> {
     let ended: Vec<_> =
         view.reported_conditions(group).filter(|key| current.remove(*key).is_none()).map(String::from).collect();
     let begun: Vec<_> = current.into_iter().filter(|(key, _)| before.contains(key)).take(MAX_BEGUN).collect();
-    (!begun.is_empty() || !ended.is_empty()).then_some(FeatureCommand::ReportConditions { group, begun, ended })
+    (!begun.is_empty() || !ended.is_empty()).then_some(InternalCommand::ReportConditions { group, begun, ended })
 }
 
 fn find(view: &State, kind: AlertKind, now: Time) -> Box<dyn Iterator<Item = Condition> + '_> {

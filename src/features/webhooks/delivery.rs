@@ -6,9 +6,7 @@ use bytes::Bytes;
 use http::{Request, StatusCode, header};
 use http_body_util::Full;
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{
-    Command, FEATURE_FORMAT, FeatureCommand, FeatureEdit, Webhook, WebhookAttempt, WebhookEdit, WebhookProvider,
-};
+use quorumscale_state::{Command, FEATURE_FORMAT, FeatureEdit, Webhook, WebhookAttempt, WebhookEdit, WebhookProvider};
 use quorumscale_util::http_client::{RequestError, RequestLimits};
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
@@ -133,7 +131,7 @@ impl Sender {
             {
                 let seconds = u32::try_from((end - Instant::now()).as_millis().div_ceil(1000)).unwrap_or(u32::MAX);
                 let edit = FeatureEdit::DelayWebhook { id, seconds };
-                is_stored = self.cluster.write_feature(FeatureCommand::Edit { credential: None, edit }).await.is_ok();
+                is_stored = self.cluster.submit(Default::default(), edit).await.is_ok();
             }
             sleep_until(end.min(Instant::now() + CLUSTER_RETRY)).await;
         }

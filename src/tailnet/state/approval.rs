@@ -3,6 +3,7 @@
 //! Every open console polls for these, so no query reads all nodes.
 
 use super::{HostApproval, Node, NodeId, PendingLogin, Refused, ServiceName, SshCheck, State, Time};
+use crate::refusal::NodeConflict;
 use imbl::OrdSet;
 use ipnet::IpNet;
 use std::collections::BTreeSet;
@@ -43,10 +44,7 @@ impl Node {
     pub fn check_advertised(&self, routes: &BTreeSet<IpNet>) -> Result<(), Refused> {
         let advertised = super::apply::routes::normalize(&self.hostinfo.routable_ips);
         let Some(route) = routes.difference(&advertised).next() else { return Ok(()) };
-        Err(Refused::Conflict(format!(
-            "{} does not advertise {route}: see \"quorumscale nodes list-routes -i {}\"",
-            self.given_name, self.id
-        )))
+        Err(NodeConflict::NotAdvertised { node: &self.given_name, route: *route, id: self.id }.into())
     }
 
     fn unapproved_routes(&self, status: Unapproved) -> impl Iterator<Item = IpNet> + '_ {

@@ -1,8 +1,10 @@
 //! Commands, which are the only way to change the state.
 
-pub(crate) mod feature;
+mod encoding;
+pub(crate) mod envelope;
 mod format;
-pub(crate) mod urgency;
+pub(crate) mod internal;
+pub(crate) mod rules;
 
 use super::record::*;
 use super::{
@@ -25,6 +27,10 @@ pub const COMMAND_FORMAT: u32 = 12;
 
 /// The first format with the access rules of 0.3.0. See [`State::has_strict_access`](super::State::has_strict_access).
 pub const STRICT_ACCESS_FORMAT: u32 = 10;
+/// The first format with callers, hosted tailnets and the rules of 0.4.0.
+pub const FEATURE_FORMAT: u32 = 11;
+/// The first format with the rules of 0.5.0.
+pub const JOIN_RULES_FORMAT: u32 = 12;
 
 /// A command and its metadata, as stored in the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

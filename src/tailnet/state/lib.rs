@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `command`, `outcome`, `change` | the commands, their results, and the changes that subscribers receive |
 //! | `command/format` | the format of each command, which makes rolling upgrades safe |
+//! | `command/envelope`, `command/rules` | a command's tailnet and caller; its scope, permission, urgency and cost |
 //! | `apply/` | the effect of each command, with one file per topic |
 //! | `record` | nodes, keys and replicas; other records have their own modules, such as `user` and `dns` |
 //! | `table`, `index` | one map per kind of record with one stored row per record, and the derived indexes |
@@ -68,6 +69,7 @@ mod posture;
 mod provider;
 mod provider_registry;
 mod record;
+mod refusal;
 mod role;
 mod scope;
 mod service;
@@ -108,11 +110,12 @@ pub use change::{Batch, Change, NodeChange, ServiceChange};
 pub use client_access::*;
 pub use clock_history::{CLOCK_PULSE, CLOCK_TOLERANCE, ClockCorrection};
 pub use cluster_event::*;
-pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand, JOIN_RULES_FORMAT};
-pub use command::urgency::Urgency;
+pub use command::envelope::{AnyCommand, AnyProposal, Caller, Envelope, OperatorAccess};
+pub use command::internal::InternalCommand;
+pub use command::rules::Urgency;
 pub use command::{
-    COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
-    STRICT_ACCESS_FORMAT, login_source,
+    COMMAND_FORMAT, ClientReport, Command, Expiry, FEATURE_FORMAT, JOIN_RULES_FORMAT, NodeUpdate, Probe, Proposal,
+    Registration, RequestId, STRICT_ACCESS_FORMAT, login_source,
 };
 pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
 pub use credential::Credential;

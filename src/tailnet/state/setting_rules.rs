@@ -8,7 +8,7 @@
 
 use crate::apply::Transaction;
 use crate::table::StoredSettings;
-use crate::{Command, DnsName, Refused, State, StoredValue};
+use crate::{Command, DnsName, State, StoredValue};
 use ipnet::IpNet;
 use serde_json::Value;
 use std::time::Duration;
@@ -50,12 +50,6 @@ impl Violation {
     /// Returns true if a Headscale server can have such settings. An import must keep its names and addresses.
     fn is_importable(&self) -> bool {
         matches!(self, Self::NoRoom { .. } | Self::NoBaseDomain | Self::ContainsServer { .. })
-    }
-}
-
-impl From<Violation> for Refused {
-    fn from(violation: Violation) -> Self {
-        Self::Conflict(violation.to_string())
     }
 }
 
@@ -127,9 +121,11 @@ fn violations(state: &State) -> Vec<Violation> {
 
 /// Rejects a command that breaks a rule. An existing violation does not block other changes, because stored data and
 /// configuration files can contain one.
-pub(crate) fn check(txn: &Transaction, command: &Command) -> Result<(), Violation> {
+pub(crate) fn check(txn: &Transaction, command: Option<&Command>) -> Result<(), Violation> {
     let touched = txn.touched();
-    if !(touched.settings || touched.stored_settings || touched.dns) || matches!(command, Command::Bootstrap { .. }) {
+    if !(touched.settings || touched.stored_settings || touched.dns)
+        || matches!(command, Some(Command::Bootstrap { .. }))
+    {
         return Ok(());
     }
     let is_malformed = |key: &String| match txn.stored_setting(key) {
@@ -137,7 +133,7 @@ pub(crate) fn check(txn: &Transaction, command: &Command) -> Result<(), Violatio
         _ => false,
     };
     let malformed = txn.written_keys::<StoredSettings>().filter(is_malformed).map(Violation::Malformed);
-    let (existing, is_import) = (violations(txn.before()), matches!(command, Command::Import { .. }));
+    let (existing, is_import) = (violations(txn.before()), matches!(command, Some(Command::Import { .. })));
     let new = violations(txn).into_iter().filter(|it| !(existing.contains(it) || is_import && it.is_importable()));
     let excess = DnsCounts::of(txn, txn.before()).check(DnsCounts::of(txn.before(), txn.before()));
     malformed.chain(new).chain(excess).next().map_or(Ok(()), Err)

@@ -87,7 +87,7 @@ pub struct LoadError {
 impl State {
     /// Applies the command at log position `index`, which must be higher than the last applied index.
     pub fn apply(&mut self, index: u64, proposal: &Proposal) -> Applied {
-        apply::apply(self, index, proposal).0
+        self.apply_any(index, proposal.clone().into_any())
     }
 
     /// Returns all records, sorted by key. This is the content of a snapshot.

@@ -59,7 +59,7 @@ pub async fn send_request(
 ) {
     let response = match request {
         ClientRequest::Write { key, command } => {
-            match frontend.cluster.write_once(RequestContext { idempotency_key: key, origin: None }, command).await {
+            match frontend.cluster.submit(RequestContext { idempotency_key: key, origin: None }, command).await {
                 Ok(done) => ClientResponse::Done(done),
                 Err(WriteError::Refused(refused)) => ClientResponse::Refused(refused),
                 Err(WriteError::Unavailable(Unavailable::Timeout(_) | Unavailable::Stopping)) => {

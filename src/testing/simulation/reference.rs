@@ -4,7 +4,7 @@
 use super::machine::Machine;
 use super::net::MachineId;
 use quorumscale_cluster::testing::{LogChange, RaftProgress, decode_applied_index, decode_command};
-use quorumscale_state::{AnyCommand, Outcome, Proposal, State};
+use quorumscale_state::{AnyCommand, Envelope, Outcome, Proposal, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -134,7 +134,9 @@ impl Reference {
         let proposal = decode_command(&bytes).map_err(|e| format!("entry {index}: {e}"))?;
         self.entries.insert(index, bytes);
         match proposal.map(|proposal| proposal.with_command(())) {
-            Some((header, AnyCommand::Core(command))) => drop(self.log(index, header.with_command(command).0)),
+            Some((header, Envelope { command: AnyCommand::Core(command), .. })) => {
+                drop(self.log(index, header.with_command(command).0))
+            }
             // No client sends these, so they are not part of the history.
             Some((header, command)) => {
                 let mut state = self.state(index);

@@ -9,9 +9,9 @@ use quorumscale_state::tailnets::{NewTailnet, TailnetEdit};
 use quorumscale_state::trash::{TrashEdit, TrashLimits};
 use quorumscale_state::{AdminAction, AuditAuthor, AuthId, NodeId, PendingLogin, SecretHash, TailnetId};
 use quorumscale_state::{
-    Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, Credential, FeatureCommand,
-    FeatureEdit, JOIN_RULES_FORMAT, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit,
-    WebhookProvider, WebhookUrl, Withdrawal,
+    Alert, AlertKind, AnyProposal, Caller, ClientAccessEdit, Command, ConditionGroup, Credential, Envelope,
+    FeatureEdit, InternalCommand, JOIN_RULES_FORMAT, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit,
+    WebhookEdit, WebhookProvider, WebhookUrl, Withdrawal,
 };
 
 /// A proposal, and the rows that it writes.
@@ -38,31 +38,33 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
     let permit = TakeoverPermit::new(state, state.node(session.node).unwrap(), &login, UserId(1));
     let providers = |providers: &[&str]| {
         let providers = providers.iter().map(ToString::to_string).collect();
-        FeatureCommand::ReportProviders(ProviderReport { replica, providers, removed_everywhere: Default::default() })
+        InternalCommand::ReportProviders(ProviderReport { replica, providers, removed_everywhere: Default::default() })
     };
     let key = state.api_keys().find_map(|key| Some((key.id, state.key_authority(key, state.clock())?.role))).unwrap();
-    let rename = Box::new(Command::RenameNode { id: session.node, given_name: "renamed-by-key".into() });
+    let rename = Command::RenameNode { id: session.node, given_name: "renamed-by-key".into() };
     let note = AdminAction { action: "sample".into(), subject: "sample".into(), detail: String::new() };
-    let note = Box::new(Command::Note(note));
-    let feature = |edit| FeatureCommand::Edit { credential: None, edit }.into();
-    let commands: [AnyCommand; _] = [
+    let note = Command::Note(note);
+    let feature = |edit: FeatureEdit| Envelope::from(edit);
+    let commands: [Envelope; _] = [
         providers(&["https://id.example.com/"]).into(),
         providers(&[]).into(),
-        FeatureCommand::AsCaller { credential: Credential::ApiKey(key.0, key.1), command: rename }.into(),
-        FeatureCommand::AsCaller { credential: Credential::Verified(AuditAuthor::Provider), command: note }.into(),
+        Envelope { caller: Credential::ApiKey(key.0, key.1).into(), ..rename.into() },
+        Envelope { caller: Credential::Verified(AuditAuthor::Provider).into(), ..note.into() },
         Command::EditWebhooks { edit }.into(),
         feature(FeatureEdit::DelayWebhook { id: 3, seconds: 30 }),
         url("http://192.0.2.1:8080").into(),
         url("https://example.net").into(),
-        FeatureCommand::RecordLoginUrl { node: session.node, is_former: false }.into(),
-        FeatureCommand::SetWithdrawal { replica, withdrawal }.into(),
-        FeatureCommand::ReportConditions { group, begun, ended: vec!["old".into()] }.into(),
-        FeatureCommand::PermitTakeover { node: session.node, permit }.into(),
-        FeatureCommand::RecordPublicAddresses(vec![(session.node, [192, 0, 2, 7].into())]).into(),
-        FeatureCommand::WithOwnedTags { policy_version: state.policy_version(), command: Box::new(Command::Tick) }
-            .into(),
+        InternalCommand::RecordLoginUrl { node: session.node, is_former: false }.into(),
+        InternalCommand::SetWithdrawal { replica, withdrawal }.into(),
+        InternalCommand::ReportConditions { group, begun, ended: vec!["old".into()] }.into(),
+        InternalCommand::PermitTakeover { node: session.node, permit }.into(),
+        InternalCommand::RecordPublicAddresses(vec![(session.node, [192, 0, 2, 7].into())]).into(),
+        Envelope {
+            caller: Caller { owns_tags_at: Some(state.policy_version()), ..Caller::default() },
+            ..Command::Tick.into()
+        },
         Command::SetApprovedRoutes { id: session.node, routes: ["0.0.0.0/0".parse().unwrap()].into() }.into(),
-        FeatureCommand::FlagDuplicate { session }.into(),
+        InternalCommand::FlagDuplicate { session }.into(),
         Command::DeleteNode { id: session.node }.into(),
         feature(FeatureEdit::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
         feature(FeatureEdit::Trash(TrashEdit::SetLimits(TrashLimits { retention: DAY, max_bytes: 1 << 20 }))),
@@ -70,7 +72,7 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
         feature(FeatureEdit::Joining(JoiningEdit::ConfirmMap(session.node))),
         feature(FeatureEdit::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),
-        FeatureCommand::CorrectClock { observer: replica }.into(),
+        InternalCommand::CorrectClock { observer: replica }.into(),
     ];
     let proposal = |(sequence, command)| Proposal {
         format: JOIN_RULES_FORMAT,
@@ -86,13 +88,10 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
 }
 
 /// Returns the life of a hosted tailnet, which receives a share of `node`.
-fn tailnets(state: &State, node: NodeId) -> Vec<AnyCommand> {
+fn tailnets(state: &State, node: NodeId) -> Vec<Envelope> {
     let id = TailnetId(TailnetId::HOSTED.start + 7);
-    let edit = |edit| FeatureCommand::Edit { credential: None, edit };
-    let manage = |change| edit(FeatureEdit::Tailnet(change)).into();
-    let hosted = |command: AnyCommand| {
-        FeatureCommand::InTailnet { tailnet: id, operator: None, command: Box::new(command.into()) }.into()
-    };
+    let manage = |change| FeatureEdit::Tailnet(change).into();
+    let hosted = |command: Envelope| Envelope { tailnet: id, ..command };
     let new = NewTailnet {
         name: "acme".into(),
         display_name: "Acme".into(),
@@ -116,17 +115,19 @@ fn tailnets(state: &State, node: NodeId) -> Vec<AnyCommand> {
         manage(TailnetEdit::Create(Box::new(new))),
         hosted(sample(|command| matches!(command, Command::CreateUser { .. })).into()),
         Command::StartLogin(login).into(),
-        FeatureCommand::MoveLogin { auth_id, to: id }.into(),
-        edit(FeatureEdit::Share(ShareEdit::Invite(vec![terms]))).into(),
-        hosted(edit(FeatureEdit::Share(ShareEdit::Accept(received))).into()),
-        hosted(edit(FeatureEdit::Share(ShareEdit::SetGuests { added: vec![node], removed: Vec::new() })).into()),
+        InternalCommand::MoveLogin { auth_id, to: id }.into(),
+        FeatureEdit::Share(ShareEdit::Invite(vec![terms])).into(),
+        hosted(FeatureEdit::Share(ShareEdit::Accept(received)).into()),
+        hosted(FeatureEdit::Share(ShareEdit::SetGuests { added: vec![node], removed: Vec::new() }).into()),
         manage(TailnetEdit::Update { id, name: Some("lab".into()), is_suspended: Some(true), quotas: None }),
         manage(TailnetEdit::Delete { id, by: "admin".into() }),
     ]
 }
 
 fn step(state: &mut State, proposal: Value) -> Step {
-    let applied = state.apply_any(state.index() + 1, AnyProposal::decode(proposal.to_string().as_bytes()).unwrap());
+    let decoded = AnyProposal::decode(proposal.to_string().as_bytes()).unwrap();
+    assert_eq!(serde_json::from_slice::<Value>(&decoded.encode()).unwrap(), proposal);
+    let applied = state.apply_any(state.index() + 1, decoded);
     assert!(applied.outcome.is_ok(), "{proposal}: {:?}", applied.outcome);
     let row = |row: Row| (hex::encode(row.key), row.value.map(|value| String::from_utf8(value).unwrap()));
     (proposal, applied.rows.into_iter().map(row).collect())
@@ -140,7 +141,7 @@ fn every_feature_command_has_a_golden_entry() {
         write(&path, pretty(&proposals.map(|proposal| step(&mut state, proposal)).collect::<Vec<_>>()));
     }
     let steps: Vec<Step> = read(&path);
-    for name in FeatureCommand::NAMES {
+    for name in InternalCommand::NAMES {
         assert!(steps.iter().any(|(proposal, _)| proposal["command"].get(name).is_some()), "{name} has no sample");
     }
 }

@@ -5,7 +5,7 @@ use super::outage::OutageSessions;
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{AuditAuthor, Credential, Time};
+use quorumscale_state::{AuditAuthor, Caller, Credential, Time};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -51,20 +51,13 @@ impl Lease {
         }
     }
 
-    /// Runs a request, whose writes are applied only while the lease is valid.
-    pub async fn run<T>(&self, request: impl Future<Output = T>) -> T {
+    /// Returns the caller of the request's writes. `is_visit` is true for a cluster operator in another tailnet.
+    pub fn caller(&self, is_visit: bool) -> Caller {
         match &self.credential {
-            Proof::Replicated(credential) => quorumscale_cluster::with_credential(credential.clone(), request).await,
+            Proof::Replicated(credential) if is_visit => Caller::operator(Some(credential.clone())),
+            Proof::Replicated(credential) => credential.clone().into(),
             // An outage session has no permission to write, but signing out is audited.
-            Proof::Outage(..) => quorumscale_cluster::as_author(AuditAuthor::Session, request).await,
-        }
-    }
-
-    /// Like [`Self::run`], for a cluster operator's request in another tailnet.
-    pub async fn visit<T>(&self, request: impl Future<Output = T>) -> T {
-        match &self.credential {
-            Proof::Replicated(credential) => quorumscale_cluster::as_operator(Some(credential.clone()), request).await,
-            Proof::Outage(..) => request.await,
+            Proof::Outage(..) => AuditAuthor::Session.into(),
         }
     }
 

@@ -16,7 +16,7 @@
 //!
 //! # Revocation
 //!
-//! The API attaches the caller's credential to each audited command (`src/cluster/write/credential.rs`), and the state
+//! The API attaches the caller's credential to each audited command (`src/cluster/write/caller.rs`), and the state
 //! machine checks it when it applies the command. Rules that span commands follow the records that were written
 //! (`run_with_effects`), so a new command cannot skip them.
 //!
@@ -152,8 +152,9 @@ pub(crate) async fn authorize(
         parts.extensions.insert(AllowStale(true));
     }
 
-    let response = next.run(Request::from_parts(parts, lease.guard(body, EndMode::Abort)));
-    let mut response = if is_visit { lease.visit(response).await } else { lease.run(response).await };
+    let tailnet = home.as_ref().filter(|_| !is_visit).unwrap_or(&api);
+    parts.extensions.insert(tailnet.options.acting_as(lease.caller(is_visit)));
+    let mut response = next.run(Request::from_parts(parts, lease.guard(body, EndMode::Abort))).await;
     if let Some(age) = stale_age {
         response.headers_mut().insert(STALE_AGE_HEADER, age.as_secs().into());
     }
@@ -190,8 +191,9 @@ fn read_only(needed: &[Permission]) -> ApiError {
 pub(crate) async fn trust_socket(State(replica): State<ReplicaId>, mut request: Request, next: Next) -> Response {
     let user = request.extensions().get::<SocketUser>().map(|user| user.name());
     let name = user.as_ref().map_or("socket".into(), |user| format!("{user} on replica {replica}"));
+    let is_operator = request.extensions().get::<Arc<Options>>().is_some_and(|options| options.cluster.is_operator());
     let origin = Origin {
-        by: if quorumscale_cluster::tailnets::is_operator() { format!("cluster operator: {name}") } else { name },
+        by: if is_operator { format!("cluster operator: {name}") } else { name },
         from: format!("socket of replica {replica}"),
         actor: Some(Actor::Operator(format!("socket user {}", user.unwrap_or_default()))),
     };

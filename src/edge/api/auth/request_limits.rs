@@ -2,7 +2,6 @@
 
 use crate::rest::problem::ApiError;
 use axum::http::Method;
-use quorumscale_cluster::tailnets::is_operator;
 use quorumscale_limits::{OverLimit, Pacer, RequestLimiter, RequestLimits, RequestPermit};
 use quorumscale_state::{Actor, TailnetId};
 use std::collections::HashMap;
@@ -73,7 +72,7 @@ pub(crate) async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Resu
     const SMALL: usize = 32 << 10;
     const MAX_WAIT: Duration = Duration::from_secs(5);
     static PARSED: LazyLock<Pacer<TailnetId>> = LazyLock::new(|| Pacer::new(Duration::from_secs(30)));
-    let Some(tailnet) = tailnet.filter(|id| !id.is_default() && bytes > SMALL && !is_operator()) else { return Ok(()) };
+    let Some(tailnet) = tailnet.filter(|id| !id.is_default() && bytes > SMALL) else { return Ok(()) };
     let wait = PARSED.reserve(tailnet, bytes as f64, f64::from(1 << 20), MAX_WAIT).map_err(|wait| {
         metrics::counter!("quorumscale_limited_total", "what" => "API requests").increment(1);
         ApiError::too_many_requests("this tailnet is limited to 1 MiB of large requests per second", wait)

@@ -107,7 +107,7 @@ async fn diagnose(
         tokio::join!(probes::preferences(cluster, &source), probes::health(cluster, Some(&source)));
     let has_magic_dns = local.as_ref().is_none_or(|local| local.dns.borrow().magic_dns);
     let (policies, now, outdated) = (options.policies.clone(), cluster.now(), cluster.outdated_nodes());
-    let plan = READS.run(view.clone(), move |view, budget| {
+    let plan = READS.run(&options, view.clone(), move |view, budget| {
         let policy = &policies.in_force(view);
         let regional_routers = policies.regional_routers();
         let context =

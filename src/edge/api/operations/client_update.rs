@@ -112,7 +112,7 @@ pub(crate) async fn start(
     require_upgraded_cluster(cluster, view, node)?;
     if ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
         // The write changes nothing. It fails if the key belongs to a different request.
-        cluster.write_once(ctx.0, record_of(node)).await.map_err(|error| ApiError::write(ACTION, error))?;
+        cluster.submit(ctx.0, record_of(node)).await.map_err(|error| ApiError::write(ACTION, error))?;
         return Ok(());
     }
     let updater = check(cluster, node).await.map_err(|error| error.into_api_error(style))?;
@@ -127,7 +127,7 @@ pub(crate) async fn start(
         }
     }
     // The update is running, so the request has succeeded even if the record is lost.
-    if let Err(error) = cluster.write_once(ctx.0, record_of(node)).await {
+    if let Err(error) = cluster.submit(ctx.0, record_of(node)).await {
         tracing::warn!(node = node.id.0, %error, "could not record a client update");
     }
     Ok(())

@@ -64,7 +64,7 @@ pub async fn at_startup(cluster: &Cluster, request: ImportRequest) -> Result<Vec
 async fn write(cluster: &Cluster, ctx: WriteContext, command: Command) -> Result<Vec<String>, ApiError> {
     let started = Instant::now();
     loop {
-        match cluster.write_once(ctx.0.clone(), command.clone()).await {
+        match cluster.submit(ctx.0.clone(), command.clone()).await {
             Ok(Done::Changes(changes)) => return Ok(changes),
             Ok(Done::Nothing) => return Ok(Vec::new()),
             Ok(other) => return Err(unexpected(ACTION, &other)),

@@ -15,7 +15,7 @@ pub(crate) async fn allow_init(
 ) -> Result<(), ApiError> {
     const ACTION: &str = "allowing initialization";
     let command = Command::EditLock { edit: LockEdit::AllowInit { node, by } };
-    options.cluster.write_once(ctx.0, command).await.map_err(|error| match node {
+    options.cluster.submit(ctx.0, command).await.map_err(|error| match node {
         Some(id) => ApiError::write_node(ACTION, id, error),
         None => ApiError::write(ACTION, error),
     })?;

@@ -95,7 +95,7 @@ pub(crate) async fn decide(
         Some(_) => Command::DecideSshCheck { auth_id: auth_id.clone(), approve, by: author.0 },
         None => Command::DecideLogin { auth_id: auth_id.clone(), approve },
     };
-    match options.cluster.write_once(ctx.0, command).await {
+    match options.cluster.submit(ctx.0, command).await {
         Ok(_) => Ok(()),
         Err(WriteError::Refused(Refused::LoginNotFound | Refused::SshCheckNotFound)) => {
             Err(ApiError::not_found(format!("no pending auth session for auth_id {auth_id}")))

@@ -55,7 +55,7 @@ pub async fn revoked_everywhere(options: &Options) {
 
 /// Writes a command. `action` names it in an error.
 async fn write(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Done, ApiError> {
-    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write(action, error))
+    options.cluster.submit(ctx.0, command).await.map_err(|error| ApiError::write(action, error))
 }
 
 /// Writes a command that takes access away, and returns once no replica grants that access.
@@ -71,7 +71,7 @@ async fn edit_feature(
     action: &str,
     edit: FeatureEdit,
 ) -> Result<Done, ApiError> {
-    options.cluster.edit(ctx, edit).await.map_err(|error| ApiError::write(action, error))
+    options.cluster.submit(ctx, edit).await.map_err(|error| ApiError::write(action, error))
 }
 
 async fn edit_people(options: &Options, ctx: RequestContext, action: &str, edit: PeopleEdit) -> Result<Done, ApiError> {

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(crate) async fn delete(options: &Options, ctx: WriteContext, id: NodeId) -> Result<(), ApiError> {
-    let written = options.cluster.write_once(ctx.0, Command::DeleteNode { id }).await;
+    let written = options.cluster.submit(ctx.0, Command::DeleteNode { id }).await;
     written.map(drop).map_err(|error| without_action("deleting node", error))
 }
 
@@ -151,7 +151,7 @@ pub(crate) async fn approve_routes(
 ) -> Result<(), ApiError> {
     const ACTION: &str = "approving routes";
     let command = Command::DecideRoutes { id, routes: routes.clone(), approve: true };
-    match options.cluster.write_once(ctx.0.clone(), command).await {
+    match options.cluster.submit(ctx.0.clone(), command).await {
         Ok(_) => Ok(()),
         // Approvals must keep working during a rolling upgrade, when only the whole set can be replaced.
         Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {
@@ -182,7 +182,7 @@ pub(super) async fn apply(
     id: NodeId,
     command: Command,
 ) -> Result<(), ApiError> {
-    options.cluster.write_once(ctx.0, command).await.map(drop).map_err(|error| ApiError::write_node(action, id, error))
+    options.cluster.submit(ctx.0, command).await.map(drop).map_err(|error| ApiError::write_node(action, id, error))
 }
 
 /// Converts a write error for the operations that report a bare `node not found`.

@@ -28,12 +28,12 @@ pub(crate) async fn set(
     }
     let (stored, expected_version) =
         (text_file::without_mark(&text).to_owned(), is_expected.map(|_| view.policy_version()));
-    let warnings = match validate_for_write(view, text).await? {
+    let warnings = match validate_for_write(options, view, text).await? {
         Ok(warnings) => warnings,
         Err(invalid) => return Ok(Err(invalid)),
     };
     let command = Command::PutPolicy { text: stored, author: author.0, expected_version, restores: None };
-    match options.cluster.write_once(ctx.0, command).await {
+    match options.cluster.submit(ctx.0, command).await {
         Ok(_) => Ok(Ok(warnings)),
         Err(WriteError::Refused(Refused::Stale)) => Err(changed()),
         Err(error) => Err(ApiError::write("setting policy", error)),
@@ -50,7 +50,7 @@ pub(crate) async fn roll_back(
     refuse_in_file_mode(options)?;
     let action = format!("rolling back to policy version {version}");
     let view = options.cluster.linearizable().await?;
-    let validated = validate_for_write(view.clone(), find(&view, version)?.text.clone()).await?;
+    let validated = validate_for_write(options, view.clone(), find(&view, version)?.text.clone()).await?;
     let decide = |view: &Arc<View>| {
         let old = find(view, version)?;
         if view.policy().is_some_and(|current| current.text == old.text && current.restores != Some(version)) {

@@ -7,7 +7,7 @@ use crate::auth::Principal;
 use crate::people::setting;
 use crate::rest::problem::ApiError;
 use crate::rest::request::WriteContext;
-use quorumscale_cluster::{WriteError, as_author};
+use quorumscale_cluster::WriteError;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::directory::{self, Directory, DirectoryEdit, LinkBy, Provision};
 use quorumscale_state::{AuditAuthor, Done, FeatureEdit, Origin, Refused, SecretHash};
@@ -67,7 +67,7 @@ pub(crate) async fn provision(
     change: Provision,
 ) -> Result<Option<String>, ApiError> {
     let edit = PeopleEdit::Directory(DirectoryEdit::Provision { token, change: change.into() });
-    match as_author(AuditAuthor::Provider, options.cluster.edit(origin.into(), FeatureEdit::People(edit))).await {
+    match options.cluster.acting_as(AuditAuthor::Provider).submit(origin.into(), FeatureEdit::People(edit)).await {
         Ok(Done::Changes(id)) => Ok(Some(id.concat())),
         Ok(_) => Ok(Some(String::new())),
         Err(WriteError::Refused(Refused::Stale)) => Ok(None),

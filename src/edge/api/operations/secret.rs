@@ -37,7 +37,13 @@ impl<'a> SecretWrite<'a> {
             salt: self.salt.clone(),
             edit,
         };
-        match self.options.cluster.edit(self.ctx.clone(), edit).await.map_err(|error| ApiError::write(action, error))? {
+        match self
+            .options
+            .cluster
+            .submit(self.ctx.clone(), edit)
+            .await
+            .map_err(|error| ApiError::write(action, error))?
+        {
             Done::Changes(salt) => self.salt = salt.concat(),
             other => return Err(unexpected(action, &other)),
         }

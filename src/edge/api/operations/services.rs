@@ -122,7 +122,7 @@ pub(crate) async fn decide_host(
         HostDecision::Reset => "resetting host",
     };
     let command = Command::EditServices { edit: ServiceEdit::DecideHost { name, node, decision } };
-    let written = options.cluster.write_once(ctx.0, command).await;
+    let written = options.cluster.submit(ctx.0, command).await;
     written.map(drop).map_err(|error| ApiError::write_node(action, node, error))
 }
 

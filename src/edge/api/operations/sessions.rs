@@ -171,7 +171,7 @@ async fn sign_in_during_outage(options: &Options, key: &str, from: &str) -> Resu
     })?;
     let Caller { name, actor, .. } = Caller::with_outage_session(&options.outage_sessions, &session);
     let origin = Origin { by: name, from: from.into(), actor: Some(actor) };
-    quorumscale_cluster::as_author(AuditAuthor::Session, audit(options, origin, "console.signin", &session)).await;
+    audit(&options.acting_as(AuditAuthor::Session), origin, "console.signin", &session).await;
     Ok(SignedIn { cookie: outage::COOKIE, text: key.to_string(), lifetime: outage::SESSION_LIFETIME, session })
 }
 
@@ -187,5 +187,5 @@ async fn end_outage_session(options: &Options, origin: Origin, id: &str) -> bool
 async fn audit(options: &Options, origin: Origin, action: &str, session: &ConsoleSession) {
     let subject = format!("outage session {} ({})", session.id, session.owner);
     let detail = format!("read-only on replica {}, at {}", options.cluster.id(), Time::cluster_now());
-    options.journal.audit(origin, admin_action(action, subject, detail)).await;
+    options.journal.audit_by(options.cluster.author(), origin, admin_action(action, subject, detail)).await;
 }

@@ -5,7 +5,6 @@ use crate::auth::{Permission, Principal};
 use crate::rest::problem::ApiError;
 use crate::rest::request::WriteContext;
 use crate::tailnet::nameservers;
-use quorumscale_cluster::tailnets::is_operator;
 use quorumscale_config::settings::{Access, Setting};
 use quorumscale_dns::Certificates;
 use quorumscale_settings::{ChangeError, Changes, Imported};
@@ -62,7 +61,8 @@ pub(crate) fn check_domain_change(
 }
 
 fn scope_refusal(options: &Options, setting: &Setting) -> Option<String> {
-    SettingScope::refusal(setting.key, is_operator()).filter(|_| !options.cluster.tailnet().is_default())
+    let refusal = SettingScope::check(setting.key, options.cluster.is_operator()).err();
+    refusal.filter(|_| !options.cluster.tailnet().is_default()).map(|refusal| refusal.to_string())
 }
 
 fn permission(setting: &Setting) -> Permission {

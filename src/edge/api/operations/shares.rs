@@ -88,7 +88,7 @@ fn no_mailer() -> ApiError {
 }
 
 async fn write(options: &Options, ctx: WriteContext, action: &str, edit: ShareEdit) -> Result<Done, ApiError> {
-    options.cluster.edit(ctx.0, FeatureEdit::Share(edit)).await.map_err(|error| ApiError::write(action, error))
+    options.cluster.submit(ctx.0, FeatureEdit::Share(edit)).await.map_err(|error| ApiError::write(action, error))
 }
 
 fn check_unlocked(view: &View) -> Result<(), ApiError> {

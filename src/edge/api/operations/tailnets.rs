@@ -119,7 +119,7 @@ async fn write(
     action: &str,
     edit: TailnetEdit,
 ) -> Result<(TailnetId, Option<String>), ApiError> {
-    let written = options.cluster.edit(ctx.0, FeatureEdit::Tailnet(edit)).await;
+    let written = options.cluster.submit(ctx.0, FeatureEdit::Tailnet(edit)).await;
     let done = written.map_err(|error| ApiError::write(action, error))?;
     let Done::Changes(ids) = &done else { return Err(unexpected(action, &done)) };
     let id = ids.first().and_then(|id| id.parse().ok()).ok_or_else(|| unexpected(action, &done))?;

@@ -4,6 +4,7 @@
 
 use super::workers::READS;
 use super::{refused, validate};
+use crate::Options;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -11,6 +12,7 @@ use crate::rest::problem::ApiError;
 use crate::rest::request::ReadState;
 use crate::types;
 use axum::Json;
+use axum::extract::State;
 use quorumscale_policy::comparison::{self, AccessChange};
 use quorumscale_policy::explain::{
     self, ExplainError, Explanation, PreviewMatch, PreviewSubject, Question, Trials, explain_within, trials_within,
@@ -78,8 +80,13 @@ struct Test {
     policy: Option<String>,
 }
 
-async fn test(ReadState(view): ReadState, OptionalBody(body): OptionalBody<Test>) -> Result<Json<Trials>, ApiError> {
-    let results = READS.run(view, |view, budget| trials_within(&text(view, body.policy), view, budget)).await?;
+async fn test(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    OptionalBody(body): OptionalBody<Test>,
+) -> Result<Json<Trials>, ApiError> {
+    let results =
+        READS.run(&options, view, |view, budget| trials_within(&text(view, body.policy), view, budget)).await?;
     Ok(Json(results.map_err(|error| refused("testing policy", &error))?))
 }
 
@@ -91,10 +98,11 @@ struct Proposed {
 }
 
 async fn compare(
+    State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<Proposed>,
 ) -> Result<Json<types::PolicyComparison>, ApiError> {
-    let compared = READS.run(view, move |view, budget| {
+    let compared = READS.run(&options, view, move |view, budget| {
         validate(view, &body.policy, budget)?;
         comparison::compare_within(&text(view, None), &body.policy, view, budget)
     });
@@ -131,9 +139,13 @@ struct Access {
     policy: Option<String>,
 }
 
-async fn access(ReadState(view): ReadState, Body(body): Body<Access>) -> Result<Json<Explanation>, ApiError> {
+async fn access(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<Access>,
+) -> Result<Json<Explanation>, ApiError> {
     let Access { source, destination, protocol, policy } = body;
-    respond(view, policy, Question::Access { source, destination, protocol }).await
+    respond(&options, view, policy, Question::Access { source, destination, protocol }).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -147,9 +159,13 @@ struct Ssh {
     policy: Option<String>,
 }
 
-async fn ssh(ReadState(view): ReadState, Body(body): Body<Ssh>) -> Result<Json<Explanation>, ApiError> {
+async fn ssh(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<Ssh>,
+) -> Result<Json<Explanation>, ApiError> {
     let Ssh { source, destination, policy } = body;
-    respond(view, policy, Question::Ssh { source, destination }).await
+    respond(&options, view, policy, Question::Ssh { source, destination }).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -163,9 +179,13 @@ struct Route {
     policy: Option<String>,
 }
 
-async fn route(ReadState(view): ReadState, Body(body): Body<Route>) -> Result<Json<Explanation>, ApiError> {
+async fn route(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<Route>,
+) -> Result<Json<Explanation>, ApiError> {
     let Route { prefix, node, policy } = body;
-    respond(view, policy, Question::Route { prefix, node }).await
+    respond(&options, view, policy, Question::Route { prefix, node }).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -179,9 +199,13 @@ struct ServiceQuestion {
     policy: Option<String>,
 }
 
-async fn service(ReadState(view): ReadState, Body(body): Body<ServiceQuestion>) -> Result<Json<Explanation>, ApiError> {
+async fn service(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<ServiceQuestion>,
+) -> Result<Json<Explanation>, ApiError> {
     let ServiceQuestion { service, node, policy } = body;
-    respond(view, policy, Question::Service { service, node }).await
+    respond(&options, view, policy, Question::Service { service, node }).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -196,9 +220,13 @@ struct Tag {
     policy: Option<String>,
 }
 
-async fn tag(ReadState(view): ReadState, Body(body): Body<Tag>) -> Result<Json<Explanation>, ApiError> {
+async fn tag(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<Tag>,
+) -> Result<Json<Explanation>, ApiError> {
     let Tag { tag, user, policy } = body;
-    respond(view, policy, Question::Tag { tag, user }).await
+    respond(&options, view, policy, Question::Tag { tag, user }).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -215,10 +243,14 @@ struct PreviewedRules {
     matches: Vec<PreviewMatch>,
 }
 
-async fn rules(ReadState(view): ReadState, Body(body): Body<Preview>) -> Result<Json<PreviewedRules>, ApiError> {
+async fn rules(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<Preview>,
+) -> Result<Json<PreviewedRules>, ApiError> {
     const ACTION: &str = "previewing policy";
     let subject = PreviewSubject::destination(&body.subject).unwrap_or(PreviewSubject::User(body.subject));
-    let matches = preview(view, body.policy, subject).await?.map_err(|error| match error {
+    let matches = preview(&options, view, body.policy, subject).await?.map_err(|error| match error {
         ExplainError::Policy(error) => refused(ACTION, &error),
         ExplainError::Question(_) => {
             ApiError::not_found(ACTION).because(format!("{error}. For a destination, use IP:PORT or svc:NAME:PORT"))
@@ -229,16 +261,25 @@ async fn rules(ReadState(view): ReadState, Body(body): Body<Preview>) -> Result<
 
 /// Lists the rules of the given policy, or else the active one, that apply to a subject.
 pub(crate) async fn preview(
+    options: &Options,
     view: Arc<View>,
     policy: Option<String>,
     subject: PreviewSubject,
 ) -> Result<Result<Vec<PreviewMatch>, ExplainError>, ApiError> {
-    READS.run(view, move |view, budget| explain::preview(&text(view, policy), view, &subject, budget)).await
+    READS.run(options, view, move |view, budget| explain::preview(&text(view, policy), view, &subject, budget)).await
 }
 
-async fn respond(view: Arc<View>, policy: Option<String>, question: Question) -> Result<Json<Explanation>, ApiError> {
+async fn respond(
+    options: &Options,
+    view: Arc<View>,
+    policy: Option<String>,
+    question: Question,
+) -> Result<Json<Explanation>, ApiError> {
     const ACTION: &str = "explaining policy";
-    match READS.run(view, move |view, budget| explain_within(&text(view, policy), view, &question, budget)).await? {
+    match READS
+        .run(options, view, move |view, budget| explain_within(&text(view, policy), view, &question, budget))
+        .await?
+    {
         Ok(explanation) => Ok(Json(explanation)),
         Err(ExplainError::Policy(error)) => Err(refused(ACTION, &error)),
         // The request refers to something that does not exist.

@@ -44,9 +44,12 @@ struct Versions {
     to: String,
 }
 
-async fn history(ReadState(view): ReadState) -> Result<Json<types::PolicyHistory>, ApiError> {
+async fn history(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+) -> Result<Json<types::PolicyHistory>, ApiError> {
     // Use a worker, because computing the summaries reads every stored version.
-    READS.run(view, |view, _| versions(view)).await.map(Json)
+    READS.run(&options, view, |view, _| versions(view)).await.map(Json)
 }
 
 fn versions(view: &View) -> types::PolicyHistory {
@@ -71,6 +74,7 @@ async fn show(
 }
 
 async fn diff(
+    State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Query(versions): Query<Versions>,
 ) -> Result<Json<types::PolicyDiff>, ApiError> {
@@ -79,7 +83,7 @@ async fn diff(
     let to = named(&versions.to)?.unwrap_or(newest);
     let from = named(&versions.from)?.unwrap_or(to.saturating_sub(1));
     let (old, new) = (find(&view, from)?.clone(), find(&view, to)?.clone());
-    let diff = READS.run(view, move |_, _| unified(&old, &new)).await?;
+    let diff = READS.run(&options, view, move |_, _| unified(&old, &new)).await?;
     Ok(Json(types::PolicyDiff { from: from.to_string(), to: to.to_string(), diff }))
 }
 

@@ -86,8 +86,12 @@ async fn set(
 }
 
 /// Validates a policy as [`set`] does, without applying it.
-async fn check(ReadState(view): ReadState, Body(body): Body<PolicyBody>) -> Result<Json<PolicyCheck>, ApiError> {
-    let Diagnosis { policy, warnings, .. } = diagnose(view, body.policy).await?;
+async fn check(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<PolicyBody>,
+) -> Result<Json<PolicyCheck>, ApiError> {
+    let Diagnosis { policy, warnings, .. } = diagnose(&options, view, body.policy).await?;
     match policy {
         Ok(_) => Ok(Json(PolicyCheck { warnings })),
         // Headscale repeats the error in both the detail and the cause.
@@ -122,8 +126,8 @@ fn diagnosis(view: &View, text: &str, budget: &Budget) -> Diagnosis {
 }
 
 /// Returns all errors and warnings of a policy, without applying it.
-pub(crate) async fn diagnose(view: Arc<View>, text: String) -> Result<Diagnosis, ApiError> {
-    READS.run(view, move |view, budget| diagnosis(view, &text, budget)).await
+pub(crate) async fn diagnose(options: &Options, view: Arc<View>, text: String) -> Result<Diagnosis, ApiError> {
+    READS.run(options, view, move |view, budget| diagnosis(view, &text, budget)).await
 }
 
 /// Validates a policy against the current state, and returns its warnings.
@@ -134,8 +138,9 @@ pub fn validate(view: &View, text: &str, budget: &Budget) -> Result<Vec<Diagnost
 
 /// Runs [`validate`] for a text that is about to be written.
 pub(crate) async fn validate_for_write(
+    options: &Options,
     view: Arc<View>,
     text: String,
 ) -> Result<Result<Vec<Diagnostic>, PolicyError>, ApiError> {
-    WRITES.run(view, move |view, budget| validate(view, &text, budget)).await
+    WRITES.run(options, view, move |view, budget| validate(view, &text, budget)).await
 }

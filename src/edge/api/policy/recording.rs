@@ -85,7 +85,8 @@ async fn show(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
 ) -> Result<Json<RecordingStatus>, ApiError> {
-    READS.run(view, move |view, _| Json(status(view, &options.policies.in_force(view)))).await
+    let policies = options.policies.clone();
+    READS.run(&options, view, move |view, _| Json(status(view, &policies.in_force(view)))).await
 }
 
 fn status(view: &View, policy: &PolicyView) -> RecordingStatus {

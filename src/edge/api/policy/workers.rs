@@ -3,6 +3,7 @@
 //! A [`Budget`] limits one request, and these queues limit how many requests run concurrently, which bounds the total
 //! memory.
 
+use crate::Options;
 use crate::rest::problem::ApiError;
 use crate::rest::task;
 use axum::http::StatusCode;
@@ -40,6 +41,7 @@ impl Workers {
     /// disconnects.
     pub async fn run<T: Send + 'static>(
         &'static self,
+        options: &Options,
         view: Arc<View>,
         work: impl FnOnce(&View, &Budget) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
@@ -51,7 +53,7 @@ impl Workers {
         let charge = move |time: Duration, max_wait| {
             HOSTED_TIME.reserve(id, time.as_secs_f64(), f64::from(quota) / 60.0, max_wait)
         };
-        if !quorumscale_cluster::tailnets::is_operator() {
+        if !options.cluster.is_operator() {
             let limit = format!("this tailnet is limited to {quota} seconds of policy checks per minute");
             charge(Duration::ZERO, Duration::ZERO).map_err(|wait| ApiError::too_many_requests(&limit, wait))?;
         }

@@ -59,7 +59,8 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
 
 /// Reads a raw body of at most `limit` bytes.
 pub(crate) async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, ApiError> {
-    let tailnet = request.extensions().get::<Arc<Options>>().map(|options| options.cluster.tailnet());
+    let cluster = request.extensions().get::<Arc<Options>>().map(|options| &options.cluster);
+    let tailnet = cluster.filter(|cluster| !cluster.is_operator()).map(|cluster| cluster.tailnet());
     let mut body = request.into_body();
     match Limited::new(&mut body, limit).collect().await {
         Ok(body) => {

@@ -14,7 +14,6 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use futures::future::BoxFuture;
-use quorumscale_cluster::tailnets;
 use quorumscale_limits::RequestLimits;
 use quorumscale_operations::audit::Audit;
 use std::sync::Arc;
@@ -116,7 +115,7 @@ impl Reach {
         match self {
             _ if options.cluster.tailnet().is_default() => Ok(()),
             Self::Default(reason) => Err(ApiError::forbidden(reason)),
-            Self::Operator if !tailnets::is_operator() => {
+            Self::Operator if !options.cluster.is_operator() => {
                 Err(ApiError::forbidden("only a cluster operator can do this: ask one"))
             }
             Self::Any | Self::Operator | Self::Session => Ok(()),

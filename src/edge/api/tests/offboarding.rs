@@ -2,8 +2,8 @@
 
 use super::callers::{Secret, sign_in, text};
 use super::*;
-use quorumscale_cluster::{WriteError, with_credential};
-use quorumscale_state::{ApiKeyId, Credential, FeatureCommand, Origin, ProviderReport, ProviderUser, Refused, Role};
+use quorumscale_cluster::WriteError;
+use quorumscale_state::{ApiKeyId, Credential, InternalCommand, Origin, ProviderReport, ProviderUser, Refused, Role};
 
 async fn works(world: &World, secret: &Secret) -> bool {
     secret.call(&world.network(), "GET", "/node", Value::Null).await.status == 200
@@ -43,15 +43,21 @@ async fn write_is_rejected_if_its_credential_was_revoked_in_the_meantime() {
     let world = World::new();
     world.api_key(json!({})).await;
     let id = world.user("alice").await;
+    let by_key = world.cluster.acting_as(Credential::ApiKey(ApiKeyId(1), Role::Admin));
     let rename = |name: &str| {
         let command = Command::RenameUser { id, name: name.into() };
-        let write = world.cluster.write_once(Origin::new("key", "192.0.2.1").into(), command);
-        with_credential(Credential::ApiKey(ApiKeyId(1), Role::Admin), write)
+        by_key.submit(Origin::new("key", "192.0.2.1").into(), command)
     };
     rename("early").await.unwrap();
     world.ok("POST", "/apikey/expire", json!({"id": "1"})).await;
     assert!(matches!(rename("late").await, Err(WriteError::Refused(Refused::CredentialRevoked))));
     assert_eq!(world.cluster.view().user(id).unwrap().name, "early");
+    let command = Command::RenameUser { id, name: "spawned".into() };
+    let spawned = tokio::spawn(async move { by_key.submit(Origin::new("key", "192.0.2.1").into(), command).await });
+    assert!(matches!(
+        spawned.await.unwrap(),
+        Err(quorumscale_cluster::WriteError::Refused(quorumscale_state::Refused::CredentialRevoked))
+    ));
 }
 
 #[tokio::test]
@@ -62,7 +68,7 @@ async fn removing_a_provider_ends_its_sessions_and_keys() {
         let [providers, removed_everywhere] =
             [providers, removed].map(|all| all.iter().map(ToString::to_string).collect());
         let report = ProviderReport { replica: ReplicaId(id), providers, removed_everywhere };
-        world.cluster.write_feature(FeatureCommand::ReportProviders(report)).await.unwrap();
+        world.cluster.submit(Default::default(), InternalCommand::ReportProviders(report)).await.unwrap();
     };
     for id in [1, 2] {
         world.cluster.write(Command::ReplicaUp(replica(id, 7))).await.unwrap();

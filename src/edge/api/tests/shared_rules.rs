@@ -5,7 +5,7 @@ use super::*;
 use axum::body::Bytes;
 use futures::FutureExt;
 use quorumscale_api::declarations::EXPENSIVE;
-use quorumscale_cluster::{WriteError, with_credential};
+use quorumscale_cluster::WriteError;
 use quorumscale_state::{Credential, Origin, Refused, Role};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -65,9 +65,12 @@ async fn member_cannot_write_a_feature_edit_about_another_user() {
         PeopleEdit::Merge { from: bob, into: alice },
         PeopleEdit::Access(AccessEdit::SetEndDate { user: bob, end: None }),
     ] {
-        let write =
-            async { world.cluster.edit(Default::default(), quorumscale_state::FeatureEdit::People(edit)).await };
-        let refusal = quorumscale_cluster::with_credential(credential.clone(), write).await.unwrap_err().to_string();
+        let write = world
+            .cluster
+            .acting_as(credential.clone())
+            .submit(Default::default(), quorumscale_state::FeatureEdit::People(edit))
+            .await;
+        let refusal = write.unwrap_err().to_string();
         assert!(refusal.contains("members can only change their own"), "{refusal}");
     }
 }
@@ -97,8 +100,7 @@ async fn member_cannot_write_other_commands_through_any_handler() {
     let credential =
         Credential::Session(world.cluster.view().console_sessions().next().unwrap().id.clone(), Role::Member);
     let write = async |command| {
-        let write = world.cluster.write_once(Origin::new("alice", "192.0.2.1").into(), command);
-        with_credential(credential.clone(), write).await
+        world.cluster.acting_as(credential.clone()).submit(Origin::new("alice", "192.0.2.1").into(), command).await
     };
     for command in [
         Command::DeleteNode { id: other },

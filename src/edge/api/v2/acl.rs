@@ -85,7 +85,7 @@ async fn show(
     if !query.details {
         return Ok(file(&options, text, request.headers()));
     }
-    let diagnosis = diagnose(view.clone(), text.to_owned()).await?;
+    let diagnosis = diagnose(&options, view.clone(), text.to_owned()).await?;
     let details = json!({
         "acl": base64::engine::general_purpose::STANDARD.encode(text),
         "warnings": diagnosis.warnings.iter().map(located).collect::<Vec<_>>(),
@@ -107,7 +107,10 @@ async fn set(
     let is_expected = expected.filter(|tag| *tag != "*").map(|tag| move |view: &View| matches(tag, current(view)));
     if let Err(error) = policy::set(&options, author, ctx, text.clone(), is_expected.as_ref().map(|it| it as _)).await?
     {
-        let errors = diagnose(options.cluster.view(), text).await.map(|diagnosis| diagnosis.errors).unwrap_or_default();
+        let errors = diagnose(&options, options.cluster.view(), text)
+            .await
+            .map(|diagnosis| diagnosis.errors)
+            .unwrap_or_default();
         return Ok(rejection(if errors.is_empty() { vec![Diagnostic::general(error)] } else { errors }).await);
     }
     Ok(file(&options, &text, &headers))

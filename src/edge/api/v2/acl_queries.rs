@@ -2,6 +2,7 @@
 
 use super::acl::{UserErrors, by_user, current, located, read_text};
 use super::hujson;
+use crate::Options;
 use crate::openapi::{Describe, Draft};
 use crate::policy::{READS, diagnose, explain, refused};
 use crate::rest::error_text::scrub;
@@ -10,12 +11,14 @@ use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, invalid_param};
 use axum::Json;
+use axum::extract::State;
 use axum::extract::{FromRequest, Request};
 use quorumscale_policy::explain::{PreviewMatch, PreviewSubject, run_separate_tests};
 use quorumscale_policy::{Diagnostic, PolicyError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::sync::Arc;
 
 /// Returns the operations that evaluate a policy.
 pub fn operations() -> Vec<Operation> {
@@ -84,19 +87,24 @@ impl Validation {
     }
 }
 
-async fn validate(ReadState(view): ReadState, HujsonBody(body): HujsonBody) -> Result<Json<Validation>, ApiError> {
+async fn validate(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    HujsonBody(body): HujsonBody,
+) -> Result<Json<Validation>, ApiError> {
     // Tailscale's message for failed tests.
     const FAILED: &str = "test(s) failed: ";
     let validation = match body {
         // Setting an empty body restores the default policy.
         None => Validation::default(),
         Some(tests) if hujson::is_list(&tests) => {
-            let run = READS.run(view, move |view, budget| run_separate_tests(current(view), &tests, view, budget));
+            let run =
+                READS.run(&options, view, move |view, budget| run_separate_tests(current(view), &tests, view, budget));
             let errors = run.await?.map_err(|error| refused("loading the active policy", &error))?;
             Validation::new(FAILED, &errors, &[])
         }
         Some(policy) => {
-            let diagnosis = diagnose(view, policy).await?;
+            let diagnosis = diagnose(&options, view, policy).await?;
             let has_failed_tests = diagnosis.policy.as_ref().is_err_and(PolicyError::is_failed_test);
             Validation::new(if has_failed_tests { FAILED } else { "" }, &diagnosis.errors, &diagnosis.warnings)
         }
@@ -124,6 +132,7 @@ struct Preview {
 }
 
 async fn preview(
+    State(options): State<Arc<Options>>,
     Query(PreviewQuery { r#type, preview_for }): Query<PreviewQuery>,
     ReadState(view): ReadState,
     HujsonBody(body): HujsonBody,
@@ -137,7 +146,7 @@ async fn preview(
         other => return Err(invalid_param("type", "user or ipport", other)),
     };
     let policy = body.unwrap_or_else(|| current(&view).to_owned());
-    let matches = explain::preview(view, Some(policy), subject).await?;
+    let matches = explain::preview(&options, view, Some(policy), subject).await?;
     let matches = matches.map_err(|error| ApiError::bad_request("previewing the policy").because(error))?;
     Ok(Json(Preview { matches, r#type, preview_for }))
 }

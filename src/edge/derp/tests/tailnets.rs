@@ -21,7 +21,7 @@ async fn host(root: &Cluster, key: NodeKey) {
         sealed_key: String::new(),
         client: None,
     };
-    root.edit(Default::default(), FeatureEdit::Tailnet(TailnetEdit::Create(Box::new(new)))).await.unwrap();
+    root.submit(Default::default(), FeatureEdit::Tailnet(TailnetEdit::Create(Box::new(new)))).await.unwrap();
     let auth_key = Command::CreatePreAuthKey {
         prefix: "key3".into(),
         hash: SecretHash::of("secret"),

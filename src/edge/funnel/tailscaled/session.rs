@@ -73,7 +73,7 @@ async fn approve(cluster: &Cluster, login: AuthId) -> Result<bool, DaemonError> 
     let replica = cluster.id();
     let edit = FunnelEdit::Join { replica, login, seed: rand::random() };
     let origin = Origin::new(format!("replica {replica}"), "funnel");
-    match cluster.write_once(origin.into(), Command::EditFunnel { edit }).await {
+    match cluster.submit(origin.into(), Command::EditFunnel { edit }).await {
         Ok(_) => Ok(true),
         Err(WriteError::Refused(reason)) => Err(DaemonError::Refused(reason)),
         Err(WriteError::Unavailable(_)) => Ok(false),

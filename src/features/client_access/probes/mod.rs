@@ -26,7 +26,7 @@ use endpoint::Endpoint;
 use observer::Observer;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, LiveConfig};
-use quorumscale_state::{FEATURE_FORMAT, FeatureCommand, ReplicaId};
+use quorumscale_state::{FEATURE_FORMAT, InternalCommand, ReplicaId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -120,7 +120,9 @@ async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
                 Some(_) => tracing::warn!(client_port, relay, "withdrawing replica {replica}: it failed its probes"),
                 None => tracing::info!("replica {replica} is no longer withdrawn"),
             }
-            if let Err(error) = cluster.write_feature(FeatureCommand::SetWithdrawal { replica, withdrawal }).await {
+            if let Err(error) =
+                cluster.submit(Default::default(), InternalCommand::SetWithdrawal { replica, withdrawal }).await
+            {
                 tracing::debug!(%error, "cannot record the withdrawal yet");
             }
             // The write may have taken so long that the reports are out of date.

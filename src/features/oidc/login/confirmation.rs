@@ -1,7 +1,6 @@
 //! The last step of a login: the user sees the machine or the SSH session, and approves it.
 
 use super::*;
-use quorumscale_cluster::as_author;
 use quorumscale_state::AuditAuthor;
 
 /// The request that a confirmation page shows.
@@ -160,7 +159,7 @@ impl Oidc {
             Ok::<_, LoginError>(approval.command(&self.environment.policies, view, &login)?)
         };
         let origin = origin(&confirmation.provider_id, ip);
-        match as_author(AuditAuthor::ProviderUser, cluster.write_optimistic(&origin, decide)).await? {
+        match cluster.acting_as(AuditAuthor::ProviderUser).write_optimistic(&origin, decide).await? {
             Ok(Done::Node(node)) => Ok((node, before.node(node).is_some())),
             // The form may have been submitted twice.
             Err(WriteError::Refused(Refused::LoginDecided)) => {

@@ -47,7 +47,7 @@ use super::seal::{LoginAttempt, StateSealer};
 use super::{DiscoveredProvider, Oidc, excerpt, user_access};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError, as_author};
+use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use quorumscale_config::Pkce;
 use quorumscale_limits::SourceNetwork;
 use quorumscale_operations::login::Approval;
@@ -485,7 +485,7 @@ fn origin(provider_id: &str, ip: IpAddr) -> RequestContext {
 
 /// Writes a command and attributes it to an OIDC login.
 async fn write(cluster: &Cluster, provider_id: &str, ip: IpAddr, command: Command) -> Result<Done, WriteError> {
-    as_author(AuditAuthor::ProviderUser, cluster.write_once(origin(provider_id, ip), command)).await
+    cluster.acting_as(AuditAuthor::ProviderUser).submit(origin(provider_id, ip), command).await
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ const MAX_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 pub(super) fn put(txn: &mut Transaction, node: NodeId, digest: &AcmeDigest, lifetime: Duration) -> Outcome {
     let record = txn.node(node).ok_or(Refused::NodeNotFound)?;
     if txn.has_strict_access() {
-        txn.check_certificate_access(record, txn.now()).map_err(|denied| Refused::Conflict(denied.to_string()))?;
+        txn.check_certificate_access(record, txn.now())?;
     }
     let mut all = challenges_of(txn, node);
     add(&mut all.challenges, digest, txn.now(), lifetime);
@@ -33,7 +33,7 @@ pub(super) fn put_for_service(
 ) -> Result<(), Refused> {
     let host = txn.node(node).ok_or(Refused::NodeNotFound)?;
     let access = txn.check_service_certificate_access(service, host, txn.now());
-    access.map_err(|denied| Refused::Conflict(denied.to_string()))?;
+    access?;
     let mut all = challenges_of(txn, node);
     add(all.services.entry(service.name.clone()).or_default(), digest, txn.now(), lifetime);
     txn.put::<AcmeChallengeTable>(node, all);

@@ -5,18 +5,20 @@
 use super::super::table::Nodes;
 use super::super::*;
 use super::transaction::Transaction;
+use crate::apply::Cause;
 use std::collections::BTreeSet;
 
 /// The maximum length of each field of an entry, in characters.
 const MAX_TEXT: usize = 200;
 
-/// Records an applied command, if it has an origin and changed something. `noted` is the resource of a
-/// [`Command::Note`], which has no field for one.
-pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done, noted: Option<AuditResource>) {
-    let Some(origin) = &proposal.origin else { return };
-    let Some(AuditEvent { action, subject, detail }) = describe(txn, &proposal.command, done) else { return };
+/// Records a change that has an origin. Without an `event`, the entry describes the cause's command.
+pub(super) fn record(txn: &mut Transaction, cause: Cause, done: &Done, event: Option<AuditEvent>) {
+    let Some(origin) = cause.origin else { return };
+    let Some(AuditEvent { action, subject, detail }) = event.or_else(|| describe(txn, cause.command?, done)) else {
+        return;
+    };
     let Subject { text: subject, resource } = subject;
-    let resource = resource.or(noted).map(|it| AuditResource { name: it.name.as_deref().map(sanitize), ..it });
+    let resource = resource.map(|it| AuditResource { name: it.name.as_deref().map(sanitize), ..it });
     let record = AuditRecord {
         id: txn.index(),
         time: txn.now(),
@@ -29,31 +31,21 @@ pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done, no
     };
     let is_truncated = [&subject, &detail].iter().any(|text| text.chars().nth(MAX_TEXT).is_some());
     let text = is_truncated.then(|| (printable(&subject).collect(), printable(&detail).collect()));
-    super::audit_quota::append(txn, proposal, done, record, resource, text);
+    super::audit_quota::append(txn, cause, done, record, resource, text);
 }
 
 /// Records a change that a tick made. Ticks have no origin of their own.
 pub(crate) fn record_timer(txn: &mut Transaction, action: &str, subject: String) {
-    let note = AdminAction { action: action.into(), subject, detail: String::new() };
-    record_note(txn, Origin::new("the cluster", "timer"), note);
+    record_event(txn, Origin::new("the cluster", "timer"), event(action, subject, ""));
 }
 
 /// Records a change that came from outside this tailnet's own commands.
-pub(crate) fn record_note(txn: &mut Transaction, origin: Origin, note: AdminAction) {
-    let proposal = Proposal {
-        format: FEATURE_FORMAT,
-        request: RequestId { incarnation: 0, sequence: 0, acknowledged: 0 },
-        deadline: txn.now(),
-        time: txn.now(),
-        idempotency_key: None,
-        origin: Some(origin),
-        command: Command::Note(note),
-    };
-    record(txn, &proposal, &Done::Nothing, None);
+pub(crate) fn record_event(txn: &mut Transaction, origin: Origin, event: Option<AuditEvent>) {
+    record(txn, Cause { origin: Some(&origin), command: None }, &Done::Nothing, event);
 }
 
 /// The command-specific fields of an entry.
-pub(super) struct AuditEvent {
+pub(crate) struct AuditEvent {
     action: String,
     subject: Subject,
     detail: String,
@@ -94,7 +86,7 @@ impl<T: Into<String>> From<T> for Subject {
     }
 }
 
-pub(super) fn event(action: &str, subject: impl Into<Subject>, detail: impl Into<String>) -> Option<AuditEvent> {
+pub(crate) fn event(action: &str, subject: impl Into<Subject>, detail: impl Into<String>) -> Option<AuditEvent> {
     Some(AuditEvent { action: action.into(), subject: subject.into(), detail: detail.into() })
 }
 

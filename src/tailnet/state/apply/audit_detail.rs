@@ -13,17 +13,18 @@ use super::super::table::{
 };
 use super::super::*;
 use super::transaction::Transaction;
+use crate::apply::Cause;
 use serde_json::{Value, json};
 
 /// Stores the details of this command's entry.
 pub(super) fn store(
     txn: &mut Transaction,
-    Proposal { origin, command, .. }: &Proposal,
+    Cause { origin, command }: Cause,
     actor: Actor,
     resource: Option<AuditResource>,
     text: Option<(String, String)>,
 ) {
-    let author = txn.author.clone().unwrap_or_else(|| implied_author(origin.as_ref(), command));
+    let author = txn.caller.author().unwrap_or_else(|| implied_author(origin, command));
     let expiry = expiry(txn, command);
     let (changes, unchanged) = (changes(txn, command), unchanged(txn, command));
     txn.put::<AuditDetails>(txn.index(), AuditDetail { actor, author, expiry, resource, text, changes, unchanged });
@@ -35,23 +36,23 @@ pub(super) fn store(
 }
 
 /// Returns the author of a command that has no credential.
-fn implied_author(origin: Option<&Origin>, command: &Command) -> AuditAuthor {
+fn implied_author(origin: Option<&Origin>, command: Option<&Command>) -> AuditAuthor {
     match (origin.and_then(|origin| origin.actor.as_ref()), command) {
-        (_, Command::StartConsoleSession { session, .. }) if !session.is_link() => AuditAuthor::Session,
+        (_, Some(Command::StartConsoleSession { session, .. })) if !session.is_link() => AuditAuthor::Session,
         (Some(Actor::Operator(_)), _) => AuditAuthor::Socket,
         // A node's writes have its owner as the actor. Registration requests have no actor yet.
         (Some(Actor::Member(_) | Actor::Tagged(_)), _)
-        | (None, Command::RegisterWithKey { .. } | Command::Logout { .. } | Command::ShortenExpiry { .. }) => {
+        | (None, Some(Command::RegisterWithKey { .. } | Command::Logout { .. } | Command::ShortenExpiry { .. })) => {
             AuditAuthor::Node
         }
         (None, _) => AuditAuthor::Cluster,
     }
 }
 
-fn expiry(txn: &Transaction, command: &Command) -> Option<Expiry> {
+fn expiry(txn: &Transaction, command: Option<&Command>) -> Option<Expiry> {
     match command {
-        Command::SetNodeExpiry { expiry, .. } => Some(*expiry),
-        Command::ShortenExpiry { node_key, expiry, .. } => {
+        Some(Command::SetNodeExpiry { expiry, .. }) => Some(*expiry),
+        Some(Command::ShortenExpiry { node_key, expiry, .. }) => {
             Some(if txn.node_by_key(node_key)?.expired { Expiry::Now } else { Expiry::At(*expiry) })
         }
         _ => None,
@@ -59,22 +60,24 @@ fn expiry(txn: &Transaction, command: &Command) -> Option<Expiry> {
 }
 
 /// Returns the value that a command set, if it is the same as before. Log streams report that value too.
-fn unchanged(txn: &Transaction, command: &Command) -> Option<Value> {
+fn unchanged(txn: &Transaction, command: Option<&Command>) -> Option<Value> {
     let value = |state: &State| match command {
-        Command::RenameUser { id, .. } => Some(json!(state.user(*id)?.name)),
-        Command::RenameNode { id, .. } | Command::ResetNodeName { id } => Some(json!(state.node(*id)?.given_name)),
-        Command::SetTags { id, .. } => Some(json!(user_and_tags(&state.node(*id)?.owner).1)),
-        Command::SetApprovedRoutes { id, .. } => Some(json!(state.node(*id)?.approved_routes)),
+        Some(Command::RenameUser { id, .. }) => Some(json!(state.user(*id)?.name)),
+        Some(Command::RenameNode { id, .. } | Command::ResetNodeName { id }) => {
+            Some(json!(state.node(*id)?.given_name))
+        }
+        Some(Command::SetTags { id, .. }) => Some(json!(user_and_tags(&state.node(*id)?.owner).1)),
+        Some(Command::SetApprovedRoutes { id, .. }) => Some(json!(state.node(*id)?.approved_routes)),
         _ => None,
     };
     value(txn).filter(|after| value(txn.before()).as_ref() == Some(after))
 }
 
 /// Returns the changes to all audited records, whichever command wrote them.
-fn changes(txn: &Transaction, command: &Command) -> Vec<AuditChange> {
+fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
     use AuditTarget as Target;
     // These are too large or too frequent, and their text describes them fully.
-    if matches!(command, Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. }) {
+    if matches!(command, Some(Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. })) {
         return Vec::new();
     }
     let tables = [
@@ -133,8 +136,8 @@ fn nameservers(dns: &ManagedDns) -> Value {
 }
 
 /// Returns the change that `dns set-domain` makes. A change through the settings is stored, and compared, as a setting.
-fn base_domain(txn: &Transaction, command: &Command) -> Vec<AuditChange> {
-    let Command::EditDns { .. } = command else { return Vec::new() };
+fn base_domain(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
+    let Some(Command::EditDns { .. }) = command else { return Vec::new() };
     compare::<SettingsTable>(txn, |()| AuditTarget::Settings, |(), it| json!({"dns.base_domain": it.base_domain}))
 }
 

@@ -8,29 +8,29 @@ use super::super::audit::AuditList;
 use super::super::table::AuditTable;
 use super::super::*;
 use super::transaction::Transaction;
+use crate::apply::Cause;
 
 /// Stores an entry, evicting an older entry if a limit is exceeded.
 pub(super) fn append(
     txn: &mut Transaction,
-    proposal: &Proposal,
+    cause: Cause,
     done: &Done,
     record: AuditRecord,
     resource: Option<AuditResource>,
     whole_text: Option<(String, String)>,
 ) {
     if !txn.has_strict_access() {
-        return append_shared(txn, shared_list(txn, &proposal.command), record);
+        return append_shared(txn, shared_list(txn, cause.command), record);
     }
-    let explicit = proposal.origin.as_ref().and_then(|origin| origin.actor.clone());
-    let actor =
-        explicit.or_else(|| actor_of(txn, &proposal.command, done)).unwrap_or(Actor::Operator(record.by.clone()));
+    let explicit = cause.origin.and_then(|origin| origin.actor.clone());
+    let actor = explicit.or_else(|| actor_of(txn, cause.command, done)).unwrap_or(Actor::Operator(record.by.clone()));
     let list = AuditList::of(&actor);
     let number = numbers(txn, list).next_back().map_or(1, |last| last + 1);
     txn.put::<AuditTable>((list as u64, number), AuditRecord { actor: Some(actor.clone()), ..record });
     if txn.has_feature_format() {
         // Members and nodes must not be able to store long text.
         let text = whole_text.filter(|_| list == AuditList::Administration);
-        super::audit_detail::store(txn, proposal, actor.clone(), resource, text);
+        super::audit_detail::store(txn, cause, actor.clone(), resource, text);
     }
     if let Some(evicted) = txn.indexes.audit.excess(list, actor) {
         if let Some(id) = txn.tables.audit.get(&(list as u64, evicted)).map(|record| record.id) {
@@ -43,25 +43,25 @@ pub(super) fn append(
 
 /// Returns the owner on whose behalf a login or client acts. Keys and machines are not actors, because there is no
 /// limit on how many can be created.
-fn actor_of(txn: &Transaction, command: &Command, done: &Done) -> Option<Actor> {
+fn actor_of(txn: &Transaction, command: Option<&Command>, done: &Done) -> Option<Actor> {
     let of_owner = |owner: &Owner| match owner {
         Owner::User(user) => Actor::Member(*user),
         Owner::Tags(tags) => Actor::Tagged(tags.first().map(ToString::to_string).unwrap_or_default()),
     };
     match (command, done) {
-        (Command::PutProviderUser(_), Done::User(user)) => Some(Actor::Member(user.id)),
-        (Command::ApproveLogin { user, .. }, _) => Some(Actor::Member(*user)),
+        (Some(Command::PutProviderUser(_)), Done::User(user)) => Some(Actor::Member(user.id)),
+        (Some(Command::ApproveLogin { user, .. }), _) => Some(Actor::Member(*user)),
         // Role and status changes come from the identity provider, so the user must not be able to evict them.
-        (Command::SetUserAccess { user, access, .. }, _) => {
+        (Some(Command::SetUserAccess { user, access, .. }), _) => {
             let before = &txn.before().user(*user)?.access;
             ((before.role, before.disabled) == (access.role, access.disabled)).then_some(Actor::Member(*user))
         }
         (_, Done::ConsoleSession(ConsoleSession { kind: ConsoleSessionKind::Member(user), .. })) => {
             Some(Actor::Member(*user))
         }
-        (Command::RegisterWithKey { .. }, Done::Node(id)) => Some(of_owner(&txn.node(*id)?.owner)),
-        (Command::Logout { node_key, .. }, _) => Some(of_owner(&txn.before().node_by_key(node_key)?.owner)),
-        (Command::DecideSshCheck { auth_id, .. }, _) => {
+        (Some(Command::RegisterWithKey { .. }), Done::Node(id)) => Some(of_owner(&txn.node(*id)?.owner)),
+        (Some(Command::Logout { node_key, .. }), _) => Some(of_owner(&txn.before().node_by_key(node_key)?.owner)),
+        (Some(Command::DecideSshCheck { auth_id, .. }), _) => {
             Some(of_owner(&txn.node(txn.ssh_check(auth_id)?.source)?.owner))
         }
         _ => None,
@@ -83,15 +83,15 @@ fn append_shared(txn: &mut Transaction, list: AuditList, record: AuditRecord) {
 }
 
 /// Returns the list that releases before 0.3.0 use for a command.
-fn shared_list(txn: &Transaction, command: &Command) -> AuditList {
+fn shared_list(txn: &Transaction, command: Option<&Command>) -> AuditList {
     let is_member_session = |session: &ConsoleSession| {
         matches!(session.kind, ConsoleSessionKind::Member(_)) && session.nominal_role(txn) == Role::Member
     };
     let is_frequent = match command {
-        Command::PutProviderUser(_) | Command::RegisterWithKey { .. } | Command::Logout { .. } => true,
-        Command::ApproveLogin { method, .. } => *method == RegisterMethod::Oidc,
-        Command::StartConsoleSession { session, .. } => is_member_session(session),
-        Command::EndConsoleSession { id } => {
+        Some(Command::PutProviderUser(_) | Command::RegisterWithKey { .. } | Command::Logout { .. }) => true,
+        Some(Command::ApproveLogin { method, .. }) => *method == RegisterMethod::Oidc,
+        Some(Command::StartConsoleSession { session, .. }) => is_member_session(session),
+        Some(Command::EndConsoleSession { id }) => {
             txn.before().console_session(id).is_some_and(|session| is_member_session(session))
         }
         _ => false,

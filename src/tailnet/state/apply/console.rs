@@ -3,6 +3,7 @@
 use super::super::table::{ConsoleSessions, Users};
 use super::super::*;
 use super::transaction::Transaction;
+use crate::refusal::Limit;
 
 /// The maximum number of browser sessions per user. A new session evicts the oldest.
 const MAX_PER_USER: usize = 20;
@@ -35,10 +36,7 @@ pub(crate) fn start(txn: &mut Transaction, mut session: ConsoleSession, link: Op
     // The issuer may have been revoked since the request was authenticated.
     let authority = txn.session_authority(&session, txn.now()).ok_or(Refused::CredentialRevoked)?;
     if authority.depth > MAX_DEPTH {
-        return Err(Refused::Conflict(format!(
-            "sign-in links can be chained through at most {MAX_DEPTH} sessions: run \"quorumscale console\" on a \
-             server to create a new link"
-        )));
+        return Err(Limit::SessionDepth(MAX_DEPTH).into());
     }
     if matches!(session.issuer, Some(Issuer::ApiKey(_) | Issuer::Session(_))) {
         keep_newest(txn, MAX_PER_ISSUER - 1, |other| other.issuer == session.issuer);

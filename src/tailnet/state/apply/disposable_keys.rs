@@ -7,6 +7,7 @@ use super::super::view::members;
 use super::super::*;
 use super::keys::REVOKED_KEPT;
 use super::transaction::Transaction;
+use crate::refusal::Limit;
 
 /// The maximum number of disposable keys that no node has used.
 const MAX_UNUSED: usize = 100_000;
@@ -15,10 +16,7 @@ pub(super) fn check_room(state: &State) -> Result<(), Refused> {
     if state.indexes.unused_disposable_key.len() < MAX_UNUSED {
         return Ok(());
     }
-    Err(Refused::Conflict(format!(
-        "OAuth clients and federated identities have created {MAX_UNUSED} auth keys that no node has used: delete them, \
-         or create a reusable key"
-    )))
+    Err(Limit::UnusedKeys(MAX_UNUSED).into())
 }
 
 /// Deletes the keys of nodes that this command removed, or registered with another key.

@@ -5,7 +5,8 @@ use super::super::setting_rules::MAX_NAMESERVERS;
 use super::super::table::{ConfiguredDnsNames, DnsRecords, DnsTable, SettingsTable};
 use super::super::*;
 use super::audit::{AuditEvent, event};
-use super::transaction::{Caller, Transaction};
+use super::transaction::{Rank, Transaction};
+use crate::refusal::NodeConflict;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -301,38 +302,26 @@ pub(crate) fn check_name(txn: &Transaction, name: &str, owner: Option<NodeId>) -
         return Err(Refused::NameTaken(name.into()));
     }
     if let Some(service) = state.service_by_label(name) {
-        return Err(Refused::Conflict(format!(
-            "the service {} has the name {name:?}: choose another name, or rename the service",
-            service.name
-        )));
+        return Err(NodeConflict::ServiceHasName { service: &service.name, name }.into());
     }
     if is_record_name(state, name) {
-        return Err(Refused::Conflict(format!(
-            "a DNS record has the name {name:?}: choose another name, or remove the record"
-        )));
+        return Err(NodeConflict::RecordHasName(name).into());
     }
     if holder.is_some() || !state.has_strict_access() {
         return Ok(());
     }
     if names::is_reserved(name) {
-        return Err(Refused::Conflict(format!(
-            "the name {name:?} is reserved, because software on other nodes trusts it: choose another name"
-        )));
+        return Err(NodeConflict::ReservedName(name).into());
     }
     let owner = owner.and_then(|id| state.node(id)).map(|node| &node.owner);
-    let is_entitled = state.has_feature_format() && txn.caller == Caller::Admin
+    let is_entitled = state.has_feature_format() && txn.rank == Rank::Admin
         || owner.is_some_and(|owner| state.is_former_holder(name, owner));
     if !is_entitled && owner.is_some_and(|owner| state.is_name_withheld(name, owner)) {
-        return Err(Refused::Conflict(format!(
-            "the name {name:?} belonged to a tagged node: choose another name, or ask an admin to assign it"
-        )));
+        return Err(NodeConflict::WithheldName(name).into());
     }
     match claim_on_label(state, name) {
         Some(_) if is_entitled && is_only_target(state, name) => Ok(()),
-        Some((kind, used)) => Err(Refused::Conflict(format!(
-            "a node cannot be named {name:?}, because {}: choose another name, or remove the record",
-            describe_claim(kind, used)
-        ))),
+        Some((kind, used)) => Err(NodeConflict::ClaimedName { name, claim: &describe_claim(kind, used) }.into()),
         None => Ok(()),
     }
 }

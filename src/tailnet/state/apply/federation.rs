@@ -5,6 +5,7 @@ use super::super::*;
 use super::audit::{AuditEvent, Subject, event};
 use super::oauth::describe_access;
 use super::transaction::Transaction;
+use crate::refusal::Limit;
 
 pub(crate) fn edit(txn: &mut Transaction, id: &str, edit: &FederationEdit) -> Outcome {
     let existing = txn.federated_identity(id).cloned();
@@ -37,7 +38,7 @@ fn check_room(txn: &Transaction) -> Result<(), Refused> {
     if txn.tables.federated_identities.len() < MAX {
         return Ok(());
     }
-    Err(Refused::Conflict(format!("the limit of {MAX} federated identities has been reached: delete unused ones")))
+    Err(Limit::FederatedIdentities(MAX).into())
 }
 
 /// Describes a change for the audit log, unless it changed nothing.

@@ -6,6 +6,7 @@ use super::audit::{AuditEvent, event, node_name};
 use super::register::{self, AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use super::transaction::Transaction;
 use super::{lock_nodes, login, nodes};
+use crate::refusal::NodeConflict;
 
 /// The owner of ingress nodes. The tag is only a label: [`Node::ingress`] determines how a node is treated.
 const INGRESS_TAG: &str = "tag:funnel-ingress";
@@ -31,9 +32,7 @@ pub(super) fn edit(txn: &mut Transaction, edit: &FunnelEdit) -> Outcome {
 
 fn enable(txn: &mut Transaction, by: &str) -> Result<(), Refused> {
     if txn.settings().is_none_or(|settings| settings.base_domain.is_empty()) {
-        return Err(Refused::Conflict(
-            "Funnel needs dns.base_domain, which is empty: run \"quorumscale dns set-domain DOMAIN\"".into(),
-        ));
+        return Err(NodeConflict::FunnelWithoutDomain.into());
     }
     if !txn.is_funnel_enabled() {
         let time = txn.now();
@@ -44,7 +43,7 @@ fn enable(txn: &mut Transaction, by: &str) -> Result<(), Refused> {
 
 fn join(txn: &mut Transaction, replica: ReplicaId, auth_id: &AuthId, seed: u64) -> Outcome {
     if !txn.is_funnel_enabled() {
-        return Err(Refused::Conflict("Funnel is disabled: run \"quorumscale funnel enable\"".into()));
+        return Err(NodeConflict::FunnelDisabled.into());
     }
     txn.replica(replica).ok_or(Refused::ReplicaGone)?;
     let login = login::waiting(txn, auth_id)?;
@@ -107,11 +106,7 @@ pub(super) fn protect_ingresses(txn: &Transaction) -> Result<(), Refused> {
             && let (Some(old), Some(new)) = (txn.record_before::<Nodes>(&id), txn.node(id))
             && let Some(property) = changed_property(&old, new)
         {
-            return Err(Refused::Conflict(format!(
-                "{} is the Funnel ingress of replica {replica}, so its {property} cannot be changed: delete the node \
-                 to replace it, or run \"quorumscale funnel disable\" to stop it",
-                old.given_name
-            )));
+            return Err(NodeConflict::IngressIsManaged { node: &old.given_name, replica, property }.into());
         }
     }
     Ok(())

@@ -6,6 +6,7 @@ use super::super::*;
 use super::login_retry;
 use super::register::{self, AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use super::transaction::Transaction;
+use crate::refusal::NodeConflict;
 use quorumscale_tailcfg::Hostinfo;
 use std::sync::Arc;
 
@@ -50,11 +51,7 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
     if txn.has_strict_access() && key.is_self_service() && (node.expiry_set_by_admin || node.owner != key.owner) {
         return match active {
             Some(_) => keep_node(txn, &node, &machine),
-            None => Err(Refused::Conflict(format!(
-                "a member's auth key cannot renew {}, which an admin has expired or tagged: run \"tailscale up \
-                 --force-reauth\" without the key, or ask an admin",
-                node.given_name
-            ))),
+            None => Err(NodeConflict::RenewalNeedsAdmin(&node.given_name).into()),
         };
     }
     let mut options = options_for(&node, &key, registration);
@@ -74,8 +71,8 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
 
 /// Returns the tags that a node requests, if the key's user owns them.
 fn owned_tags(txn: &Transaction, registration: &Registration) -> Option<Owner> {
-    let requested =
-        Some(&registration.hostinfo.request_tags).filter(|tags| txn.owns_requested_tags && !tags.is_empty())?;
+    let requested = Some(&registration.hostinfo.request_tags)
+        .filter(|tags| txn.caller.owns_tags_at.is_some() && !tags.is_empty())?;
     requested.iter().map(|tag| tag.parse().ok()).collect::<Option<_>>().map(Owner::Tags)
 }
 

@@ -6,8 +6,8 @@ use super::transaction::Transaction;
 use super::{console, keys, users};
 
 /// Handles a new key, and the users that a command has changed.
-pub(crate) fn reconcile(txn: &mut Transaction, command: &Command, done: &Done) -> Result<(), Refused> {
-    if let (Command::CreateApiKey { .. }, Done::ApiKey(key)) = (command, done) {
+pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: &Done) -> Result<(), Refused> {
+    if let (Some(Command::CreateApiKey { .. }), Done::ApiKey(key)) = (command, done) {
         let labeled = || txn.users().find(|user| user.has_label(&key.owner)).map(|user| user.id);
         if let Some(user) = txn.key_owner(key).or_else(labeled) {
             users::check_enabled(txn, user)?;

@@ -6,7 +6,7 @@ use super::transaction::Transaction;
 use quorumscale_tka::NodeKeySignature;
 
 /// Deletes the signatures of the node keys that a command replaced, and stores the credentials of a login.
-pub(super) fn reconcile(txn: &mut Transaction, command: &Command, done: &Done) {
+pub(super) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: &Done) {
     if !txn.tables.node_signatures.is_empty() {
         for id in txn.touched_nodes() {
             if txn.node_signature(id).map(NodeKeySignature::node_key) != txn.node(id).map(|node| node.node_key) {
@@ -15,10 +15,10 @@ pub(super) fn reconcile(txn: &mut Transaction, command: &Command, done: &Done) {
         }
     }
     match (command, done) {
-        (Command::RegisterWithKey { registration, .. }, Done::Node(id)) => {
+        (Some(Command::RegisterWithKey { registration, .. }), Done::Node(id)) => {
             put_credentials(txn, *id, &registration.lock)
         }
-        (Command::ApproveLogin { auth_id, .. }, Done::Node(id)) => {
+        (Some(Command::ApproveLogin { auth_id, .. }), Done::Node(id)) => {
             let credentials = txn.login(auth_id).map(|login| login.lock.clone()).unwrap_or_default();
             put_credentials(txn, *id, &credentials);
         }

@@ -4,6 +4,7 @@ use super::super::table::{Logins, TakeoverPermits};
 use super::super::*;
 use super::register::{self, AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use super::transaction::Transaction;
+use crate::refusal::NodeConflict;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -105,7 +106,7 @@ pub(super) fn approve(txn: &mut Transaction, id: &AuthId, approval: Approval) ->
 /// no role, and the method distinguishes those two.
 fn registrant(txn: &Transaction, method: RegisterMethod) -> Registrant {
     let credential =
-        txn.credential.as_ref().filter(|it| txn.has_join_rules() && !matches!(it, Credential::Verified(_)));
+        txn.caller.credential.as_ref().filter(|it| txn.has_join_rules() && !matches!(it, Credential::Verified(_)));
     match (credential.map(Credential::is_admin), method) {
         (Some(true), _) | (None, RegisterMethod::Cli) => Registrant::Admin,
         (Some(false), _) | (None, RegisterMethod::Oidc) => Registrant::User,
@@ -130,10 +131,7 @@ pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool) -> Outco
 pub(crate) fn waiting(txn: &Transaction, id: &AuthId) -> Result<Arc<PendingLogin>, Refused> {
     let login = txn.login(id).filter(|login| login.deadline > txn.now()).ok_or(Refused::LoginNotFound)?;
     if joining::superseded::contains(txn, id) {
-        return Err(Refused::Conflict(
-            "this login was superseded, because its machine has joined or started another: use the machine's newest link"
-                .into(),
-        ));
+        return Err(NodeConflict::SupersededLogin.into());
     }
     if login.verdict != LoginDecision::Waiting {
         return Err(Refused::LoginDecided);

@@ -36,7 +36,6 @@ mod lock_nodes;
 mod log_stream;
 pub(super) mod login;
 mod login_retry;
-mod member_rules;
 pub(super) mod nodes;
 pub(super) mod oauth;
 pub(super) mod owner;
@@ -62,160 +61,120 @@ pub(super) mod webhooks;
 mod wireguard;
 
 use super::*;
+use crate::refusal::NodeConflict;
 pub use invitation::INVITATION_KEPT;
 use joining::superseded::Attempt;
 pub use keys::REVOKED_KEPT;
 pub use login::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE};
 use tailnets::HostedChanges;
-use transaction::Caller;
 pub(crate) use transaction::{Transaction, Write};
 pub use webhooks::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
 
 /// See [`State::apply`].
-pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> (Applied, HostedChanges) {
-    transact(state, index, proposal, Attempt::of(&proposal.command), |txn| run_core(txn, proposal, None))
+pub(super) fn apply(state: &mut State, index: u64, proposal: &AnyProposal) -> (Applied, HostedChanges) {
+    assert!(index > state.index(), "command {index} applied after {}", state.index());
+    let mut txn = Transaction::begin(state, index, proposal.time, proposal.format);
+    let outcome = dedupe::apply_once(&mut txn, proposal, |txn| {
+        let Envelope { tailnet, command, .. } = &proposal.command;
+        let run = if tailnet.is_default() { run_request } else { tailnets::apply::run };
+        let done = txn.attempt(|txn| run(txn, proposal))?;
+        Attempt::of(command).filter(|_| txn.has_join_rules()).inspect(|attempt| attempt.supersede_others(txn));
+        Ok(done)
+    });
+    txn.finish(outcome)
+}
+
+/// The reason for a transaction's writes.
+#[derive(Clone, Copy)]
+pub(crate) struct Cause<'a> {
+    /// `None` for a change that is not audited.
+    pub origin: Option<&'a Origin>,
+    /// `None` for a feature's edit, whose effects follow only from the records that it wrote.
+    pub command: Option<&'a Command>,
 }
 
 /// The result of a feature's command.
 pub(crate) struct Edited {
     pub done: Done,
     /// `None` for internal commands.
-    pub audit: Option<AdminAction>,
-    pub resource: Option<AuditResource>,
+    pub audit: Option<audit::AuditEvent>,
 }
 
 impl Edited {
-    pub const UNAUDITED: Self = Self { done: Done::Nothing, audit: None, resource: None };
+    pub const UNAUDITED: Self = Self { done: Done::Nothing, audit: None };
 
     pub fn audited(done: Done, action: &str, subject: impl Into<audit::Subject>, detail: impl Into<String>) -> Self {
-        let audit::Subject { text: subject, resource } = subject.into();
-        Self { done, audit: Some(AdminAction { action: action.into(), subject, detail: detail.into() }), resource }
+        Self { done, audit: audit::event(action, subject, detail) }
     }
 }
 
-pub(crate) fn run_core(txn: &mut Transaction, proposal: &Proposal, credential: Option<&Credential>) -> Outcome {
-    let fingerprint = || dedupe::fingerprint(&proposal.command);
-    run_request(txn, proposal, credential, fingerprint, |txn| {
-        if let Some(member) = credential.and_then(|credential| credential.member(txn)) {
-            member_rules::check(txn, member, &proposal.command)?;
-        }
-        run_with_effects(txn, proposal)
-    })
-}
-
-/// Runs a caller's request, unless its credential has been revoked or it is a retry.
-fn run_request<C>(
-    txn: &mut Transaction,
-    proposal: &Proposal<C>,
-    credential: Option<&Credential>,
-    fingerprint: impl FnOnce() -> SecretHash,
-    run: impl FnOnce(&mut Transaction) -> Outcome,
-) -> Outcome {
-    if credential.is_some_and(|credential| !credential.is_valid(txn, txn.now())) {
+/// Runs a command in its own tailnet, unless its caller has lost the right to it or it is a retry.
+pub(crate) fn run_request(txn: &mut Transaction, proposal: &AnyProposal) -> Outcome {
+    let (Envelope { caller, command, .. }, origin) = (&proposal.command, proposal.origin.as_ref());
+    if caller.credential.as_ref().is_some_and(|credential| !credential.is_valid(txn, txn.now())) {
         return Err(Refused::CredentialRevoked);
     }
-    txn.caller = Caller::of(proposal.origin.as_ref(), credential);
-    txn.credential = credential.cloned();
-    txn.author = credential.map(Credential::author).or(txn.author.take());
-    match &proposal.idempotency_key {
-        None => txn.attempt(run),
-        Some(key) => dedupe::apply_with_idempotency_key(txn, key, fingerprint(), |txn| txn.attempt(run)),
+    if caller.owns_tags_at.is_some_and(|version| version != txn.policy_version()) {
+        return Err(Refused::Stale);
+    }
+    (txn.rank, txn.caller) = (transaction::Rank::of(origin, caller.credential.as_ref()), caller.clone());
+    let run = |txn: &mut Transaction| {
+        let member = caller.credential.as_ref().and_then(|credential| credential.member(txn));
+        if member.is_some_and(|member| !command.rules(txn).members.includes(member)) {
+            return Err(NodeConflict::NotOwnResource.into());
+        }
+        match command {
+            AnyCommand::Core(command) => run_with_effects(txn, origin, command),
+            AnyCommand::Edit(edit) => {
+                let edited = edit.apply(txn)?;
+                add_effects(txn, Cause { origin: origin.filter(|_| edited.audit.is_some()), command: None }, edited)
+            }
+            AnyCommand::Internal(command) => run_internal(txn, proposal.time, command),
+        }
+    };
+    match (&proposal.idempotency_key, command) {
+        (Some(key), AnyCommand::Core(command)) => {
+            dedupe::apply_with_idempotency_key(txn, key, dedupe::fingerprint(command), run)
+        }
+        (Some(key), AnyCommand::Edit(edit)) => dedupe::apply_with_idempotency_key(txn, key, edit.fingerprint(), run),
+        (None, _) | (_, AnyCommand::Internal(_)) => run(txn),
     }
 }
 
-fn run_edit(txn: &mut Transaction, header: &Proposal<()>, edit: &FeatureEdit) -> Outcome {
-    if let Some(member) = txn.credential.as_ref().and_then(|credential| credential.member(txn)) {
-        member_rules::check_edit(txn, member, edit)?;
-    }
-    let Edited { done, audit, resource } = edit.apply(txn)?;
-    let origin = header.origin.clone().filter(|_| audit.is_some());
-    let note = audit.unwrap_or(AdminAction { action: String::new(), subject: String::new(), detail: String::new() });
-    add_effects(txn, &Proposal { origin, ..header.clone().with_command(Command::Note(note)).0 }, done, resource)
-}
-
-/// See [`State::apply_any`].
-pub(super) fn apply_feature(
-    state: &mut State,
-    index: u64,
-    header: &Proposal<()>,
-    command: FeatureCommand,
-) -> (Applied, HostedChanges) {
-    transact(state, index, header, Attempt::of_feature(&command), |txn| run_feature(txn, header, command))
-}
-
-pub(crate) fn run_feature(txn: &mut Transaction, header: &Proposal<()>, command: FeatureCommand) -> Outcome {
-    let mut run = |change: &dyn Fn(&mut Transaction) -> Outcome| txn.attempt(change);
+fn run_internal(txn: &mut Transaction, time: Time, command: &InternalCommand) -> Outcome {
     match command {
-        FeatureCommand::AsCaller { credential, command } => {
-            run_core(txn, &header.clone().with_command(*command).0, Some(&credential))
+        InternalCommand::MoveLogin { auth_id, to } => tailnets::apply::move_login(txn, auth_id, *to),
+        InternalCommand::RecordPublicAddresses(addresses) => posture::record_addresses(txn, addresses),
+        InternalCommand::CorrectClock { observer } => clock::correct(txn, time, *observer),
+        InternalCommand::SetWithdrawal { replica, withdrawal } => {
+            tailnets::apply::for_each(txn, &mut |txn| client_access::withdraw(txn, *replica, withdrawal));
+            client_access::withdraw(txn, *replica, withdrawal)
         }
-        FeatureCommand::Edit { credential, edit } => {
-            run_request(txn, header, credential.as_ref(), || edit.fingerprint(), |txn| run_edit(txn, header, &edit))
-        }
-        FeatureCommand::InTailnet { tailnet, operator, command } => {
-            txn.attempt(|txn| tailnets::apply::run(txn, header, tailnet, operator.as_ref(), *command))
-        }
-        FeatureCommand::MoveLogin { auth_id, to } => run(&|txn| tailnets::apply::move_login(txn, &auth_id, to)),
-        FeatureCommand::WithOwnedTags { policy_version, command } => {
-            let proposal = header.clone().with_command(*command).0;
-            run(&|txn| {
-                if policy_version != txn.policy_version() {
-                    return Err(Refused::Stale);
-                }
-                txn.owns_requested_tags = true;
-                run_with_effects(txn, &proposal)
-            })
-        }
-        FeatureCommand::RecordPublicAddresses(addresses) => run(&|txn| posture::record_addresses(txn, &addresses)),
-        FeatureCommand::CorrectClock { observer } => run(&|txn| clock::correct(txn, header.time, observer)),
-        FeatureCommand::SetWithdrawal { replica, withdrawal } => run(&|txn| {
-            tailnets::apply::for_each(txn, &mut |txn| client_access::withdraw(txn, replica, &withdrawal));
-            client_access::withdraw(txn, replica, &withdrawal)
-        }),
-        FeatureCommand::ReportConditions { group, begun, ended } => {
-            run(&|txn| alerts::report(txn, group, &begun, &ended))
-        }
-        FeatureCommand::ReportProviders(report) => run(&|txn| provider::report(txn, &report)),
-        FeatureCommand::PermitTakeover { node, permit } => run(&|txn| login::permit_takeover(txn, node, &permit)),
-        FeatureCommand::FlagDuplicate { session } => run(&|txn| session::flag_duplicate(txn, session)),
-        FeatureCommand::RecordLoginUrl { node, is_former } => run(&|txn| {
-            former_url::record_use(txn, node, is_former);
+        InternalCommand::ReportConditions { group, begun, ended } => alerts::report(txn, *group, begun, ended),
+        InternalCommand::ReportProviders(report) => provider::report(txn, report),
+        InternalCommand::PermitTakeover { node, permit } => login::permit_takeover(txn, *node, permit),
+        InternalCommand::FlagDuplicate { session } => session::flag_duplicate(txn, *session),
+        InternalCommand::RecordLoginUrl { node, is_former } => {
+            former_url::record_use(txn, *node, *is_former);
             Ok(Done::Nothing)
-        }),
+        }
     }
 }
 
-fn transact<C>(
-    state: &mut State,
-    index: u64,
-    proposal: &Proposal<C>,
-    attempt: Option<Attempt>,
-    run: impl FnOnce(&mut Transaction) -> Outcome,
-) -> (Applied, HostedChanges) {
-    assert!(index > state.index(), "command {index} applied after {}", state.index());
-    let mut txn = Transaction::begin(state, index, proposal.time, proposal.format);
-    let outcome = dedupe::apply_once(&mut txn, proposal, |txn| {
-        let done = run(txn)?;
-        attempt.filter(|_| txn.has_join_rules()).inspect(|attempt| attempt.supersede_others(txn));
-        Ok(done)
-    });
-    txn.finish(outcome)
-}
-
-pub(crate) fn run_with_effects(txn: &mut Transaction, proposal: &Proposal) -> Outcome {
-    let done = run(txn, &proposal.command)?;
+pub(crate) fn run_with_effects(txn: &mut Transaction, origin: Option<&Origin>, command: &Command) -> Outcome {
+    let done = run(txn, command)?;
     if txn.has_hosted() {
-        tailnets::apply::follow(txn, proposal);
+        tailnets::apply::follow(txn, command);
     }
-    add_effects(txn, proposal, done, None)
+    add_effects(txn, Cause { origin, command: Some(command) }, Edited { done, ..Edited::UNAUDITED })
 }
 
-fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done, noted: Option<AuditResource>) -> Outcome {
+fn add_effects(txn: &mut Transaction, cause: Cause, Edited { done, audit: event }: Edited) -> Outcome {
     funnel::protect_ingresses(txn)?;
     // These rules follow the records that were written, so they cover every command.
     if txn.has_feature_format() {
-        Features::reconcile(txn, proposal, &done)?;
-        setting_rules::check(txn, &proposal.command)?;
+        Features::reconcile(txn, cause, &done)?;
+        setting_rules::check(txn, cause.command)?;
         if txn.touched().policy {
             retired_tags::reconcile(txn);
         }
@@ -226,12 +185,12 @@ fn add_effects(txn: &mut Transaction, proposal: &Proposal, done: Done, noted: Op
             sharing::deliver(txn)?;
         }
     }
-    if txn.has_strict_access() {
-        console::end_revoked(txn, &proposal.command);
+    if let Some(command) = cause.command.filter(|_| txn.has_strict_access()) {
+        console::end_revoked(txn, command);
     }
-    lock_nodes::reconcile(txn, &proposal.command, &done);
-    audit::record(txn, proposal, &done, noted);
-    webhook_events::capture(txn, proposal);
+    lock_nodes::reconcile(txn, cause.command, &done);
+    audit::record(txn, cause, &done, event);
+    webhook_events::capture(txn, cause);
     disposable_keys::delete_released(txn);
     Ok(done)
 }

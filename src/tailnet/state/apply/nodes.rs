@@ -3,6 +3,7 @@
 use super::super::table::{AcmeChallengeTable, ClientUpdateTable, DuplicateSessions, Nodes, Sessions, TakeoverPermits};
 use super::super::*;
 use super::transaction::Transaction;
+use crate::refusal::NodeConflict;
 use ipnet::{Ipv4Net, Ipv6Net};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use std::collections::BTreeSet;
@@ -97,10 +98,7 @@ pub(super) fn set_approval(txn: &mut Transaction, id: NodeId, approved: bool) ->
 pub(super) fn reject(txn: &mut Transaction, id: NodeId) -> Outcome {
     let node = txn.node(id).ok_or(Refused::NodeNotFound)?;
     if !node.awaits_approval {
-        return Err(Refused::Conflict(format!(
-            "{} is already approved: to revoke its access, run \"quorumscale nodes approve -i {id} --revoke\"",
-            node.given_name
-        )));
+        return Err(NodeConflict::AlreadyApproved { node: &node.given_name, id }.into());
     }
     txn.edit_node(id, |node| (node.rejected, node.never_approved) = (true, false))?;
     Ok(Done::Node(id))

@@ -2,6 +2,7 @@
 
 use super::super::*;
 use super::transaction::Transaction;
+use crate::refusal::NodeConflict;
 
 /// Makes a user the owner of a node. Unlike a login as another user, this is an admin's decision, so the node keeps
 /// its approvals. It loses its custom posture attributes, which would give the new owner the previous owner's access.
@@ -15,10 +16,7 @@ pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     super::users::check_enabled(txn, user)?;
     // A login finds its node by machine and user, so that pair must be unique.
     if let Some(other) = txn.nodes_of_machine(&node.machine_key).find(|other| other.owner == owner) {
-        return Err(Refused::Conflict(format!(
-            "{name} already owns node {} ({}) on the same machine: delete that node first",
-            other.id, other.given_name
-        )));
+        return Err(NodeConflict::SameMachine { user: name, id: other.id, node: &other.given_name }.into());
     }
     let expiry = node.expiry.or_else(|| first_expiry(txn, &node));
     super::login_retry::end(txn, id);

@@ -5,6 +5,7 @@ use super::super::table::PostureAttributeTable;
 use super::super::*;
 use super::audit::{AuditEvent, Subject, event};
 use super::transaction::Transaction;
+use crate::refusal::{Limit, NodeConflict};
 use std::collections::BTreeSet;
 
 /// Applies an edit to all of its nodes, or to none.
@@ -40,9 +41,7 @@ fn updated(
             continue;
         };
         if let Some(expiry) = expiry.filter(|expiry| *expiry <= txn.now()) {
-            return Err(Refused::Conflict(format!(
-                "the expiry of {name} is in the past ({expiry}): choose a later time, or delete the attribute"
-            )));
+            return Err(NodeConflict::PastAttributeExpiry { name, expiry }.into());
         }
         let (comment, set_by_node) = (edit.comment.clone(), edit.by_node.is_some());
         let new = PostureAttribute { value, expiry, comment, set_by_node, updated: txn.now() };
@@ -52,10 +51,7 @@ fn updated(
         }
     }
     if attributes.len() > MAX_POSTURE_ATTRIBUTES {
-        return Err(Refused::Conflict(format!(
-            "node {node} would have {} custom attributes, but the limit is {MAX_POSTURE_ATTRIBUTES}: delete some first",
-            attributes.len()
-        )));
+        return Err(Limit::Attributes { node, count: attributes.len(), limit: MAX_POSTURE_ATTRIBUTES }.into());
     }
     Ok(attributes)
 }

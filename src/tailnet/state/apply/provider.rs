@@ -4,6 +4,7 @@ use super::super::table::{RefreshTokens, Users};
 use super::super::*;
 use super::transaction::Transaction;
 use super::{console, users};
+use crate::refusal::UserConflict;
 
 /// The value of `User::provider` for these users.
 const PROVIDER: &str = "oidc";
@@ -136,10 +137,7 @@ pub(super) fn report(txn: &mut Transaction, report: &ProviderReport) -> Outcome 
 /// Rejects a user's auth key if their identity provider was removed after the key was created.
 pub(super) fn check_key(state: &State, user: UserId, key: AuthKeyId) -> Result<(), Refused> {
     match state.user(user).filter(|user| state.provider_removal(user) >= Some(key)) {
-        Some(user) => Err(Refused::Conflict(format!(
-            "the identity provider of user {} was removed: ask an admin for a new auth key",
-            user.name
-        ))),
+        Some(user) => Err(UserConflict::ProviderRemoved(&user.name).into()),
         None => Ok(()),
     }
 }

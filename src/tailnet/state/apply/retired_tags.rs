@@ -4,6 +4,7 @@
 use super::super::table::{PolicyTable, RetiredTags};
 use super::super::*;
 use super::transaction::Transaction;
+use crate::refusal::NodeConflict;
 use jsonc_parser::Scanner;
 use jsonc_parser::tokens::Token;
 use std::collections::BTreeSet;
@@ -30,10 +31,7 @@ pub(super) fn reconcile(txn: &mut Transaction) {
 
 pub(super) fn check_key(state: &State, tags: &BTreeSet<Tag>, key: AuthKeyId) -> Result<(), Refused> {
     match tags.iter().find(|tag| state.tables.retired_tags.get(tag.as_str()).is_some_and(|last| key <= **last)) {
-        Some(tag) => Err(Refused::Conflict(format!(
-            "this auth key is for {tag}, which was removed from the policy: use another key, or ask an admin to add \
-             the tag to tagOwners again"
-        ))),
+        Some(tag) => Err(NodeConflict::RetiredTag(tag).into()),
         None => Ok(()),
     }
 }

@@ -4,6 +4,7 @@
 use super::super::*;
 use super::keys::{self, REVOKED_KEPT};
 use super::transaction::Transaction;
+use crate::refusal::Limit;
 use std::time::Duration;
 
 const KEYS_PER_DAY: usize = 50;
@@ -16,9 +17,7 @@ pub(super) fn make_room_for_key(txn: &mut Transaction, key: &PreAuthKey) -> Resu
     let own = txn.pre_auth_keys().filter(|other| other.is_self_service() && other.owner == key.owner);
     let own: Vec<_> = own.cloned().collect();
     if own.iter().filter(|key| key.created + DAY > now).count() >= KEYS_PER_DAY {
-        return Err(Refused::Conflict(format!(
-            "you have created {KEYS_PER_DAY} auth keys in the last 24 hours: use a reusable key, or ask an admin"
-        )));
+        return Err(Limit::KeysPerDay(KEYS_PER_DAY).into());
     }
     // A key that was created with a past expiry still counts against today's limit.
     let is_old = |key: &PreAuthKey| key.expiration.is_some_and(|end| end.max(key.created) + REVOKED_KEPT <= now);
@@ -29,9 +28,7 @@ pub(super) fn make_room_for_key(txn: &mut Transaction, key: &PreAuthKey) -> Resu
 pub(super) fn check_node_limit(state: &State, owner: &Owner) -> Result<(), Refused> {
     match owner {
         Owner::User(user) if state.nodes_of_user(*user).nth(MAX_NODES - 1).is_some() => {
-            Err(Refused::Conflict(format!(
-                "you already have {MAX_NODES} nodes: delete the ones you no longer use, or ask an admin for an auth key"
-            )))
+            Err(Limit::OwnNodes(MAX_NODES).into())
         }
         _ => Ok(()),
     }

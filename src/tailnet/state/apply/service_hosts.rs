@@ -4,6 +4,7 @@ use super::super::service::Approvals;
 use super::super::table::{Advertisements, OnlineSince, ServiceApprovals, ServiceRoutings, Services};
 use super::super::*;
 use super::transaction::Transaction;
+use crate::refusal::NodeConflict;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Records an admin's decision about a host.
@@ -78,9 +79,7 @@ pub(super) fn revoke_approvals(txn: &mut Transaction, node: NodeId) {
 fn check_host(state: &State, id: NodeId) -> Result<(), Refused> {
     match state.node(id).ok_or(Refused::NodeNotFound)? {
         node if node.can_host_services() => Ok(()),
-        node if node.ingress => {
-            Err(Refused::Conflict(format!("node {id} is a Funnel ingress: choose another node to host the service")))
-        }
+        node if node.ingress => Err(NodeConflict::IngressAsHost(id).into()),
         node if node.wireguard.is_some() => Err(ServiceConflict::HostIsWireguardPeer(id).into()),
         _ => Err(ServiceConflict::HostNotTagged(id).into()),
     }

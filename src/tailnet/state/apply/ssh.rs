@@ -3,6 +3,7 @@
 use super::super::table::{SshApprovals, SshChecks};
 use super::super::*;
 use super::transaction::Transaction;
+use crate::refusal::NodeConflict;
 use std::time::Duration;
 
 /// The maximum number of pending checks between two nodes, enough for a script that opens several sessions at once.
@@ -84,10 +85,9 @@ pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool, by: &str
 fn check_access(txn: &Transaction, check: &SshCheck) -> Result<(), Refused> {
     let mut nodes = [check.source, check.destination].into_iter().filter_map(|id| txn.node(id));
     match nodes.find(|node| txn.authorize_write(node, txn.now()).is_err()) {
-        Some(node) if txn.has_strict_access() => Err(Refused::Conflict(format!(
-            "node {} ({}) has no access to the tailnet: restore its access, then connect again",
-            node.id, node.given_name
-        ))),
+        Some(node) if txn.has_strict_access() => {
+            Err(NodeConflict::NoAccess { id: node.id, node: &node.given_name }.into())
+        }
         _ => Ok(()),
     }
 }

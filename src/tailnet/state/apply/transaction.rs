@@ -27,12 +27,9 @@ pub(crate) struct Transaction<'a> {
     touched: WriteSet,
     /// Who proposed the command. Only the rules of format 11 and later may depend on it.
     pub caller: Caller,
-    /// The credential of an API caller on the network.
-    pub credential: Option<Credential>,
-    /// The kind of caller, if the command has a credential in this tailnet or in the default one.
-    pub author: Option<AuditAuthor>,
-    /// See [`FeatureCommand::WithOwnedTags`].
-    pub owns_requested_tags: bool,
+    pub rank: Rank,
+    /// The user whom this command has merged into another.
+    pub merged: Option<UserId>,
     /// The changes that other tailnets have yet to follow.
     pub share_events: Vec<sharing::ShareEvent>,
     hosted_writes: Vec<Write>,
@@ -60,7 +57,7 @@ impl Write {
 
 /// The kinds of callers that the state's rules distinguish.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Caller {
+pub(crate) enum Rank {
     Admin,
     /// An API caller with a lower role or limited scopes.
     Operator,
@@ -68,7 +65,7 @@ pub(crate) enum Caller {
     Other,
 }
 
-impl Caller {
+impl Rank {
     pub fn of(origin: Option<&Origin>, credential: Option<&Credential>) -> Self {
         match origin.and_then(|origin| origin.actor.as_ref()) {
             // Callers on the Unix socket have no credential.
@@ -115,10 +112,9 @@ impl<'a> Transaction<'a> {
             clock,
             written,
             touched,
-            caller: Caller::Other,
-            credential: None,
-            author: None,
-            owns_requested_tags: false,
+            caller: Caller::default(),
+            rank: Rank::Other,
+            merged: None,
             share_events: Vec::new(),
             hosted_writes: Vec::new(),
             hosted_changes: Vec::new(),

@@ -4,6 +4,7 @@ use super::super::table::{RefreshTokens, Users};
 use super::super::*;
 use super::transaction::Transaction;
 use super::{console, keys, nodes};
+use crate::refusal::UserConflict;
 
 /// The maximum length of a user name in bytes, enough for an email address (RFC 5321).
 const MAX_NAME: usize = 254;
@@ -69,10 +70,9 @@ pub(crate) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) ->
 /// Rejects the login if the user is disabled.
 pub(crate) fn check_enabled(state: &State, id: UserId) -> Result<(), Refused> {
     match state.user(id) {
-        Some(user) if state.has_strict_access() && user.is_disabled() => Err(Refused::Conflict(format!(
-            "user {} is disabled: ask an admin to run \"quorumscale users enable --identifier {id}\"",
-            user.name
-        ))),
+        Some(user) if state.has_strict_access() && user.is_disabled() => {
+            Err(UserConflict::Disabled { user: &user.name, id }.into())
+        }
         _ => Ok(()),
     }
 }

@@ -5,6 +5,7 @@ use super::super::table::{ForwardingReportTable, Nodes, PolicyTable, Users};
 use super::super::*;
 use super::transaction::Transaction;
 use super::webhooks::{edit_queue, enqueue};
+use crate::apply::Cause;
 use WebhookEventKind::*;
 use std::ops::Bound;
 use std::time::Duration;
@@ -15,12 +16,12 @@ const EXPIRY_NOTICE: Duration = Duration::from_secs(24 * 60 * 60);
 const MAX_TEXT: usize = 254;
 
 /// Queues the events for a command that was applied.
-pub(super) fn capture(txn: &mut Transaction, proposal: &Proposal) {
+pub(super) fn capture(txn: &mut Transaction, cause: Cause) {
     // The nodes and users of an import are not new to the tailnet, and would overflow the queues.
-    if txn.tables.webhooks.is_empty() || matches!(proposal.command, Command::Import { .. }) {
+    if txn.tables.webhooks.is_empty() || matches!(cause.command, Some(Command::Import { .. })) {
         return;
     }
-    let actor = proposal.origin.as_ref().map(|origin| origin.by.as_str());
+    let actor = cause.origin.map(|origin| origin.by.as_str());
     // A user is created before their nodes and deleted after them.
     let events = txn.touched_users().into_iter().flat_map(|id| user_events(txn, id));
     let (deletions, changes): (Vec<_>, Vec<_>) = events.partition(|(kind, _)| *kind == UserDeleted);
@@ -37,7 +38,7 @@ pub(super) fn capture(txn: &mut Transaction, proposal: &Proposal) {
     if txn.record_before::<PolicyTable>(&()).map_or(0, |policy| policy.version) != version {
         publish(txn, PolicyUpdate, actor, WebhookSubject::Policy { version });
     }
-    if matches!(proposal.command, Command::Tick) {
+    if matches!(cause.command, Some(Command::Tick)) {
         report_expiring_keys(txn);
     }
 }

@@ -6,8 +6,9 @@ use super::super::table::{
 };
 use super::super::*;
 use super::audit::{AuditEvent, Subject, event};
-use super::transaction::{Caller, Transaction};
+use super::transaction::{Rank, Transaction};
 use super::webhook_events;
+use crate::refusal::Limit;
 use std::time::Duration;
 
 /// The maximum number of endpoints. Each has its own copy of its undelivered events.
@@ -68,9 +69,7 @@ fn create(
     creator: &str,
 ) -> Outcome {
     if txn.webhooks().count() >= MAX_WEBHOOKS {
-        return Err(Refused::Conflict(format!(
-            "the limit of {MAX_WEBHOOKS} webhooks has been reached: delete one first"
-        )));
+        return Err(Limit::Webhooks(MAX_WEBHOOKS).into());
     }
     let now = txn.now();
     let webhook = Webhook {
@@ -139,7 +138,7 @@ fn notify(txn: &mut Transaction, id: u64, kind: WebhookEventKind) {
 pub(super) fn enqueue(txn: &mut Transaction, id: u64, event: WebhookEvent) {
     if let WebhookSubject::Node { owner, .. } = &event.subject
         && txn.has_feature_format()
-        && txn.caller == Caller::Other
+        && txn.rank == Rank::Other
     {
         let of_owner = txn.indexes.queued_node_events.get(&(id, owner.clone())).copied().unwrap_or(0);
         if of_owner >= MAX_WEBHOOK_BACKLOG / 2 || txn.webhook_queue(id).pending() >= MAX_WEBHOOK_BACKLOG {

@@ -4,6 +4,7 @@ use super::super::*;
 use super::register::{self, AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use super::transaction::Transaction;
 use super::{dns, routes};
+use crate::refusal::NodeConflict;
 use quorumscale_tailcfg::{CapVer, MachineKey};
 
 pub(super) fn put(
@@ -18,7 +19,7 @@ pub(super) fn put(
     }
     for (number, peer) in (0..).zip(peers) {
         let put = put_one(txn, peer, replace, seed.wrapping_add(number));
-        put.map_err(|refused| Refused::Conflict(format!("peer {:?}: {refused}", peer.name)))?;
+        put.map_err(|refused| Refused::from(NodeConflict::Peer { name: &peer.name, reason: &refused }))?;
     }
     Ok(Done::Nothing)
 }
@@ -26,14 +27,11 @@ pub(super) fn put(
 fn put_one(txn: &mut Transaction, peer: &WireguardPeer, replace: bool, seed: u64) -> Outcome {
     let existing = txn.node_by_name(&peer.name).filter(|node| node.wireguard.is_some()).map(|node| node.id);
     if existing.is_some() && !replace {
-        return Err(Refused::Conflict("it exists already: choose another name, or change it with --replace".into()));
+        return Err(NodeConflict::PeerExists.into());
     }
     dns::check_name(txn, &peer.name, existing)?;
     if let Some(other) = txn.node_by_key(&peer.public_key).filter(|other| Some(other.id) != existing) {
-        return Err(Refused::Conflict(format!(
-            "the node {} has the same public key: each peer needs its own",
-            other.given_name
-        )));
+        return Err(NodeConflict::PeerKeyInUse(&other.given_name).into());
     }
     if matches!(peer.owner, Owner::User(user) if txn.user(user).is_none()) {
         return Err(Refused::UserNotFound);

@@ -14,10 +14,9 @@ pub mod restoration;
 pub mod sharing;
 pub mod trash;
 
+use crate::apply::Cause;
 use crate::apply::{self, Transaction};
-use crate::{
-    AdminAction, AuditChange, Done, NodeId, Proposal, Refused, SecretHash, State, Time, UserId, table, tailnets,
-};
+use crate::{AdminAction, AuditChange, Done, NodeId, Refused, SecretHash, State, Time, UserId, table, tailnets};
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
@@ -60,8 +59,9 @@ impl FeatureEdit {
             Self::Joining(edit) => Ok(edit.apply(txn)),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::NodeNote { node, note } => {
-                let resource = apply::audit::Subject::node(txn, *node).resource;
-                Ok(apply::Edited { done: Done::Nothing, audit: Some(note.clone()), resource })
+                let subject =
+                    apply::audit::Subject { text: note.subject.clone(), ..apply::audit::Subject::node(txn, *node) };
+                Ok(apply::Edited::audited(Done::Nothing, &note.action, subject, &note.detail))
             }
             Self::Salted { salt, edit, .. } => {
                 Ok(apply::Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? })
@@ -111,15 +111,15 @@ pub(crate) struct Features;
 
 impl Features {
     /// Follows the records that a command has written, whichever command it was.
-    pub fn reconcile(txn: &mut Transaction, proposal: &Proposal, done: &Done) -> Result<(), Refused> {
-        people::reconcile(txn, &proposal.command, done);
-        apply::key_owners::reconcile(txn, &proposal.command, done)?;
-        trash::capture(txn, proposal);
-        restoration::reconcile(txn, &proposal.command);
+    pub fn reconcile(txn: &mut Transaction, cause: Cause, done: &Done) -> Result<(), Refused> {
+        people::reconcile(txn, cause.command, done);
+        apply::key_owners::reconcile(txn, cause.command, done)?;
+        trash::capture(txn, cause);
+        restoration::reconcile(txn, cause.command);
         sharing::reconcile(txn);
         if txn.has_join_rules() {
             joining::superseded::reconcile(txn);
-            joining::stale_maps::reconcile(txn, &proposal.command);
+            joining::stale_maps::reconcile(txn, cause.command);
         }
         Ok(())
     }

@@ -104,9 +104,8 @@ impl RestorationEdit {
         match self {
             Self::Begin { replica, source } => {
                 tailnets::apply::for_each(txn, &mut |txn| {
-                    let Edited { done, audit: note, .. } = begin(txn, *replica, "a backup")?;
-                    let origin = Origin::new("a cluster operator", "the cluster");
-                    note.into_iter().for_each(|note| audit::record_note(txn, origin.clone(), note));
+                    let Edited { done, audit: event } = begin(txn, *replica, "a backup")?;
+                    audit::record_event(txn, Origin::new("a cluster operator", "the cluster"), event);
                     Ok(done)
                 });
                 begin(txn, *replica, source)
@@ -178,15 +177,15 @@ pub fn prepare(state: &mut State, replica: ReplicaId, source: String, now: Time)
         time,
         idempotency_key: None,
         origin: Some(Origin::new(format!("replica {replica}"), "command line")),
-        command: FeatureCommand::Edit { credential: None, edit }.into(),
+        command: edit.into(),
     };
     state.apply_any(index, proposal).outcome
 }
 
 /// Follows the logins of stranded clients, and the virtual IP.
-pub(crate) fn reconcile(txn: &mut Transaction, command: &Command) {
+pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) {
     let Some(restoration) = latest(txn) else { return };
-    if matches!(command, Command::EditClientAccess { edit: ClientAccessEdit::Acquire { .. } }) {
+    if matches!(command, Some(Command::EditClientAccess { edit: ClientAccessEdit::Acquire { .. } })) {
         txn.put::<RestorationTable>((), Restoration { has_served: true, ..restoration });
     }
     if txn.tables.stranded_clients.is_empty() {

@@ -7,6 +7,7 @@
 //! `policy::sharing` decides which nodes those are, from the invitations and both policies.
 
 use crate::apply::{Edited, Transaction, audit};
+use crate::refusal::{Limit, TailnetConflict};
 use crate::table::{self, Guests, ReceivedShares, Shares};
 use crate::tailnets::{self, TailnetId};
 use crate::*;
@@ -120,10 +121,7 @@ impl ShareEdit {
                 let user = txn.user(received.user).ok_or(Refused::UserNotFound)?;
                 let (name, key) = (login_name(user).to_owned(), (received.share, received.user.0));
                 if TailnetId::owning(received.share) == txn.tailnet_id() {
-                    return Err(Refused::Conflict(format!(
-                        "{} is already in this tailnet: give the link to someone in another tailnet",
-                        received.name
-                    )));
+                    return Err(TailnetConflict::OwnShare(&received.name).into());
                 }
                 if txn.tables.received_shares.contains_key(&key) {
                     return Ok(Edited::UNAUDITED);
@@ -164,16 +162,13 @@ fn check_room(count: usize) -> Result<(), Refused> {
     if count < MAX_SHARES {
         return Ok(());
     }
-    Err(Refused::Conflict(format!("this tailnet has {MAX_SHARES} shares: end some, or share a tag through the policy")))
+    Err(Limit::Shares(MAX_SHARES).into())
 }
 
 fn invite(txn: &mut Transaction, terms: &Terms) -> Result<String, Refused> {
     let node = txn.node(terms.node).ok_or(Refused::NodeNotFound)?;
     if node.wireguard.is_some() || node.ingress {
-        return Err(Refused::Conflict(format!(
-            "{} is a plain WireGuard peer or a Funnel ingress, which cannot be shared: share a Tailscale node",
-            node.given_name
-        )));
+        return Err(TailnetConflict::Unshareable(&node.given_name).into());
     }
     let is_stale = |share: &&Share| share.recipients.is_empty() && !share.is_open(txn.now());
     let stale: Vec<_> = txn.shares().filter(is_stale).map(|share| share.id).collect();
@@ -290,7 +285,8 @@ pub(crate) fn deliver(root: &mut Transaction) -> Result<(), Refused> {
                 },
                 ..first
             });
-            note.into_iter().for_each(|note| audit::record_note(txn, Origin::new("another tailnet", "sharing"), note));
+            let event = note.and_then(|note| audit::event(&note.action, note.subject, note.detail));
+            audit::record_event(txn, Origin::new("another tailnet", "sharing"), event);
             Ok(Done::Nothing)
         });
         // The other tailnet may have been purged or moved, which must not keep this one from ending a share.
@@ -307,9 +303,7 @@ impl ShareEvent {
         match (&self.kind, txn.share(self.share).cloned()) {
             (EventKind::Accepted(name), Some(mut share)) if share.is_open(txn.now()) && txn.is_active() => {
                 if share.recipients.len() >= MAX_RECIPIENTS {
-                    return Err(Refused::Conflict(format!(
-                        "{MAX_RECIPIENTS} users have already accepted this invitation: ask for a new one"
-                    )));
+                    return Err(Limit::Recipients(MAX_RECIPIENTS).into());
                 }
                 let subject = node_label(txn, share.terms.node);
                 share.recipients.push((self.user, name.clone()));

@@ -3,11 +3,12 @@
 use super::directory::stored_key;
 use super::{Claim, SettingScope, TailnetId};
 use crate::apply::{self, Transaction, Write};
+use crate::command::rules::Reach;
+use crate::refusal::{Limit, TailnetConflict};
 use crate::table::{self, Logins, Table};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
 use crate::*;
-use serde::{Deserialize, Serialize};
 
 /// The number of tailnets that one tick reaches. The others stay due.
 const TAILNETS_PER_TICK: usize = 256;
@@ -34,135 +35,35 @@ const SIDE_EFFECTS: [u8; 15] = [
     table::SignInBuckets::NUMBER,
 ];
 
-/// A command for a hosted tailnet.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[allow(clippy::large_enum_variant, reason = "the command is boxed as a whole")]
-pub enum TailnetCommand {
-    Core(Command),
-    Feature(FeatureCommand),
-}
-
-/// Marks a command by a cluster operator, who is an admin of the default tailnet.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OperatorAccess {
-    /// The credential in the default tailnet, or `None` for the admin socket.
-    pub credential: Option<Credential>,
-}
-
-impl From<AnyCommand> for TailnetCommand {
-    fn from(command: AnyCommand) -> Self {
-        match command {
-            AnyCommand::Core(command) => Self::Core(command),
-            AnyCommand::Feature(command) => Self::Feature(command),
+/// Rejects a command that the caller may not write in a hosted tailnet.
+fn check(command: &AnyCommand, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
+    match command.core() {
+        _ if command.rules(state).reach != Reach::Tailnet => {
+            Err(TailnetConflict::ClusterCommand(command.name()).into())
         }
+        _ if is_request && !is_operator && !state.is_active() => Err(TailnetConflict::Inactive.into()),
+        Some(Command::Import { .. }) if !is_operator => Err(TailnetConflict::ImportNeedsOperator.into()),
+        Some(Command::EditSettings { edit }) => {
+            edit.values.keys().try_for_each(|key| SettingScope::check(key, is_operator))
+        }
+        _ => Ok(()),
     }
 }
 
-impl TailnetCommand {
-    pub(crate) fn name(&self) -> &'static str {
-        match self {
-            Self::Core(command) => command.name(),
-            Self::Feature(command) => command.name(),
-        }
-    }
-
-    pub(crate) fn format(&self) -> u32 {
-        match self {
-            Self::Core(command) => command.format(),
-            Self::Feature(command) => command.format(),
-        }
-    }
-
-    fn core(&self) -> Option<&Command> {
-        match self {
-            Self::Core(command) => Some(command),
-            Self::Feature(FeatureCommand::AsCaller { command, .. } | FeatureCommand::WithOwnedTags { command, .. }) => {
-                Some(command)
-            }
-            Self::Feature(_) => None,
-        }
-    }
-
-    /// Returns true if the command affects the cluster or another tailnet.
-    fn is_for_cluster(&self) -> bool {
-        use {Command::*, FeatureCommand::*};
-        let is_core = matches!(
-            self.core(),
-            Some(
-                Bootstrap { .. }
-                    | WrapDataKey { .. }
-                    | ReplicaUp(_)
-                    | ReplicaRemoved(_)
-                    | AssignReplicaId(_)
-                    | CloseSessionsOf { .. }
-                    | SetStanding { .. }
-                    | AdvanceCertificate { .. }
-                    | AdvanceInvitation { .. }
-                    | ReportFileSettings { .. }
-                    | EditFunnel { .. }
-                    | EditClientAccess { .. }
-                    | RecordEvents { .. }
-            )
-        );
-        is_core
-            || matches!(
-                self,
-                Self::Feature(
-                    CorrectClock { .. }
-                        | SetWithdrawal { .. }
-                        | InTailnet { .. }
-                        | MoveLogin { .. }
-                        | Edit { edit: FeatureEdit::Tailnet(_) | FeatureEdit::Restoration(_), .. }
-                )
-            )
-    }
-
-    /// Rejects a command that the caller may not write in a hosted tailnet.
-    fn check(&self, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
-        let refusal = match self.core() {
-            _ if self.is_for_cluster() => Some(format!("{} only applies to the default tailnet", self.name())),
-            _ if is_request && !is_operator && !state.is_active() => {
-                Some("this tailnet is suspended or deleted: ask a cluster operator".into())
-            }
-            Some(Command::Import { .. }) if !is_operator => Some("only a cluster operator can import data".into()),
-            Some(Command::EditSettings { edit }) => {
-                edit.values.keys().find_map(|key| SettingScope::refusal(key, is_operator))
-            }
-            _ => None,
-        };
-        refusal.map_or(Ok(()), |reason| Err(Refused::Conflict(reason)))
-    }
-}
-
-/// Applies [`FeatureCommand::InTailnet`].
-pub(crate) fn run(
-    root: &mut Transaction,
-    header: &Proposal<()>,
-    id: TailnetId,
-    operator: Option<&OperatorAccess>,
-    command: TailnetCommand,
-) -> Outcome {
-    let credential = operator.and_then(|operator| operator.credential.as_ref());
+/// Applies a command whose envelope names a hosted tailnet.
+pub(crate) fn run(root: &mut Transaction, proposal: &AnyProposal) -> Outcome {
+    let Envelope { tailnet: id, caller: Caller { ref operator, .. }, ref command } = proposal.command;
+    let credential = operator.as_ref().and_then(|operator| operator.credential.as_ref());
     if credential.is_some_and(|credential| !credential.is_valid(root, root.now())) {
         return Err(Refused::CredentialRevoked);
     }
-    let is_request = header.origin.is_some()
+    let is_request = proposal.origin.is_some()
         || matches!(command.core(), Some(Command::StartLogin(_) | Command::StartBoundedLogin { .. }));
     let before = root.hosted(id).cloned().ok_or_else(|| missing(id))?;
-    command.check(&before, operator.is_some(), is_request)?;
-    let mut command = Some(command);
-    let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| {
-        txn.author = credential.map(Credential::author);
-        match command.take() {
-            Some(TailnetCommand::Core(command)) => apply::run_core(txn, &header.clone().with_command(command).0, None),
-            Some(TailnetCommand::Feature(command)) => apply::run_feature(txn, header, command),
-            None => Ok(Done::Nothing),
-        }
-    })?;
-    if let Some(reason) = SettingScope::refusal("dns.base_domain", operator.is_some())
-        && state.base_domain() != before.base_domain()
-    {
-        return Err(Refused::Conflict(reason));
+    check(command, &before, operator.is_some(), is_request)?;
+    let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| apply::run_request(txn, proposal))?;
+    if state.base_domain() != before.base_domain() {
+        SettingScope::check("dns.base_domain", operator.is_some())?;
     }
     check_quotas(root, &before, &state, if is_request { &writes.0 } else { &[] })?;
     commit(root, id, Some(state), writes)?;
@@ -174,21 +75,14 @@ fn check_quotas(root: &State, before: &State, after: &State, writes: &[Write]) -
     let Some(tailnet) = after.tailnet() else { return Ok(()) };
     let (name, quotas) = (&tailnet.name, tailnet.quotas);
     if after.node_count() > before.node_count().max(quotas.nodes as usize) {
-        return Err(Refused::Conflict(format!(
-            "the tailnet {name} is limited to {} nodes: delete some, or ask a cluster operator to raise its quota",
-            quotas.nodes
-        )));
+        return Err(Limit::TailnetNodes { name, limit: quotas.nodes }.into());
     }
     let own = || writes.iter().filter(|write| !SIDE_EFFECTS.contains(&write.key[0]));
     let growth: i64 = own().map(Write::growth).sum();
     let is_addition = growth > SMALL_EDIT || growth > 0 && own().any(|write| write.before.is_none());
     if is_addition && root.stored_bytes(tailnet.id).saturating_add_signed(growth) > u64::from(quotas.storage_mib) << 20
     {
-        return Err(Refused::Conflict(format!(
-            "the tailnet {name} is limited to {} MiB of data: delete unused keys or nodes and empty the trash, or ask \
-             a cluster operator to raise its quota",
-            quotas.storage_mib
-        )));
+        return Err(Limit::TailnetStorage { name, limit: quotas.storage_mib }.into());
     }
     Ok(())
 }
@@ -251,9 +145,7 @@ fn check_domain(root: &State, id: TailnetId, domain: &str) -> Result<(), Refused
         return Err(Claim::Domain(domain.into()).conflict());
     }
     match root.server_names().into_iter().find(|host| !id.is_default() && host.within(domain).is_some()) {
-        Some(host) => {
-            Err(Refused::Conflict(format!("the domain {domain} contains the server's name {host}: choose another")))
-        }
+        Some(host) => Err(TailnetConflict::ContainsServer { domain, host: &host }.into()),
         None => Ok(()),
     }
 }
@@ -276,10 +168,9 @@ pub(crate) fn for_each(root: &mut Transaction, change: Change) {
 }
 
 /// Repeats a command about replicas or time in the hosted tailnets that it affects.
-pub(crate) fn follow(root: &mut Transaction, proposal: &Proposal) {
-    let mut repeat =
-        |txn: &mut Transaction| apply::run_with_effects(txn, &Proposal { origin: None, ..proposal.clone() });
-    match &proposal.command {
+pub(crate) fn follow(root: &mut Transaction, command: &Command) {
+    let mut repeat = |txn: &mut Transaction| apply::run_with_effects(txn, None, command);
+    match command {
         Command::ReplicaUp(_) | Command::ReplicaRemoved(_) | Command::SetStanding { .. } => for_each(root, &mut repeat),
         Command::CloseSessionsOf { replica, .. } => {
             let has_sessions = |state: &&State| state.runs_with_sessions().any(|run| run.0 == *replica);
@@ -316,15 +207,13 @@ fn check_server_names(root: &Transaction) -> Result<(), Refused> {
     let before = root.before().server_names();
     for host in root.server_names().into_iter().filter(|host| !before.contains(host)) {
         if let Some((domain, _)) = root.hosted.domains().find(|(domain, _)| host.within(domain).is_some()) {
-            return Err(Refused::Conflict(format!(
-                "{host} is in {domain}, the domain of a hosted tailnet: choose a server_url outside that domain"
-            )));
+            return Err(TailnetConflict::ServerInDomain { host: &host, domain }.into());
         }
     }
     Ok(())
 }
 
-/// Applies [`FeatureCommand::MoveLogin`].
+/// Applies [`InternalCommand::MoveLogin`].
 pub(crate) fn move_login(root: &mut Transaction, id: &AuthId, to: TailnetId) -> Outcome {
     let from = root.claimant(&Claim::Request(id.clone())).ok_or(Refused::LoginNotFound)?;
     let mut moved = None;
@@ -336,7 +225,7 @@ pub(crate) fn move_login(root: &mut Transaction, id: &AuthId, to: TailnetId) -> 
     let login = moved.ok_or(Refused::LoginNotFound)?;
     within(root, to, &mut |txn| {
         if !txn.is_active() {
-            return Err(Refused::Conflict("this tailnet is suspended: ask a cluster operator".into()));
+            return Err(TailnetConflict::Suspended.into());
         }
         if let Some(seconds) = txn.wait_for_login(txn.now(), login.source, LOGINS_PER_SOURCE_BOUND, MAX_LOGINS) {
             return Err(Refused::TooManyLogins(seconds));

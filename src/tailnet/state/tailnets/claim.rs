@@ -1,5 +1,6 @@
 //! The values that are unique across tailnets. A request is routed to the tailnet that has claimed its credential.
 
+use crate::refusal::TailnetConflict;
 use crate::table;
 use crate::*;
 use quorumscale_tailcfg::NodeKey;
@@ -77,15 +78,9 @@ impl Claim {
     /// Returns the refusal for a value that another tailnet has. It doesn't name that tailnet.
     pub(super) fn conflict(&self) -> Refused {
         match self {
-            Self::Domain(domain) => {
-                Refused::Conflict(format!("the domain {domain} overlaps another tailnet's: choose another domain"))
-            }
-            Self::Name(name) => {
-                Refused::Conflict(format!("a tailnet named {name} already exists: choose another name"))
-            }
-            Self::NodeKey(_) => Refused::Conflict(
-                "this node key is registered in another tailnet: run \"tailscale login\" to get a new one".into(),
-            ),
+            Self::Domain(domain) => TailnetConflict::DomainTaken(domain).into(),
+            Self::Name(name) => TailnetConflict::NameTaken(name).into(),
+            Self::NodeKey(_) => TailnetConflict::NodeKeyTaken.into(),
             Self::AuthKey(_) | Self::ApiKey(_) | Self::Client(_) | Self::Session(_) | Self::ScimToken(_) => {
                 Refused::KeyPrefixTaken
             }

@@ -3,6 +3,7 @@
 use super::apply::{commit, missing, prepare, within};
 use super::{DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, SettingScope, Tailnet, TailnetId};
 use crate::apply::{self, Edited, Transaction, Write};
+use crate::refusal::{Limit, TailnetConflict, TrashConflict};
 use crate::table::{Replicas, SettingsTable, StoredSettings, TailnetTable, Withdrawals};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
@@ -103,7 +104,7 @@ fn label(root: &State, id: TailnetId) -> String {
 
 fn live(root: &State, id: TailnetId) -> Result<Tailnet, Refused> {
     if id.is_default() {
-        return Err(Refused::Conflict("the default tailnet cannot be changed or deleted: name another tailnet".into()));
+        return Err(TailnetConflict::IsDefault.into());
     }
     let tailnet = root.hosted(id).and_then(|state| state.tailnet());
     tailnet.filter(|tailnet| tailnet.deletion.is_none()).cloned().ok_or_else(|| missing(id))
@@ -119,11 +120,7 @@ fn check_name(name: &str) -> Result<(), Refused> {
     } else if is_valid {
         Ok(())
     } else {
-        Err(Refused::Conflict(format!(
-            "invalid tailnet name {:?}: use up to {MAX_NAME} lowercase letters, digits and hyphens, starting with a \
-             letter",
-            apply::audit::sanitize(name)
-        )))
+        Err(TailnetConflict::InvalidName { name: &apply::audit::sanitize(name), limit: MAX_NAME }.into())
     }
 }
 
@@ -152,9 +149,7 @@ fn check_room(root: &State) -> Result<(), Refused> {
     if root.hosted.len() < MAX_TAILNETS {
         return Ok(());
     }
-    Err(Refused::Conflict(format!(
-        "the cluster has {MAX_TAILNETS} tailnets, including those in the trash: delete some, and purge them"
-    )))
+    Err(Limit::Tailnets(MAX_TAILNETS).into())
 }
 
 fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused> {
@@ -218,8 +213,8 @@ fn store(root: &mut Transaction, tailnet: &Tailnet, action: &str, detail: &str) 
 }
 
 fn record(txn: &mut Transaction, tailnet: &Tailnet, action: &str, detail: &str) {
-    let note = AdminAction { action: action.into(), subject: tailnet.name.clone(), detail: detail.into() };
-    apply::audit::record_note(txn, Origin::new("a cluster operator", "the cluster"), note);
+    let event = apply::audit::event(action, &tailnet.name, detail);
+    apply::audit::record_event(txn, Origin::new("a cluster operator", "the cluster"), event);
 }
 
 /// Returns the tailnet's ID and the time of its data.
@@ -240,10 +235,7 @@ fn import(
     let name = name.unwrap_or(&tailnet.name).to_owned();
     check_name(&name)?;
     if existing.is_some() && !replace {
-        return Err(Refused::Conflict(format!(
-            "{} is already on this cluster, which cannot hold a copy: to replace its data, add --replace",
-            label(root, id)
-        )));
+        return Err(TailnetConflict::AlreadyImported(&label(root, id)).into());
     }
     remove(root, id);
     check_room(root)?;
@@ -336,12 +328,8 @@ fn deleted(root: &State, target: Option<&str>) -> Result<Vec<Tailnet>, Refused> 
 /// Restores the latest tailnet in the trash that has this ID or name, and returns its label.
 pub(crate) fn restore_deleted(root: &mut Transaction, target: &str) -> Result<Vec<String>, Refused> {
     let Some(tailnet) = deleted(root, Some(target))?.pop() else { return Ok(Vec::new()) };
-    store(root, &Tailnet { deletion: None, ..tailnet.clone() }, "tailnet.restore", "").map_err(|refused| {
-        Refused::Conflict(format!(
-            "another tailnet now has the name or domain of {}: rename or delete that one first ({refused})",
-            tailnet.name
-        ))
-    })?;
+    store(root, &Tailnet { deletion: None, ..tailnet.clone() }, "tailnet.restore", "")
+        .map_err(|refused| Refused::from(TrashConflict::TailnetReplaced { name: &tailnet.name, reason: &refused }))?;
     Ok(vec![format!("tailnet {}", tailnet.name)])
 }
 

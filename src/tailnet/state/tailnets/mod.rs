@@ -20,7 +20,6 @@ mod directory;
 mod edit;
 mod export;
 
-pub use apply::{OperatorAccess, TailnetCommand};
 pub use claim::Claim;
 #[allow(clippy::disallowed_types, reason = "the definition")]
 pub use directory::AcrossTailnets;
@@ -29,6 +28,7 @@ pub use edit::{NewTailnet, TailnetEdit};
 pub(crate) use edit::{purge_deleted, restore_deleted};
 pub use export::PackedTailnet;
 
+use crate::refusal::TailnetConflict;
 use crate::{Change, NodeId, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -188,14 +188,12 @@ impl SettingScope {
         found.map_or(Self::Cluster, |(scope, _)| *scope)
     }
 
-    /// Returns the reason why a caller cannot change a setting of a hosted tailnet.
-    pub fn refusal(key: &str, is_operator: bool) -> Option<String> {
+    /// Checks that a caller may change a setting of a hosted tailnet.
+    pub fn check(key: &str, is_operator: bool) -> Result<(), crate::Refused> {
         match Self::of(key) {
-            Self::Operator if !is_operator => Some(format!("only a cluster operator can change {key}: ask one")),
-            Self::Cluster => Some(format!(
-                "{key} applies to the whole cluster: a cluster operator can change it in the default tailnet"
-            )),
-            Self::Tailnet | Self::Operator => None,
+            Self::Operator if !is_operator => Err(TailnetConflict::OperatorSetting(key).into()),
+            Self::Cluster => Err(TailnetConflict::ClusterSetting(key).into()),
+            Self::Tailnet | Self::Operator => Ok(()),
         }
     }
 }

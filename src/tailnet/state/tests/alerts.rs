@@ -19,7 +19,7 @@ fn observe(world: &mut World, seconds_ago: u64, kind: ClusterEventKind) {
 }
 
 fn report(world: &mut World, begun: std::ops::Range<usize>, ended: std::ops::Range<usize>) {
-    world.feature(FeatureCommand::ReportConditions {
+    world.feature(InternalCommand::ReportConditions {
         group: ConditionGroup { kind: AlertKind::LoginNeedsApproval, replica: None },
         begun: begun.map(|n| (n.to_string(), AlertData::new())).collect(),
         ended: ended.map(|n| n.to_string()).collect(),

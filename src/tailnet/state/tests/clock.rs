@@ -12,7 +12,7 @@ fn world() -> World {
 
 fn set_back(world: &mut World, seconds: u64) {
     world.now = world.now - Duration::from_secs(seconds);
-    world.feature(FeatureCommand::CorrectClock { observer: ReplicaId(1) });
+    world.feature(InternalCommand::CorrectClock { observer: ReplicaId(1) });
     assert_eq!(world.state.clock(), world.now);
 }
 

@@ -116,7 +116,7 @@ impl World {
     }
 
     /// Applies a command like the leader, whose deadlines allow for cluster time being ahead.
-    pub fn feature(&mut self, command: FeatureCommand) {
+    pub fn feature(&mut self, command: InternalCommand) {
         let mut proposal = self.proposal(Command::Tick).with_command(command).0.into_any();
         proposal.deadline = proposal.deadline.max(self.state.clock());
         assert_eq!(self.apply_any(proposal), Ok(Done::Nothing));
@@ -126,14 +126,14 @@ impl World {
     pub fn edit(&mut self, edit: FeatureEdit) -> Outcome {
         let origin = Some(Origin { actor: Some(Actor::Operator("root".into())), ..Origin::new("root", "socket") });
         let proposal = Proposal { origin, ..self.proposal(Command::Tick) };
-        let proposal = proposal.with_command(FeatureCommand::Edit { credential: None, edit }).0.into_any();
+        let proposal = proposal.with_command(edit).0.into_any();
         self.apply_any(proposal)
     }
 
     /// Lets a user's login take over a tagged node.
     pub fn permit(&mut self, node: NodeId, login: &PendingLogin, user: u64) {
         let permit = TakeoverPermit::new(&self.state, self.get(node), &login.id, UserId(user));
-        self.feature(FeatureCommand::PermitTakeover { node, permit });
+        self.feature(InternalCommand::PermitTakeover { node, permit });
     }
 
     fn apply_any(&mut self, proposal: AnyProposal) -> Outcome {

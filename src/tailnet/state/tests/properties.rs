@@ -12,7 +12,7 @@ struct Draw {
     b: u8,
     seconds: u64,
     repeat: bool,
-    /// Selects a [`FeatureCommand`] that follows the command.
+    /// Selects a [`InternalCommand`] that follows the command.
     feature: u8,
 }
 
@@ -202,7 +202,7 @@ fn command(world: &World, draw: &Draw) -> Command {
     }
 }
 
-fn feature_command(world: &mut World, draw: &Draw) -> Option<FeatureCommand> {
+fn feature_command(world: &mut World, draw: &Draw) -> Option<InternalCommand> {
     let (replica, node) = (ReplicaId(draw.a.into()), NodeId(draw.a.into()));
     Some(match draw.feature {
         0 => {
@@ -210,19 +210,19 @@ fn feature_command(world: &mut World, draw: &Draw) -> Option<FeatureCommand> {
             world.wait(3600 << draw.b);
             world.ok(Command::Tick);
             world.now = real_time;
-            FeatureCommand::CorrectClock { observer: replica }
+            InternalCommand::CorrectClock { observer: replica }
         }
         1 => {
             let withdrawal =
                 Withdrawal { client_port: (draw.b < 2).then(String::new), relay: (draw.b < 4).then(String::new) };
-            FeatureCommand::SetWithdrawal { replica, withdrawal }
+            InternalCommand::SetWithdrawal { replica, withdrawal }
         }
-        2 => FeatureCommand::FlagDuplicate { session: world.state.sessions().next()? },
-        3 => FeatureCommand::RecordLoginUrl { node, is_former: draw.b < 3 },
+        2 => InternalCommand::FlagDuplicate { session: world.state.sessions().next()? },
+        3 => InternalCommand::RecordLoginUrl { node, is_former: draw.b < 3 },
         4 => {
             let auth_id = login(world.now, draw.b, &draw.b.to_string()).id;
             let permit = TakeoverPermit::new(&world.state, world.state.node(node)?, &auth_id, UserId(1));
-            FeatureCommand::PermitTakeover { node, permit }
+            InternalCommand::PermitTakeover { node, permit }
         }
         _ => return None,
     })

@@ -146,7 +146,7 @@ fn clock_correction_applies_to_deleted_nodes() {
     let nodes @ [.., newcomer] = [innocent, revoked, world.register("new", registration(3))];
     nodes.iter().for_each(|&id| _ = world.ok(Command::DeleteNode { id }));
     world.now = world.now - Duration::from_secs(YEAR);
-    world.feature(FeatureCommand::CorrectClock { observer: ReplicaId(1) });
+    world.feature(InternalCommand::CorrectClock { observer: ReplicaId(1) });
     nodes.iter().for_each(|id| _ = restore(&mut world, &format!("node:{id}")).unwrap());
     assert_eq!(nodes.map(|id| world.get(id).is_expired(world.now)), [false, true, false]);
     assert_eq!(world.get(newcomer).expiry, Some(world.now + node_expiry));

@@ -35,7 +35,7 @@ pub(crate) async fn admit(options: &Options, attempt: &Attempt<'_>) -> Result<(V
         let hash = |key: &str| cluster.derive("sign-in bucket", key.as_bytes());
         let buckets = attempt.buckets(&view, now(cluster, &view), hash).map_err(throttled)?;
         let hasher = hasher(buckets.iter().any(|bucket| bucket.kind() == BucketKind::KnownBrowser))?;
-        match cluster.edit(Default::default(), FeatureEdit::People(PeopleEdit::CountAttempt(buckets.clone()))).await {
+        match cluster.submit(Default::default(), FeatureEdit::People(PeopleEdit::CountAttempt(buckets.clone()))).await {
             Ok(_) => return Ok((buckets, hasher)),
             Err(WriteError::Refused(Refused::Conflict(_))) => {}
             Err(error) => return Err(ApiError::write("signing in", error)),

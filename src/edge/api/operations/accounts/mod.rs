@@ -17,7 +17,6 @@ use axum::http::StatusCode;
 use methods::NewMethods;
 use proof::{Credentials, Verdict};
 use quorumscale_accounts::totp;
-use quorumscale_cluster::as_author;
 use quorumscale_operations::session::{SESSION_LIFETIME, SESSION_PREFIX};
 use quorumscale_state::key_parts;
 use quorumscale_state::people::PeopleEdit;
@@ -229,12 +228,11 @@ async fn start_session(
         issuer: None,
     };
     let origin = Origin { by: user.name.clone(), from: browser.address.clone(), actor: Some(Actor::Member(user.id)) };
-    let sign_in = edit_people(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into()));
-    as_author(AuditAuthor::Session, sign_in).await?;
+    let options = &options.acting_as(AuditAuthor::Session);
+    edit_people(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into())).await?;
     if let Some(id) = presented_session(options, browser) {
         // The new session works regardless, and the browser has lost the old one's secret.
-        let end = options.cluster.write_once(origin.into(), Command::EndConsoleSession { id });
-        let ended = as_author(AuditAuthor::Session, end).await;
+        let ended = options.cluster.submit(origin.into(), Command::EndConsoleSession { id }).await;
         _ = ended.inspect_err(|error| tracing::warn!(%error, "failed to close the session that a sign-in replaced"));
     }
     let browser = accounts::get(&options.cluster.view(), user.id).map(|account| browser_token(options, account));

@@ -53,7 +53,7 @@ impl Setup {
         if let Some(text) = policy {
             let expected_version = Some(view.policy_version());
             let command = Command::PutPolicy { text, author: author.0, expected_version, restores: None };
-            let written = options.cluster.write_once(ctx, command).await;
+            let written = options.cluster.submit(ctx, command).await;
             written.map_err(|error| ApiError::write("adding the funnel attribute to the policy", error))?;
         }
         notes.extend(self.sets_up_dns().then(|| delegation_step(options)).flatten());
@@ -107,7 +107,7 @@ impl Setup {
             return Ok(None);
         };
         refuse_in_file_mode(options)?;
-        let validated = validate_for_write(view.clone(), text.clone()).await?;
+        let validated = validate_for_write(options, view.clone(), text.clone()).await?;
         validated.map_err(|error| refused("adding the funnel attribute to the policy", &error))?;
         Ok(Some(text))
     }

@@ -349,15 +349,23 @@ async fn audit_entries_name_the_kind_of_author() {
 
     let entry = quorumscale_state::AdminAction { action: "test".into(), subject: alice.to_string(), detail: "".into() };
     let ctx = quorumscale_state::Origin::new("anyone", "anywhere").into();
-    let note = acme.world.cluster.write_once(ctx, Command::Note(entry.clone()));
     let ended = quorumscale_state::Credential::Session("ended".into(), quorumscale_state::Role::Admin);
-    quorumscale_cluster::with_credential(ended, note).await.expect("a note should not recheck its credential");
+    acme.world
+        .cluster
+        .acting_as(ended)
+        .submit(ctx, Command::Note(entry.clone()))
+        .await
+        .expect("a note should not recheck its credential");
     assert_eq!(author(), AuditAuthor::Session);
 
     let node = acme.world.join("laptop", Owner::User(alice)).await;
     let edit = quorumscale_state::FeatureEdit::NodeNote { node, note: entry };
-    let write = acme.world.cluster.edit(quorumscale_state::Origin::new("anyone", "anywhere").into(), edit);
-    quorumscale_cluster::as_author(AuditAuthor::Provider, write).await.unwrap();
+    acme.world
+        .cluster
+        .acting_as(AuditAuthor::Provider)
+        .submit(quorumscale_state::Origin::new("anyone", "anywhere").into(), edit)
+        .await
+        .unwrap();
     assert_eq!(author(), AuditAuthor::Provider);
 
     acme.ok("DELETE", "/api/v2/tailnet/-", Value::Null).await;

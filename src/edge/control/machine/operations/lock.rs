@@ -8,7 +8,7 @@ use quorumscale_tailcfg::{MachineKey, NodeKey};
 
 /// Writes an edit, with the node as its author in the audit log.
 pub async fn edit(cluster: &Cluster, peer: &ClientMachine, node: &Node, edit: LockEdit) -> Result<(), WriteError> {
-    cluster.write_once(origin(peer, node).into(), Command::EditLock { edit }).await.map(drop)
+    cluster.submit(origin(peer, node).into(), Command::EditLock { edit }).await.map(drop)
 }
 
 /// Stores the lock key that a registered node presents.

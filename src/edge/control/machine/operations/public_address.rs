@@ -2,7 +2,7 @@
 
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_policy::CompiledPolicies;
-use quorumscale_state::{FeatureCommand, NodeId, State};
+use quorumscale_state::{InternalCommand, NodeId, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -35,7 +35,9 @@ impl PublicAddresses {
         self.connected().entry(node).and_modify(|known| *known = (address, known.1 + 1)).or_insert((address, 1));
         let (connected, view) = (Connected(self.clone(), node), self.cluster.view());
         if self.is_tested(&view) && view.public_address(node) != Some(address) {
-            self.cluster.write_feature(FeatureCommand::RecordPublicAddresses(vec![(node, address)])).await?;
+            self.cluster
+                .submit(Default::default(), InternalCommand::RecordPublicAddresses(vec![(node, address)]))
+                .await?;
         }
         Ok(connected)
     }
@@ -45,7 +47,7 @@ impl PublicAddresses {
         let mut all: Vec<_> = self.connected().iter().map(|(node, (address, _))| (*node, *address)).collect();
         all.retain(|(node, address)| view.public_address(*node) != Some(*address));
         for batch in all.chunks(BATCH) {
-            self.cluster.write_feature(FeatureCommand::RecordPublicAddresses(batch.into())).await?;
+            self.cluster.submit(Default::default(), InternalCommand::RecordPublicAddresses(batch.into())).await?;
         }
         Ok(())
     }

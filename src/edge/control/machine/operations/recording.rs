@@ -83,7 +83,7 @@ impl FailureLog {
     async fn store(&self, origin: Origin, entry: AdminAction) {
         let AdminAction { action, subject, detail } = &entry;
         tracing::warn!(action, subject, detail, "an SSH session could not be recorded");
-        let write = self.cluster.write_once(origin.clone().into(), Command::Note(entry.clone()));
+        let write = self.cluster.submit(origin.clone().into(), Command::Note(entry.clone()));
         let is_written = matches!(tokio::time::timeout(WRITE_TIMEOUT, write).await, Ok(Ok(_)));
         // Only the default tailnet's journal is replicated, so a hosted tailnet's entry stays in the server log.
         if !is_written && self.cluster.tailnet().is_default() && self.journal.backlog().audit.len() < MAX_DEFERRED {

@@ -20,7 +20,7 @@ use quorumscale_state::joining::{JoiningEdit, superseded};
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{
-    AdoptedKey, AuthId, Command, Done, FEATURE_FORMAT, FeatureCommand, FeatureEdit, LoginDecision, MAX_LOGINS,
+    AdoptedKey, AuthId, Caller, Command, Done, FEATURE_FORMAT, FeatureEdit, LoginDecision, MAX_LOGINS,
     MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin, Owner, PendingLogin, Refused, Registration, State, Tag, Time,
     login_source,
 };
@@ -103,7 +103,7 @@ impl Registrar {
     /// Writes a command after the machine's earlier ones.
     async fn write(&self, peer: &ClientMachine, context: RequestContext, command: Command) -> Result<Done, WriteError> {
         let cluster = self.cluster.clone();
-        self.order.run(peer.machine_key, async move { cluster.write_once(context, command).await }).await
+        self.order.run(peer.machine_key, async move { cluster.submit(context, command).await }).await
     }
 
     /// Processes any request other than a logout.
@@ -152,7 +152,7 @@ impl Registrar {
     async fn supersede_logins(&self, peer: &ClientMachine) {
         if self.cluster.has_pending_login(&peer.machine_key) {
             let (cluster, edit) = (self.cluster.clone(), JoiningEdit::SupersedeLogins(peer.machine_key));
-            let write = async move { cluster.edit(Default::default(), FeatureEdit::Joining(edit)).await };
+            let write = async move { cluster.submit(Default::default(), FeatureEdit::Joining(edit)).await };
             _ = self.order.run(peer.machine_key, write).await;
         }
     }
@@ -363,9 +363,9 @@ impl Registrar {
             let Some(policy_version) = owned_at else {
                 return self.write(peer, origin(peer, actor), command).await;
             };
-            let command = FeatureCommand::WithOwnedTags { policy_version, command: Box::new(command) };
-            let (cluster, context) = (self.cluster.clone(), origin(peer, actor));
-            self.order.run(peer.machine_key, async move { cluster.write_audited(context, command).await }).await
+            let caller = Caller { owns_tags_at: Some(policy_version), ..Caller::default() };
+            let (cluster, context) = (self.cluster.acting_as(caller), origin(peer, actor));
+            self.order.run(peer.machine_key, async move { cluster.submit(context, command).await }).await
         };
         match write(registration.clone()).await {
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {

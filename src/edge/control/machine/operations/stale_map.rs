@@ -51,7 +51,7 @@ pub async fn admit(
 /// Records that a node's client is receiving a current map. If the write fails, its next request repeats it.
 pub async fn confirm(cluster: &Cluster, node: NodeId) {
     if stale_maps::of_node(&cluster.view(), node).is_some() {
-        _ = Box::pin(cluster.edit(Default::default(), FeatureEdit::Joining(JoiningEdit::ConfirmMap(node)))).await;
+        _ = Box::pin(cluster.submit(Default::default(), FeatureEdit::Joining(JoiningEdit::ConfirmMap(node)))).await;
     }
 }
 

@@ -7,6 +7,6 @@ use quorumscale_state::restoration::{self, RestorationEdit, StrandedClient};
 /// Reports a client. If the write fails, the client's next request reports it.
 pub async fn report(cluster: &Cluster, client: StrandedClient) {
     if restoration::wants_report(&cluster.view(), &client) {
-        _ = cluster.edit(Default::default(), FeatureEdit::Restoration(RestorationEdit::ReportStranded(client))).await;
+        _ = cluster.submit(Default::default(), FeatureEdit::Restoration(RestorationEdit::ReportStranded(client))).await;
     }
 }

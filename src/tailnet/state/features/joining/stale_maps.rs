@@ -40,11 +40,11 @@ pub(crate) fn reindex(ix: &mut Indexes, id: &NodeId, old: Option<&StaleMap>, new
 }
 
 /// Follows the nodes and users that a command has written.
-pub(crate) fn reconcile(txn: &mut Transaction, command: &Command) {
-    if matches!(command, Command::Report(_)) {
+pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) {
+    if matches!(command, Some(Command::Report(_))) {
         return;
     }
-    let is_by_client = matches!(command, Command::Logout { .. } | Command::RegisterWithKey { .. });
+    let is_by_client = matches!(command, Some(Command::Logout { .. } | Command::RegisterWithKey { .. }));
     let of_users = txn.touched().users.iter().flat_map(|user| txn.nodes_of_user(*user)).map(|node| node.id);
     for id in txn.touched().nodes.iter().copied().chain(of_users).collect::<Vec<_>>() {
         let valid_key = txn.node(id).filter(|node| !txn.needs_login(node, txn.now())).map(|node| node.node_key);

@@ -42,28 +42,17 @@ pub(crate) struct Attempt {
 }
 
 impl Attempt {
-    pub fn of(command: &Command) -> Option<Self> {
-        match command {
+    pub fn of(command: &AnyCommand) -> Option<Self> {
+        if let AnyCommand::Edit(FeatureEdit::Joining(super::JoiningEdit::SupersedeLogins(machine))) = command {
+            return Some(Self { machine: *machine, login: None });
+        }
+        match command.core()? {
             Command::StartLogin(login) | Command::StartBoundedLogin { login, .. } => {
                 Some(Self { machine: login.machine_key, login: Some(login.id.clone()) })
             }
             Command::RegisterWithKey { registration, .. } => {
                 Some(Self { machine: registration.machine_key, login: None })
             }
-            _ => None,
-        }
-    }
-
-    pub fn of_feature(command: &FeatureCommand) -> Option<Self> {
-        match command {
-            FeatureCommand::WithOwnedTags { command, .. } => Self::of(command),
-            FeatureCommand::Edit {
-                edit: FeatureEdit::Joining(super::JoiningEdit::SupersedeLogins(machine)), ..
-            } => Some(Self { machine: *machine, login: None }),
-            FeatureCommand::InTailnet { command, .. } => match &**command {
-                tailnets::TailnetCommand::Core(command) => Self::of(command),
-                tailnets::TailnetCommand::Feature(command) => Self::of_feature(command),
-            },
             _ => None,
         }
     }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::apply::users;
+use crate::refusal::{Limit, UserConflict};
 use std::time::Duration;
 
 /// How long a request waits for a decision.
@@ -96,10 +97,10 @@ impl AccessEdit {
 fn approve(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, Refused> {
     let (user, request) = request(txn, id)?;
     if by == Some(user.id) {
-        return conflict("you cannot approve your own request: ask another admin");
+        return Err(UserConflict::OwnRequest.into());
     }
     if request.status != RequestStatus::Pending {
-        return conflict(format!("request {id} is no longer pending"));
+        return Err(UserConflict::RequestNotPending(id).into());
     }
     users::check_enabled(txn, user.id)?;
     let until = txn.now() + request.duration;
@@ -113,7 +114,7 @@ fn close(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, R
         RequestStatus::Pending if by != Some(user.id) => ("access.reject", RequestStatus::Rejected),
         RequestStatus::Pending | RequestStatus::Active { .. } => ("access.revoke", RequestStatus::Ended),
         RequestStatus::Expired { .. } | RequestStatus::Rejected | RequestStatus::Ended => {
-            return conflict(format!("request {id} is already closed"));
+            return Err(UserConflict::RequestClosed(id).into());
         }
     };
     set_status(txn, user.id, id, status);
@@ -123,11 +124,11 @@ fn close(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, R
 fn add(txn: &mut Transaction, user: UserId, new: AccessRequest) -> Result<Edited, Refused> {
     let (mut requests, user) = (person(txn, user).requests, find(txn, user)?);
     if requests.iter().any(|other| other.group == new.group && other.status == RequestStatus::Pending) {
-        return conflict(format!("your request for {} is still pending: withdraw it first", new.group));
+        return Err(UserConflict::RequestPending(&new.group).into());
     }
     if requests.len() >= MAX_REQUESTS {
         let Some(closed) = requests.iter().position(|other| other.end().is_none()) else {
-            return conflict(format!("you can have at most {MAX_REQUESTS} open requests: withdraw one first"));
+            return Err(Limit::AccessRequests(MAX_REQUESTS).into());
         };
         requests.remove(closed);
     }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::apply::{console, users};
+use crate::refusal::{Limit, UserConflict};
 use std::time::Duration;
 
 /// How long one code of an authenticator app is valid.
@@ -155,10 +156,10 @@ impl Account {
         let is_current =
             |challenge: &Challenge| now < challenge.expires && challenge.expires <= now + CHALLENGE_LIFETIME * 2;
         if !is_current(&challenge) || self.used_challenges.contains(&challenge) {
-            return conflict("this passkey request has expired or was already used: try again");
+            return Err(UserConflict::ChallengeUsed.into());
         }
         if self.used_challenges.iter().filter(|used| is_current(used)).count() >= MAX_USED_CHALLENGES {
-            return conflict("this account has used passkeys too often: try again in five minutes");
+            return Err(Limit::PasskeyUses.into());
         }
         self.used_challenges.push(challenge);
         Ok(())
@@ -177,7 +178,7 @@ impl Account {
                 totp.recovery_codes.retain(|other| other != code);
                 return Ok("a password and a recovery code");
             }
-            _ => return conflict("this code was already used: wait for the next one"),
+            _ => return Err(UserConflict::CodeUsed.into()),
         }
         Ok("a password and an authenticator app")
     }
@@ -201,7 +202,7 @@ fn consume(txn: &mut Transaction, user: UserId, proof: &Proof) -> Result<&'stati
             let passkey = account.passkeys.iter_mut().find(|key| key.id == *id).ok_or(Refused::CredentialRevoked)?;
             // Synchronized passkeys always report zero.
             if passkey.counter > 0 && *counter <= passkey.counter {
-                return conflict("this passkey may have been cloned: use another method, or ask an admin for a reset");
+                return Err(UserConflict::ClonedPasskey.into());
             }
             passkey.counter = *counter;
             "a passkey"
@@ -227,7 +228,7 @@ fn change(
             MethodChange::RemovePasskey(id) => account.passkeys.retain(|key| key.id != *id),
             MethodChange::AddPasskey(passkey, challenge) => {
                 if all(txn).any(|(_, other)| other.passkeys.iter().any(|key| key.id == passkey.id)) {
-                    return conflict("this passkey is already registered");
+                    return Err(UserConflict::DuplicatePasskey.into());
                 }
                 account.consume_challenge(*challenge, txn.now())?;
                 account.passkeys.push(passkey.clone());
@@ -235,10 +236,10 @@ fn change(
         }
     }
     match (&account.password, account.passkeys.len()) {
-        (None, 0) => return conflict("an account needs a password or a passkey: add one first"),
-        (None, _) if account.totp.is_some() => return conflict("an authenticator app needs a password: set one first"),
+        (None, 0) => return Err(UserConflict::NoSignInMethod.into()),
+        (None, _) if account.totp.is_some() => return Err(UserConflict::NoPassword.into()),
         (_, ..=MAX_PASSKEYS) => txn.put::<Accounts>(user, account),
-        _ => return conflict(format!("an account can have at most {MAX_PASSKEYS} passkeys: remove one first")),
+        _ => return Err(Limit::Passkeys(MAX_PASSKEYS).into()),
     }
     Ok(changes.iter().map(MethodChange::describe).collect::<Vec<_>>().join(", "))
 }

@@ -6,20 +6,20 @@ use super::*;
 use crate::table::{AuthKeyCreators, Nodes, TaggedNodeCreators};
 
 /// Records the creator of the key or tagged node that a command has produced.
-pub(super) fn record(txn: &mut Transaction, command: &Command, done: &Done) {
+pub(super) fn record(txn: &mut Transaction, command: Option<&Command>, done: &Done) {
     match (command, done) {
-        (Command::CreatePreAuthKey { .. }, Done::PreAuthKey(key)) => {
+        (Some(Command::CreatePreAuthKey { .. }), Done::PreAuthKey(key)) => {
             if let Some(user) = caller(txn) {
                 txn.put::<AuthKeyCreators>(key.id.0, user);
             }
         }
-        (Command::ApproveLogin { user, .. }, Done::Node(node)) => record_node(txn, *node, Some(*user)),
-        (Command::RegisterWithKey { prefix, .. }, Done::Node(node)) => {
+        (Some(Command::ApproveLogin { user, .. }), Done::Node(node)) => record_node(txn, *node, Some(*user)),
+        (Some(Command::RegisterWithKey { prefix, .. }), Done::Node(node)) => {
             let creator = txn.pre_auth_key_by_prefix(prefix).and_then(|key| of_auth_key(txn, key).or(key.note.creator));
             record_node(txn, *node, creator);
         }
-        (Command::SetTags { id, .. }, _) => record_node(txn, *id, None),
-        (Command::SetNodeOwner { id, .. }, _) => txn.delete::<TaggedNodeCreators>(id),
+        (Some(Command::SetTags { id, .. }), _) => record_node(txn, *id, None),
+        (Some(Command::SetNodeOwner { id, .. }), _) => txn.delete::<TaggedNodeCreators>(id),
         _ => {}
     }
 }
@@ -40,7 +40,7 @@ fn record_node(txn: &mut Transaction, id: NodeId, creator: Option<UserId>) {
 
 /// Returns the user that the command's credential belongs to.
 fn caller(txn: &Transaction) -> Option<UserId> {
-    match txn.credential.as_ref()? {
+    match txn.caller.credential.as_ref()? {
         Credential::ApiKey(id, _) => txn.api_key(*id).and_then(|key| key.user.or_else(|| txn.key_owner(key))),
         Credential::Session(id, _) => {
             let session = txn.console_session(id)?;

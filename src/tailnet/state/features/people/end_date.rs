@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::apply::users;
+use crate::refusal::UserConflict;
 
 /// An end date that has passed. It is kept in case the clock turns out to have been wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,7 +15,7 @@ pub struct PassedEnd {
 pub(super) fn set(txn: &mut Transaction, id: UserId, end: Option<Time>) -> Result<Edited, Refused> {
     let user = find(txn, id)?;
     if let Some(end) = end.filter(|end| *end <= txn.now()) {
-        return conflict(format!("{end} is in the past: choose a later time, or disable the user"));
+        return Err(UserConflict::PastEndDate(end).into());
     }
     edit_person(txn, id, |person| (person.end, person.passed_end) = (end, None));
     audited("user.end_date", &user, end.map_or("none".into(), |end| end.to_string()))

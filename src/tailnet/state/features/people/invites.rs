@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::apply::{console, users};
+use crate::refusal::{Limit, UserConflict};
 use crate::table::UserInvites;
 use std::time::Duration;
 
@@ -71,10 +72,10 @@ impl InviteEdit {
                 revoke_where(txn, |state, invite| !invite.is_valid(state, state.clock()));
                 let names = invites.iter().map(|new| create(txn, *inviter, new)).collect::<Result<Vec<_>, _>>()?;
                 if invites.iter().any(|new| get(txn, &new.id, txn.now()).is_err()) {
-                    return conflict("the list names a person twice: invite each person once");
+                    return Err(UserConflict::InvitedTwice.into());
                 }
                 if inviter.is_some_and(|inviter| has_lost_admin_role(txn, inviter)) {
-                    return conflict("an invitation cannot remove your own admin role: omit the role");
+                    return Err(UserConflict::OwnAdminRole.into());
                 }
                 let action = if invites.iter().any(|new| new.resets) { "account.reset" } else { "user.invite" };
                 Ok(Edited::audited(Done::Nothing, action, names.join(", "), ""))
@@ -86,7 +87,7 @@ impl InviteEdit {
             Self::Email(id) => {
                 let invite = get(txn, id, txn.now())?.clone();
                 if invite.emailed.is_some_and(|last| txn.now() < last + EMAIL_INTERVAL) {
-                    return conflict("this invitation was emailed less than a minute ago: try again later");
+                    return Err(Limit::InvitationEmails.into());
                 }
                 txn.put::<UserInvites>(id.clone(), Invite { emailed: Some(txn.now()), ..invite });
                 Ok(Edited::UNAUDITED)
@@ -102,14 +103,12 @@ fn create(txn: &mut Transaction, inviter: Option<UserId>, new: &NewInvite) -> Re
     if new.resets {
         accounts::delete(txn, user);
     } else if accounts::get(txn, user).is_some() {
-        return conflict(format!(
-            "{name} already has an account: to replace it, run \"quorumscale users reset {name}\""
-        ));
+        return Err(UserConflict::HasAccount(&name).into());
     }
     update_user(txn, user, new)?;
     revoke_where(txn, |_, invite| invite.user == user);
     if txn.tables.user_invites.len() >= MAX_INVITES {
-        return conflict(format!("there can be at most {MAX_INVITES} open invitations: revoke some first"));
+        return Err(Limit::Invitations(MAX_INVITES).into());
     }
     let NewInvite { id, secret, .. } = new.clone();
     let (created, expires) = (txn.now(), txn.now() + LIFETIME);
@@ -132,10 +131,7 @@ fn find_or_create_user(txn: &mut Transaction, new: &NewInvite) -> Result<User, R
     // People often choose their own name at a provider, so this may be someone else than the admin has in mind.
     let is_addressed = [&new.name, &new.email].iter().any(|text| text.eq_ignore_ascii_case(&user.email));
     if !user.provider_id.is_empty() && !is_addressed && !new.resets {
-        return conflict(format!(
-            "{} is a user from an identity provider: invite {} if you mean that user, or choose another name",
-            user.name, user.email
-        ));
+        return Err(UserConflict::ProviderUser { user: &user.name, email: &user.email }.into());
     }
     Ok(user)
 }
@@ -147,15 +143,12 @@ fn update_user(txn: &mut Transaction, id: UserId, new: &NewInvite) -> Result<(),
     user.access.role = new.role.unwrap_or(user.access.role);
     if !new.email.is_empty() && !new.email.eq_ignore_ascii_case(&user.email) {
         if let Some(other) = txn.users().find(|other| other.id != id && other.has_label(&new.email)) {
-            return conflict(format!("{} belongs to {}: invite that user instead", new.email, other.name));
+            return Err(UserConflict::AddressTaken { email: &new.email, user: &other.name }.into());
         }
         user.email = new.email.clone();
     }
     if !user.provider_id.is_empty() && user != before {
-        return conflict(format!(
-            "{} gets their role and email address from an identity provider: omit both",
-            user.name
-        ));
+        return Err(UserConflict::ManagedByProvider(&user.name).into());
     }
     txn.put::<Users>(id, user);
     console::end_invalid(txn);

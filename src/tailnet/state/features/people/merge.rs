@@ -2,12 +2,14 @@
 
 use super::*;
 use crate::apply::{console, users};
+use crate::refusal::UserConflict;
 use crate::table::RefreshTokens;
 
 /// Moves everything from one user to another, and deletes the first.
 pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result<Edited, Refused> {
     let (source, mut target) = (find(txn, from)?, find(txn, into)?);
     check(txn, &source, &target)?;
+    txn.merged = Some(from);
     for asset in offboarding::assets(txn, &source) {
         asset.id.transfer(txn, from, &target)?;
     }
@@ -40,7 +42,7 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
 
 fn check(state: &State, source: &User, target: &User) -> Result<(), Refused> {
     if source.id == target.id {
-        return conflict(format!("{} cannot be merged with themselves: choose two different users", source.name));
+        return Err(UserConflict::SelfMerge(&source.name).into());
     }
     let both = |has: &dyn Fn(&User) -> bool| has(source) && has(target);
     let problem = if both(&|user| !user.provider_id.is_empty()) {
@@ -56,5 +58,5 @@ fn check(state: &State, source: &User, target: &User) -> Result<(), Refused> {
         }
         return users::check_enabled(state, target.id);
     };
-    conflict(format!("both {} and {} {problem}", source.name, target.name))
+    Err(UserConflict::Unmergeable { first: &source.name, second: &target.name, problem }.into())
 }

@@ -96,10 +96,6 @@ fn subject(user: &User) -> audit::Subject {
     audit::Subject::new(&user.name, AuditTarget::User(user.id), Some(&user.name))
 }
 
-fn conflict<T>(text: impl Into<String>) -> Result<T, Refused> {
-    Err(Refused::Conflict(text.into()))
-}
-
 fn edit_person(txn: &mut Transaction, user: UserId, edit: impl FnOnce(&mut Person)) {
     let mut record = person(txn, user);
     edit(&mut record);
@@ -133,10 +129,10 @@ fn alert(txn: &mut Transaction, kind: AlertKind, user: &User) {
 }
 
 /// Updates the records that depend on what a command has changed.
-pub(crate) fn reconcile(txn: &mut Transaction, command: &Command, done: &Done) {
+pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: &Done) {
     creators::record(txn, command, done);
     // This changes no record if the user is already disabled, but the admin's decision must outlast the first cause.
-    if let Command::SetUserDisabled { user, .. } = command {
+    if let Some(Command::SetUserDisabled { user, .. }) = command {
         directory::keep_disabled(txn, *user);
         end_date::keep_disabled(txn, *user);
     }

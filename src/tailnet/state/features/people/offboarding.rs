@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::apply::{federation, keys, nodes, oauth, owner, users, webhooks};
+use crate::refusal::UserConflict;
 use crate::table::{
     ApiKeyOwners, ApiKeys, AuthKeyCreators, Directories, FederatedIdentities, OauthClients, PreAuthKeys, UserInvites,
     Webhooks,
@@ -215,7 +216,7 @@ impl Offboarding {
         let Some((recipient, ids)) = &self.transfer else { return Ok(Vec::new()) };
         let recipient = find(txn, *recipient)?;
         if recipient.is_disabled() {
-            return conflict(format!("{} would have no access: transfer to another user", recipient.name));
+            return Err(UserConflict::DisabledRecipient(&recipient.name).into());
         }
         let mut results = Vec::new();
         for id in ids {
@@ -230,6 +231,6 @@ impl Offboarding {
 fn take(assets: &mut Vec<Asset>, id: &str, user: &User) -> Result<Asset, Refused> {
     match assets.iter().position(|asset| asset.id.to_string() == id) {
         Some(position) => Ok(assets.remove(position)),
-        None => conflict(format!("{id:?} cannot be selected for {}: choose from the list of their items", user.name)),
+        None => Err(UserConflict::UnknownAsset { id, user: &user.name }.into()),
     }
 }

@@ -1,6 +1,7 @@
 //! Limits password guessing across all replicas. Each bucket stores the time at which it will have drained.
 
 use super::*;
+use crate::refusal::Limit;
 use crate::table::SignInBuckets;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -104,7 +105,7 @@ fn wait(state: &State, buckets: &[Bucket], now: Time) -> Duration {
 pub(super) fn count(txn: &mut Transaction, buckets: &[Bucket]) -> Result<(), Refused> {
     let now = txn.now();
     if !wait(txn, buckets, now).is_zero() {
-        return conflict("too many failed sign-ins");
+        return Err(Limit::SignIns.into());
     }
     for bucket in buckets {
         txn.put::<SignInBuckets>(bucket.key(), now + bucket.level(txn, now) + bucket.rate().1);

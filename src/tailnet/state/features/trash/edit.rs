@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::apply::{Edited, Transaction, dns, fixed_addresses, keys, service_hosts, services};
+use crate::refusal::TrashConflict;
 use crate::table::*;
 #[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
 use crate::tailnets::AcrossTailnets;
@@ -101,16 +102,11 @@ fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, R
         let ranges: Vec<_> = match (target.parse(), named.get(target)) {
             (Ok(deletion), _) if all.range(whole(deletion)).next().is_some() => vec![whole(deletion)],
             (_, Some(found)) if found.iter().any(|(_, kind)| *kind != found[0].1) => {
-                return Err(Refused::Conflict(format!(
-                    "several kinds of items have the name {target:?}: put node:, user: or svc: before it"
-                )));
+                return Err(TrashConflict::AmbiguousKind(target).into());
             }
             (_, Some(found)) if per_name == 1 && ids(found).len() > 1 => {
                 let ids: Vec<_> = ids(found).into_iter().take(MAX_LISTED).collect();
-                return Err(Refused::Conflict(format!(
-                    "several items have the name {target:?}: use {}",
-                    ids.join(" or ")
-                )));
+                return Err(TrashConflict::AmbiguousName { target, choices: &ids.join(" or ") }.into());
             }
             (_, Some(found)) => found
                 .iter()
@@ -146,7 +142,7 @@ fn restore(txn: &mut Transaction, items: &Items) -> Result<(), Refused> {
     }
     match conflicts.is_empty() {
         true => Ok(()),
-        false => Err(Refused::Conflict(format!("nothing was restored; {}", conflicts.join("; ")))),
+        false => Err(TrashConflict::NothingRestored(&conflicts.join("; ")).into()),
     }
 }
 
@@ -180,10 +176,7 @@ fn restore_user(txn: &mut Transaction, DeletedUser { user, person }: &DeletedUse
     };
     if let Some(other) = txn.users().find(collides) {
         let remedy = if is_local { "rename or delete" } else { "delete" };
-        return Err(Refused::Conflict(format!(
-            "user {} now has that name or identity: {remedy} that user first",
-            other.id
-        )));
+        return Err(TrashConflict::UserReplaced { id: other.id, remedy }.into());
     }
     // These keys stopped working only because their user was missing.
     for key in txn.api_keys().filter(|key| key.user == Some(user.id)).map(|key| key.id).collect::<Vec<_>>() {
@@ -228,24 +221,21 @@ fn check_node(txn: &Transaction, node: &Node) -> Result<(), Refused> {
     let of_machine =
         txn.nodes_of_machine(&node.machine_key).find(|other| node.wireguard.is_none() && other.owner == node.owner);
     let problem = if let Some(other) = txn.node_by_key(&node.node_key).or(of_machine) {
-        format!(
-            "its machine has joined again as node {}: delete that node, restore node:{}, and log in again",
-            other.id, node.id
-        )
+        TrashConflict::MachineRejoined { other: other.id, id: node.id }.into()
     } else if let Some(other) = txn.node_by_name(&node.given_name) {
-        format!("node {} now has its name: rename that node first", other.id)
+        TrashConflict::NameTaken(other.id).into()
     } else if let Owner::User(user) = node.owner
         && txn.user(user).is_none()
     {
         let is_owner = |content: &Deleted| matches!(content, Deleted::User(deleted) if deleted.user.id == user);
         match items(txn).any(|(_, item)| is_owner(&item.content)) {
-            true => format!("its user was deleted: restore user:{user} first"),
-            false => format!("its user (ID {user}) was purged or merged: log in again on that machine"),
+            true => TrashConflict::UserDeleted(user).into(),
+            false => TrashConflict::UserPurged(user).into(),
         }
     } else {
         return dns::check_name(txn, &node.given_name, None);
     };
-    Err(Refused::Conflict(problem))
+    Err(problem)
 }
 
 /// Restores an admin's decision about a host. The policy's approvals are evaluated again.

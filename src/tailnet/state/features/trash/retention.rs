@@ -1,6 +1,7 @@
 //! Adds deleted resources to the trash, and keeps it within its limits.
 
 use super::*;
+use crate::apply::Cause;
 use crate::apply::{Transaction, audit, service_hosts};
 use crate::people::Person;
 use crate::table::{Nodes, People, TrashItems, Users, stored_value};
@@ -11,18 +12,18 @@ use std::collections::VecDeque;
 const BULK_PAUSE: Duration = Duration::from_secs(2);
 
 /// Keeps the resources that a command has deleted.
-pub(crate) fn capture(txn: &mut Transaction, proposal: &Proposal) {
+pub(crate) fn capture(txn: &mut Transaction, cause: Cause) {
     // An import brings its own IDs, so a restored node could end up with another user.
-    if matches!(proposal.command, Command::Import { .. }) {
+    if matches!(cause.command, Some(Command::Import { .. })) {
         return clear(txn);
     }
-    let deleted = deleted_by(txn, &proposal.command);
+    let deleted = deleted_by(txn, cause.command);
     if deleted.is_empty() || limits(txn).retention.is_zero() {
         return;
     }
-    let origin = proposal.origin.as_ref();
+    let origin = cause.origin;
     let (by, actor) = origin.map(|origin| (audit::sanitize(&origin.by), origin.actor.clone())).unwrap_or_default();
-    let bulk = open_bulk(txn, &by).filter(|_| matches!(proposal.command, Command::DeleteNode { .. }));
+    let bulk = open_bulk(txn, &by).filter(|_| matches!(cause.command, Some(Command::DeleteNode { .. })));
     let (deletion, first) = bulk.unwrap_or((txn.index(), 0));
     for (position, content) in (first..).zip(deleted) {
         let size = stored_value(&content).len() as u64;
@@ -39,9 +40,9 @@ fn open_bulk(txn: &Transaction, by: &str) -> Option<ItemKey> {
     (has_only_nodes && last.by == by && txn.now() < last.deleted + BULK_PAUSE).then_some((*deletion, position + 1))
 }
 
-fn deleted_by(txn: &Transaction, command: &Command) -> Vec<Deleted> {
+fn deleted_by(txn: &Transaction, command: Option<&Command>) -> Vec<Deleted> {
     // A merged user lives on under the other ID.
-    if matches!(command, Command::Note(note) if note.action == "user.merge") {
+    if txn.merged.is_some() {
         return Vec::new();
     }
     let users = txn.touched().users.iter().filter(|id| txn.user(**id).is_none());
@@ -49,12 +50,14 @@ fn deleted_by(txn: &Transaction, command: &Command) -> Vec<Deleted> {
     let nodes = txn.touched().nodes.iter().filter(|id| txn.node(**id).is_none());
     let nodes = nodes.filter_map(|id| txn.record_before::<Nodes>(id)).filter(|node| !node.ephemeral && !node.ingress);
     let service = match command {
-        Command::EditServices { edit: ServiceEdit::Delete { name, .. } } => txn.before().service(name).map(|service| {
-            Deleted::Service(
-                Service::clone(service),
-                service_hosts::approvals_of(txn.before(), name).into_iter().collect(),
-            )
-        }),
+        Some(Command::EditServices { edit: ServiceEdit::Delete { name, .. } }) => {
+            txn.before().service(name).map(|service| {
+                Deleted::Service(
+                    Service::clone(service),
+                    service_hosts::approvals_of(txn.before(), name).into_iter().collect(),
+                )
+            })
+        }
         _ => None,
     };
     users.chain(nodes.map(|node| copy_node(txn.before(), &node))).chain(service).collect()

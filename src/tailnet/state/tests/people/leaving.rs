@@ -19,8 +19,7 @@ fn create_keys_as_bob(world: &mut World, owners: Vec<Owner>) {
         let (reusable, ephemeral, preapproved) = (true, false, false);
         let create =
             Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration: None, note, preapproved };
-        let command =
-            FeatureCommand::AsCaller { credential: Credential::ApiKey(ApiKeyId(1), role), command: create.into() };
+        let command = Envelope { caller: Credential::ApiKey(ApiKeyId(1), role).into(), ..create.into() };
         let proposal = world.proposal(Command::Tick).with_command(command).0.into_any();
         let applied = world.state.apply_any(world.state.index() + 1, proposal);
         applied.outcome.unwrap();

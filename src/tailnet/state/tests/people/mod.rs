@@ -67,5 +67,5 @@ fn advance(world: &mut World, seconds: u64) {
 
 fn set_back(world: &mut World, seconds: u64) {
     world.now = world.now - Duration::from_secs(seconds);
-    world.feature(FeatureCommand::CorrectClock { observer: ReplicaId(1) });
+    world.feature(InternalCommand::CorrectClock { observer: ReplicaId(1) });
 }

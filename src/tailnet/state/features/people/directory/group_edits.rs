@@ -1,6 +1,7 @@
 //! Creates, updates and deletes provisioned groups.
 
 use super::*;
+use crate::refusal::Limit;
 
 const MAX_GROUPS: usize = 2000;
 
@@ -16,7 +17,7 @@ pub(super) fn put(
         Some(old) if old.name == group.name => &old.content ^ members,
         Some(old) => &old.content | members,
         None if txn.tables.directory_groups.len() < MAX_GROUPS => members.clone(),
-        None => return conflict(format!("at most {MAX_GROUPS} groups can be provisioned")),
+        None => return Err(Limit::DirectoryGroups(MAX_GROUPS).into()),
     };
     let is_changed = !affected.is_empty() || old.is_none_or(|old| old.attributes != group.attributes);
     let (id, name) = (group.id, group.policy_name());

@@ -8,6 +8,7 @@ pub(crate) use logins::link;
 pub(super) use user_edits::{forget, keep_disabled, reassign};
 
 use super::*;
+use crate::refusal::{Limit, UserConflict};
 use crate::table::{Directories, DirectoryGroups, DirectoryUsers};
 use std::collections::BTreeSet;
 
@@ -140,7 +141,7 @@ impl DirectoryEdit {
             Self::Connect(domain, directory) => {
                 txn.put::<Directories>(domain.clone(), directory.clone());
                 if txn.tables.directories.len() > MAX_DIRECTORIES {
-                    return conflict(format!("at most {MAX_DIRECTORIES} domains can use SCIM: disconnect one first"));
+                    return Err(Limit::Directories(MAX_DIRECTORIES).into());
                 }
                 Ok(Edited::audited(Done::Nothing, "scim.connect", domain, &directory.issuer))
             }
@@ -192,7 +193,7 @@ impl Revision {
             if replaces == Some((other.id, other.version)) {
                 created = Some(other.created);
             } else if other.id != id && is_same_name(&other.name, &name) {
-                return conflict(format!("{name:?} already exists, with the ID {}", other.id));
+                return Err(UserConflict::DuplicateResource { name: &name, id: other.id }.into());
             }
         }
         let created = created.or(replaces.is_none().then(|| txn.now())).ok_or(Refused::Stale)?;

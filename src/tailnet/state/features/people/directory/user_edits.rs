@@ -3,6 +3,7 @@
 use super::*;
 use crate::apply::users::{create, delete_with_nodes, set_disabled, validate};
 use crate::people::offboarding::AssetId;
+use crate::refusal::Limit;
 
 const MAX_USERS: usize = 50_000;
 
@@ -67,7 +68,7 @@ fn copy_profile(txn: &mut Transaction, mut user: User, old: Option<&DirectoryUse
 /// Returns the user who has already logged in with this identity, or else a new one.
 fn adopt_or_create(txn: &mut Transaction, record: &DirectoryUser) -> Result<UserId, Refused> {
     if txn.tables.directory_users.len() >= MAX_USERS {
-        return conflict(format!("at most {MAX_USERS} users can be provisioned"));
+        return Err(Limit::DirectoryUsers(MAX_USERS).into());
     }
     if let Some(user) = logins::earlier_login(txn, record) {
         return Ok(user);

@@ -1,0 +1,122 @@
+//! Stores an [`Envelope`] in the form that every release reads: its tailnet and caller are wrappers around the command,
+//! and are left out when they have their default values.
+
+use crate::*;
+use serde::de::value::{EnumAccessDeserializer, StrDeserializer};
+use serde::de::{DeserializeSeed, EnumAccess, Error, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use strum::VariantNames;
+
+#[derive(Serialize, Deserialize, VariantNames)]
+enum Wrapper<Inner, Edit> {
+    InTailnet { tailnet: TailnetId, operator: Option<OperatorAccess>, command: Hosted<Inner> },
+    AsCaller { credential: Credential, command: Inner },
+    WithOwnedTags { policy_version: u64, command: Inner },
+    Edit { credential: Option<Credential>, edit: Edit },
+}
+
+#[derive(Serialize, Deserialize)]
+enum Hosted<Inner> {
+    /// A [`Command`] without a wrapper.
+    Core(Inner),
+    Feature(Inner),
+}
+
+/// An envelope without its tailnet.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Local<'a> {
+    Core(&'a Command),
+    Internal(&'a InternalCommand),
+    Wrapped(Wrapper<&'a Command, &'a FeatureEdit>),
+}
+
+impl Serialize for Envelope {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Caller { credential, operator, owns_tags_at } = self.caller.clone();
+        let local = match (&self.command, credential, owns_tags_at) {
+            (AnyCommand::Core(command), None, None) => Local::Core(command),
+            (AnyCommand::Core(command), Some(credential), _) => {
+                Local::Wrapped(Wrapper::AsCaller { credential, command })
+            }
+            (AnyCommand::Core(command), None, Some(policy_version)) => {
+                Local::Wrapped(Wrapper::WithOwnedTags { policy_version, command })
+            }
+            (AnyCommand::Edit(edit), credential, _) => Local::Wrapped(Wrapper::Edit { credential, edit }),
+            (AnyCommand::Internal(command), ..) => Local::Internal(command),
+        };
+        let command = match local {
+            _ if self.tailnet.is_default() => return local.serialize(serializer),
+            Local::Core(_) => Hosted::Core(local),
+            Local::Internal(_) | Local::Wrapped(_) => Hosted::Feature(local),
+        };
+        Wrapper::<_, ()>::InTailnet { tailnet: self.tailnet, operator, command }.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Envelope {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_enum("Envelope", &[], ByName)
+    }
+}
+
+/// Chooses a command's type by the name of its variant.
+struct ByName;
+
+impl<'de> Visitor<'de> for ByName {
+    type Value = Envelope;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
+        f.write_str("a command")
+    }
+
+    fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<Envelope, A::Error> {
+        let (name, content) = data.variant::<String>()?;
+        let variant = EnumAccessDeserializer::new(Variant(&name, content));
+        if InternalCommand::NAMES.contains(&&*name) {
+            return InternalCommand::deserialize(variant).map(Into::into);
+        }
+        if !Wrapper::<(), ()>::VARIANTS.contains(&&*name) {
+            return Command::deserialize(variant).map(Into::into);
+        }
+        Ok(match Wrapper::<Envelope, FeatureEdit>::deserialize(variant)? {
+            Wrapper::InTailnet { tailnet, operator, command: Hosted::Core(inner) | Hosted::Feature(inner) } => {
+                if tailnet.is_default() || !inner.tailnet.is_default() {
+                    return Err(Error::custom("a command must name exactly one hosted tailnet"));
+                }
+                Envelope { tailnet, caller: Caller { operator, ..inner.caller }, ..inner }
+            }
+            Wrapper::AsCaller { credential, command } => Envelope { caller: credential.into(), ..command },
+            Wrapper::WithOwnedTags { policy_version, command } => {
+                Envelope { caller: Caller { owns_tags_at: Some(policy_version), ..command.caller }, ..command }
+            }
+            Wrapper::Edit { credential, edit } => {
+                Envelope { caller: Caller { credential, ..Caller::default() }, ..edit.into() }
+            }
+        })
+    }
+}
+
+/// A variant whose name has already been read.
+struct Variant<'a, Content>(&'a str, Content);
+
+impl<'de, Content: serde::de::VariantAccess<'de>> EnumAccess<'de> for Variant<'_, Content> {
+    type Error = Content::Error;
+    type Variant = Content;
+
+    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Content), Self::Error> {
+        Ok((seed.deserialize(StrDeserializer::<Self::Error>::new(self.0))?, self.1))
+    }
+}
+
+// These are not generic, so other crates don't compile the encoding again.
+#[doc(hidden)]
+impl AnyProposal {
+    pub fn decode(json: &[u8]) -> serde_json::Result<Self> {
+        serde_json::from_slice(json)
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        table::stored_value(self)
+    }
+}

@@ -1,0 +1,267 @@
+//! Declares where each command applies, who may write it, what it costs, and whether it is still written when resources
+//! run out. `format` assigns its format, and `apply/audit.rs` its audit entry.
+//!
+//! The matches have no wildcard arms, so a new command does not compile until it is classified.
+#![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
+
+use crate::features::people::PeopleEdit;
+use crate::features::people::access::AccessEdit;
+use crate::features::people::accounts::AccountEdit;
+use crate::features::people::directory::DirectoryEdit;
+use crate::features::people::invites::InviteEdit;
+use crate::features::sharing::ShareEdit;
+use crate::features::trash::TrashEdit;
+#[allow(clippy::disallowed_types, reason = "a command is classified in its own tailnet")]
+use crate::tailnets::AcrossTailnets;
+use crate::tailnets::TailnetEdit;
+use crate::*;
+use Urgency::{Deferrable, Revocation, Upkeep};
+
+/// The number of client reports that cost as much as one write.
+const REPORTS_PER_WRITE: usize = 32;
+
+pub struct Rules {
+    pub(crate) reach: Reach,
+    pub(crate) members: Members,
+    pub urgency: Urgency,
+    /// The number of writes that the tailnet's quota is charged.
+    pub cost: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    /// The command affects only its own tailnet.
+    Tailnet,
+    /// The command affects replicas or other tailnets, so it is only accepted in the default tailnet.
+    Cluster,
+}
+
+/// The members who may write a command. The owner of a node can change while a request is on its way, and a handler
+/// that omits its own check must not grant more.
+pub(crate) enum Members {
+    None,
+    Only(Vec<UserId>),
+    /// Also used if the resource doesn't exist, so that the command reports that.
+    All,
+}
+
+/// The harm of refusing a command, from least to greatest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    /// Adds or renames something.
+    Deferrable,
+    /// Keeps existing nodes, users and deliveries working.
+    Upkeep,
+    /// Can take access away, or is needed to back up or repair the cluster.
+    Revocation,
+}
+
+impl Members {
+    fn owner(owner: Option<&Owner>) -> Self {
+        match owner {
+            None => Self::All,
+            Some(Owner::User(user)) => Self::Only(vec![*user]),
+            Some(Owner::Tags(_)) => Self::None,
+        }
+    }
+
+    pub fn includes(&self, member: UserId) -> bool {
+        match self {
+            Self::None => false,
+            Self::Only(users) => users.contains(&member),
+            Self::All => true,
+        }
+    }
+}
+
+fn tailnet(urgency: Urgency) -> Rules {
+    self_service(urgency, Members::None)
+}
+
+fn cluster(urgency: Urgency) -> Rules {
+    Rules { reach: Reach::Cluster, ..tailnet(urgency) }
+}
+
+fn self_service(urgency: Urgency, members: Members) -> Rules {
+    Rules { reach: Reach::Tailnet, members, urgency, cost: 1 }
+}
+
+impl Envelope {
+    /// Returns the command's rules, given the state of the default tailnet.
+    pub fn rules(&self, root: &State) -> Rules {
+        match root.hosted(self.tailnet) {
+            Some(state) => self.command.rules(state),
+            None if self.tailnet.is_default() => self.command.rules(root),
+            None => tailnet(Deferrable),
+        }
+    }
+}
+
+impl AnyCommand {
+    pub(crate) fn rules(&self, state: &State) -> Rules {
+        match self {
+            Self::Core(command) => of_core(command, state),
+            Self::Edit(edit) => of_edit(edit, state),
+            Self::Internal(command) => of_internal(command),
+        }
+    }
+}
+
+fn of_core(command: &Command, state: &State) -> Rules {
+    use Command::*;
+    let of_machine = |key| if state.nodes_of_machine(key).next().is_some() { Upkeep } else { Deferrable };
+    let owner_of = |node: Option<&std::sync::Arc<Node>>| Members::owner(node.map(|node| &node.owner));
+    match command {
+        Bootstrap { .. } => cluster(Deferrable),
+        CloseSessionsOf { .. } | AdvanceCertificate { .. } | RecordEvents { .. } => cluster(Upkeep),
+        WrapDataKey { .. }
+        | ReplicaUp(_)
+        | ReplicaRemoved(_)
+        | AssignReplicaId(_)
+        | SetStanding { .. }
+        | AdvanceInvitation { .. }
+        | ReportFileSettings { .. }
+        | EditClientAccess { .. }
+        | EditFunnel { .. } => cluster(Revocation),
+
+        RenameNode { id, .. } | ResetNodeName { id } => self_service(Deferrable, owner_of(state.node(*id))),
+        DeleteNode { id } => self_service(Revocation, owner_of(state.node(*id))),
+        ShortenExpiry { node_key, .. } => self_service(Revocation, owner_of(state.node_by_key(node_key))),
+        CreatePreAuthKey { owner, preapproved: false, .. } => self_service(Deferrable, Members::owner(Some(owner))),
+        ExpirePreAuthKey { id } => {
+            self_service(Revocation, Members::owner(state.pre_auth_key(*id).map(|key| &key.owner)))
+        }
+        ApproveLogin { auth_id, user, .. } => {
+            let urgency = state.login(auth_id).map_or(Deferrable, |login| of_machine(&login.machine_key));
+            self_service(urgency, Members::Only(vec![*user]))
+        }
+        DecideSshCheck { auth_id, .. } => {
+            self_service(Upkeep, owner_of(state.ssh_check(auth_id).and_then(|check| state.node(check.source))))
+        }
+        EndConsoleSession { id } => match state.console_session(id).map(|session| session.kind) {
+            None => self_service(Revocation, Members::All),
+            Some(ConsoleSessionKind::Member(user)) => self_service(Revocation, Members::Only(vec![user])),
+            Some(ConsoleSessionKind::Link | ConsoleSessionKind::Browser) => tailnet(Revocation),
+        },
+
+        RegisterWithKey { registration, .. } => tailnet(of_machine(&registration.machine_key)),
+        StartLogin(login) | StartBoundedLogin { login, .. } => tailnet(of_machine(&login.machine_key)),
+        Report(reports) => Rules { cost: reports.len().div_ceil(REPORTS_PER_WRITE), ..tailnet(Upkeep) },
+
+        EditFederatedIdentity { edit: FederationEdit::Create { .. }, .. }
+        | EditWebhooks { edit: WebhookEdit::Create { .. } | WebhookEdit::Test { .. } }
+        | EditDns { edit: DnsEdit::AddRecord(_) | DnsEdit::AddNameserver(_) | DnsEdit::SetDomain(_) }
+        | CreateUser { .. }
+        | RenameUser { .. }
+        | CreatePreAuthKey { .. }
+        | CreateApiKey { .. }
+        | CreateOauthClient { .. }
+        | PutWireguardPeers { .. }
+        | SetNodeAddresses { .. }
+        | ReserveAddresses { .. }
+        | ReleaseAddresses { .. }
+        | BackfillIps { .. }
+        | Import { .. } => tailnet(Deferrable),
+
+        EditServices { edit: ServiceEdit::Advertise { .. } | ServiceEdit::PutAcmeChallenge { .. } }
+        | EditWebhooks { edit: WebhookEdit::RecordAttempt { .. } | WebhookEdit::ReportForwarding { .. } }
+        | Probed(_)
+        | ApproveRoutes { .. }
+        | RecordClientUpdate { .. }
+        | StartSshCheck(_)
+        | PutAcmeChallenge { .. }
+        | PutProviderUser(_)
+        | UseApiKeys(_) => tailnet(Upkeep),
+
+        // An admin needs these to repair the cluster. A backup is not handed out without its audit entry, which is a note.
+        EditDns { .. } | Note(_) | StartConsoleSession { .. } | AdoptKey { .. } => tailnet(Revocation),
+
+        DeleteUser { .. }
+        | DeleteUserWithNodes { .. }
+        | SetUserAccess { .. }
+        | SetUserDisabled { .. }
+        | RevokePreAuthKey { .. }
+        | DeletePreAuthKey { .. }
+        | ExpireApiKey { .. }
+        | DeleteApiKey { .. }
+        | DeleteOauthClient { .. }
+        | UpdateOauthClient { .. }
+        | EditFederatedIdentity { .. }
+        | PutIdTokenKey { .. }
+        | DecideLogin { .. }
+        | Logout { .. }
+        | SetNodeExpiry { .. }
+        | EnableNodeExpiry { .. }
+        | SetNodeApproval { .. }
+        | RejectNode { .. }
+        | SetNodeOwner { .. }
+        | SetTags { .. }
+        | EditPostureAttributes { .. }
+        | SetApprovedRoutes { .. }
+        | DecideRoutes { .. }
+        | SetPolicy { .. }
+        | PutPolicy { .. }
+        | EditLock { .. }
+        | EditServices { .. }
+        | EditSettings { .. }
+        | EditLogStream { .. }
+        | EditWebhooks { .. }
+        | Tick => tailnet(Revocation),
+    }
+}
+
+fn of_internal(command: &InternalCommand) -> Rules {
+    use InternalCommand::*;
+    match command {
+        MoveLogin { .. } => cluster(Upkeep),
+        CorrectClock { .. } | SetWithdrawal { .. } => cluster(Revocation),
+        ReportConditions { .. }
+        | FlagDuplicate { .. }
+        | RecordLoginUrl { .. }
+        | PermitTakeover { .. }
+        | RecordPublicAddresses(_) => tailnet(Upkeep),
+        ReportProviders(_) => tailnet(Revocation),
+    }
+}
+
+fn of_edit(edit: &FeatureEdit, state: &State) -> Rules {
+    use FeatureEdit::*;
+    match edit {
+        People(edit) | Salted { edit, .. } => of_people(edit, state),
+        Tailnet(TailnetEdit::Create(_) | TailnetEdit::Import { .. }) => cluster(Deferrable),
+        Restoration(_) => cluster(Upkeep),
+        Tailnet(TailnetEdit::Update { .. } | TailnetEdit::Delete { .. }) => cluster(Revocation),
+        Trash(TrashEdit::Restore(_)) | Share(ShareEdit::Invite(_) | ShareEdit::Accept(_)) => tailnet(Deferrable),
+        Joining(_) | DelayWebhook { .. } | NodeNote { .. } => tailnet(Upkeep),
+        Trash(TrashEdit::Purge(_) | TrashEdit::Empty | TrashEdit::SetLimits(_))
+        | Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. } | ShareEdit::SetGuests { .. }) => {
+            tailnet(Revocation)
+        }
+    }
+}
+
+fn of_people(edit: &PeopleEdit, state: &State) -> Rules {
+    use PeopleEdit::*;
+    match edit {
+        Account(edit) => match **edit {
+            AccountEdit::Create { .. } => tailnet(Deferrable),
+            AccountEdit::SignIn { .. } => tailnet(Revocation),
+            AccountEdit::Link { from, into, .. } => self_service(Deferrable, Members::Only(vec![from, into])),
+            AccountEdit::Change { user, .. } => self_service(Revocation, Members::Only(vec![user])),
+        },
+        CountAttempt(_) => self_service(Upkeep, Members::All),
+        Access(AccessEdit::Request { user, .. }) => self_service(Deferrable, Members::Only(vec![*user])),
+        Access(AccessEdit::Close { id, .. }) => {
+            let request = people::access::request(state, *id);
+            self_service(Revocation, request.map_or(Members::All, |(user, _)| Members::Only(vec![user.id])))
+        }
+        Invite(InviteEdit::Create { .. } | InviteEdit::Email(_))
+        | Access(AccessEdit::Approve { .. })
+        | Merge { .. } => tailnet(Deferrable),
+        Invite(InviteEdit::Revoke(_))
+        | Access(AccessEdit::SetEndDate { .. })
+        | Directory(DirectoryEdit::Connect(..) | DirectoryEdit::Disconnect(_) | DirectoryEdit::Provision { .. })
+        | Offboard(_)
+        | RequireApproval(_) => tailnet(Revocation),
+    }
+}

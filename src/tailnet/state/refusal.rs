@@ -1,0 +1,259 @@
+//! The reasons for refusing a command that the released [`Refused`] has no variant for. Each becomes a
+//! [`Refused::Conflict`] in the command's outcome.
+//!
+//! Outcomes are part of the state hash, so a released message must never change.
+
+use crate::*;
+use ipnet::IpNet;
+use std::net::IpAddr;
+
+/// A limit that a command would exceed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Limit<'a> {
+    #[error(
+        "sign-in links can be chained through at most {0} sessions: run \"quorumscale console\" on a server to \
+         create a new link"
+    )]
+    SessionDepth(usize),
+    #[error(
+        "OAuth clients and federated identities have created {0} auth keys that no node has used: delete them, or \
+         create a reusable key"
+    )]
+    UnusedKeys(usize),
+    #[error("the limit of {0} federated identities has been reached: delete unused ones")]
+    FederatedIdentities(usize),
+    #[error("node {node} would have {count} custom attributes, but the limit is {limit}: delete some first")]
+    Attributes { node: NodeId, count: usize, limit: usize },
+    #[error("you have created {0} auth keys in the last 24 hours: use a reusable key, or ask an admin")]
+    KeysPerDay(usize),
+    #[error("you already have {0} nodes: delete the ones you no longer use, or ask an admin for an auth key")]
+    OwnNodes(usize),
+    #[error("the limit of {0} webhooks has been reached: delete one first")]
+    Webhooks(usize),
+    #[error("you can have at most {0} open requests: withdraw one first")]
+    AccessRequests(usize),
+    #[error("this account has used passkeys too often: try again in five minutes")]
+    PasskeyUses,
+    #[error("an account can have at most {0} passkeys: remove one first")]
+    Passkeys(usize),
+    #[error("at most {0} groups can be provisioned")]
+    DirectoryGroups(usize),
+    #[error("at most {0} domains can use SCIM: disconnect one first")]
+    Directories(usize),
+    #[error("at most {0} users can be provisioned")]
+    DirectoryUsers(usize),
+    #[error("this invitation was emailed less than a minute ago: try again later")]
+    InvitationEmails,
+    #[error("there can be at most {0} open invitations: revoke some first")]
+    Invitations(usize),
+    #[error("too many failed sign-ins")]
+    SignIns,
+    #[error("this tailnet has {0} shares: end some, or share a tag through the policy")]
+    Shares(usize),
+    #[error("{0} users have already accepted this invitation: ask for a new one")]
+    Recipients(usize),
+    #[error(
+        "the tailnet {name} is limited to {limit} nodes: delete some, or ask a cluster operator to raise its quota"
+    )]
+    TailnetNodes { name: &'a str, limit: u32 },
+    #[error(
+        "the tailnet {name} is limited to {limit} MiB of data: delete unused keys or nodes and empty the trash, or \
+         ask a cluster operator to raise its quota"
+    )]
+    TailnetStorage { name: &'a str, limit: u32 },
+    #[error("the cluster has {0} tailnets, including those in the trash: delete some, and purge them")]
+    Tailnets(usize),
+}
+
+/// A conflict that concerns nodes, their logins, names or addresses, or a pod.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NodeConflict<'a> {
+    #[error("the service {service} has the name {name:?}: choose another name, or rename the service")]
+    ServiceHasName { service: &'a ServiceName, name: &'a str },
+    #[error("a DNS record has the name {0:?}: choose another name, or remove the record")]
+    RecordHasName(&'a str),
+    #[error("the name {0:?} is reserved, because software on other nodes trusts it: choose another name")]
+    ReservedName(&'a str),
+    #[error("the name {0:?} belonged to a tagged node: choose another name, or ask an admin to assign it")]
+    WithheldName(&'a str),
+    #[error("a node cannot be named {name:?}, because {claim}: choose another name, or remove the record")]
+    ClaimedName { name: &'a str, claim: &'a str },
+    #[error("{address} {problem}")]
+    UnavailableAddress { address: IpAddr, problem: &'a str },
+    #[error("{prefix} {problem}")]
+    UnavailablePrefix { prefix: IpNet, problem: &'a str },
+    #[error("{part} is outside of the tailnet: choose addresses in {ranges}")]
+    OutsideOfTailnet { part: IpNet, ranges: &'a str },
+    #[error("Funnel needs dns.base_domain, which is empty: run \"quorumscale dns set-domain DOMAIN\"")]
+    FunnelWithoutDomain,
+    #[error("Funnel is disabled: run \"quorumscale funnel enable\"")]
+    FunnelDisabled,
+    #[error(
+        "{node} is the Funnel ingress of replica {replica}, so its {property} cannot be changed: delete the node to \
+         replace it, or run \"quorumscale funnel disable\" to stop it"
+    )]
+    IngressIsManaged { node: &'a str, replica: ReplicaId, property: &'a str },
+    #[error(
+        "a member's auth key cannot renew {0}, which an admin has expired or tagged: run \"tailscale up \
+         --force-reauth\" without the key, or ask an admin"
+    )]
+    RenewalNeedsAdmin(&'a str),
+    #[error(
+        "this login was superseded, because its machine has joined or started another: use the machine's newest link"
+    )]
+    SupersededLogin,
+    #[error("members can only change their own nodes, auth keys and sessions: ask an admin")]
+    NotOwnResource,
+    #[error("{node} is already approved: to revoke its access, run \"quorumscale nodes approve -i {id} --revoke\"")]
+    AlreadyApproved { node: &'a str, id: NodeId },
+    #[error("{user} already owns node {id} ({node}) on the same machine: delete that node first")]
+    SameMachine { user: &'a str, id: NodeId, node: &'a str },
+    #[error("the expiry of {name} is in the past ({expiry}): choose a later time, or delete the attribute")]
+    PastAttributeExpiry { name: &'a PostureName, expiry: Time },
+    #[error(
+        "this auth key is for {0}, which was removed from the policy: use another key, or ask an admin to add the \
+         tag to tagOwners again"
+    )]
+    RetiredTag(&'a Tag),
+    #[error("node {0} is a Funnel ingress: choose another node to host the service")]
+    IngressAsHost(NodeId),
+    #[error("node {id} ({node}) has no access to the tailnet: restore its access, then connect again")]
+    NoAccess { id: NodeId, node: &'a str },
+    #[error("pod {ordinal} has already been assigned replica ID {newest}")]
+    PodAssigned { ordinal: u64, newest: ReplicaId },
+    #[error("peer {name:?}: {reason}")]
+    Peer { name: &'a str, reason: &'a Refused },
+    #[error("it exists already: choose another name, or change it with --replace")]
+    PeerExists,
+    #[error("the node {0} has the same public key: each peer needs its own")]
+    PeerKeyInUse(&'a str),
+    #[error("{node} does not advertise {route}: see \"quorumscale nodes list-routes -i {id}\"")]
+    NotAdvertised { node: &'a str, route: IpNet, id: NodeId },
+}
+
+/// A conflict that concerns users, their accounts or their access.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum UserConflict<'a> {
+    #[error("the identity provider of user {0} was removed: ask an admin for a new auth key")]
+    ProviderRemoved(&'a str),
+    #[error("user {user} is disabled: ask an admin to run \"quorumscale users enable --identifier {id}\"")]
+    Disabled { user: &'a str, id: UserId },
+    #[error("you cannot approve your own request: ask another admin")]
+    OwnRequest,
+    #[error("request {0} is no longer pending")]
+    RequestNotPending(u64),
+    #[error("request {0} is already closed")]
+    RequestClosed(u64),
+    #[error("your request for {0} is still pending: withdraw it first")]
+    RequestPending(&'a str),
+    #[error("this passkey request has expired or was already used: try again")]
+    ChallengeUsed,
+    #[error("this code was already used: wait for the next one")]
+    CodeUsed,
+    #[error("this passkey may have been cloned: use another method, or ask an admin for a reset")]
+    ClonedPasskey,
+    #[error("this passkey is already registered")]
+    DuplicatePasskey,
+    #[error("an account needs a password or a passkey: add one first")]
+    NoSignInMethod,
+    #[error("an authenticator app needs a password: set one first")]
+    NoPassword,
+    #[error("{name:?} already exists, with the ID {id}")]
+    DuplicateResource { name: &'a str, id: u64 },
+    #[error("{0} is in the past: choose a later time, or disable the user")]
+    PastEndDate(Time),
+    #[error("the list names a person twice: invite each person once")]
+    InvitedTwice,
+    #[error("an invitation cannot remove your own admin role: omit the role")]
+    OwnAdminRole,
+    #[error("{0} already has an account: to replace it, run \"quorumscale users reset {0}\"")]
+    HasAccount(&'a str),
+    #[error("{user} is a user from an identity provider: invite {email} if you mean that user, or choose another name")]
+    ProviderUser { user: &'a str, email: &'a str },
+    #[error("{email} belongs to {user}: invite that user instead")]
+    AddressTaken { email: &'a str, user: &'a str },
+    #[error("{0} gets their role and email address from an identity provider: omit both")]
+    ManagedByProvider(&'a str),
+    #[error("{0} cannot be merged with themselves: choose two different users")]
+    SelfMerge(&'a str),
+    #[error("both {first} and {second} {problem}")]
+    Unmergeable { first: &'a str, second: &'a str, problem: &'a str },
+    #[error("{0} would have no access: transfer to another user")]
+    DisabledRecipient(&'a str),
+    #[error("{id:?} cannot be selected for {user}: choose from the list of their items")]
+    UnknownAsset { id: &'a str, user: &'a str },
+}
+
+/// A conflict that concerns hosted tailnets or shares.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TailnetConflict<'a> {
+    #[error("{0} is already in this tailnet: give the link to someone in another tailnet")]
+    OwnShare(&'a str),
+    #[error("{0} is a plain WireGuard peer or a Funnel ingress, which cannot be shared: share a Tailscale node")]
+    Unshareable(&'a str),
+    #[error("{0} only applies to the default tailnet")]
+    ClusterCommand(&'a str),
+    #[error("this tailnet is suspended or deleted: ask a cluster operator")]
+    Inactive,
+    #[error("only a cluster operator can import data")]
+    ImportNeedsOperator,
+    #[error("the domain {domain} contains the server's name {host}: choose another")]
+    ContainsServer { domain: &'a str, host: &'a DnsName },
+    #[error("{host} is in {domain}, the domain of a hosted tailnet: choose a server_url outside that domain")]
+    ServerInDomain { host: &'a DnsName, domain: &'a str },
+    #[error("this tailnet is suspended: ask a cluster operator")]
+    Suspended,
+    #[error("the domain {0} overlaps another tailnet's: choose another domain")]
+    DomainTaken(&'a str),
+    #[error("a tailnet named {0} already exists: choose another name")]
+    NameTaken(&'a str),
+    #[error("this node key is registered in another tailnet: run \"tailscale login\" to get a new one")]
+    NodeKeyTaken,
+    #[error("the default tailnet cannot be changed or deleted: name another tailnet")]
+    IsDefault,
+    #[error(
+        "invalid tailnet name {name:?}: use up to {limit} lowercase letters, digits and hyphens, starting with a letter"
+    )]
+    InvalidName { name: &'a str, limit: usize },
+    #[error("{0} is already on this cluster, which cannot hold a copy: to replace its data, add --replace")]
+    AlreadyImported(&'a str),
+    #[error("only a cluster operator can change {0}: ask one")]
+    OperatorSetting(&'a str),
+    #[error("{0} applies to the whole cluster: a cluster operator can change it in the default tailnet")]
+    ClusterSetting(&'a str),
+}
+
+/// A reason why a deletion cannot be undone.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TrashConflict<'a> {
+    #[error("several kinds of items have the name {0:?}: put node:, user: or svc: before it")]
+    AmbiguousKind(&'a str),
+    #[error("several items have the name {target:?}: use {choices}")]
+    AmbiguousName { target: &'a str, choices: &'a str },
+    #[error("nothing was restored; {0}")]
+    NothingRestored(&'a str),
+    #[error("user {id} now has that name or identity: {remedy} that user first")]
+    UserReplaced { id: UserId, remedy: &'a str },
+    #[error("its machine has joined again as node {other}: delete that node, restore node:{id}, and log in again")]
+    MachineRejoined { other: NodeId, id: NodeId },
+    #[error("node {0} now has its name: rename that node first")]
+    NameTaken(NodeId),
+    #[error("its user was deleted: restore user:{0} first")]
+    UserDeleted(UserId),
+    #[error("its user (ID {0}) was purged or merged: log in again on that machine")]
+    UserPurged(UserId),
+    #[error("another tailnet now has the name or domain of {name}: rename or delete that one first ({reason})")]
+    TailnetReplaced { name: &'a str, reason: &'a Refused },
+}
+
+macro_rules! conflicts {
+    ($($Reason:ty),*) => {$(
+        impl From<$Reason> for Refused {
+            fn from(reason: $Reason) -> Self {
+                Self::Conflict(reason.to_string())
+            }
+        }
+    )*};
+}
+conflicts!(Limit<'_>, NodeConflict<'_>, UserConflict<'_>, TailnetConflict<'_>, TrashConflict<'_>);
+conflicts!(CertificateDenied, setting_rules::Violation);
