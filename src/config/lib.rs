@@ -32,7 +32,6 @@ mod reference;
 mod suggestion;
 mod tree;
 
-pub mod duration;
 mod server_url;
 pub mod settings;
 
@@ -52,9 +51,12 @@ pub use load::{ClientConfig, Environment, LoadError, LoadedConfig, Notice, load,
 pub use missing_files::missing_files;
 pub use new_replica::{NewReplica, shared};
 pub use oidc::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
+pub use quorumscale_util::duration;
 pub use reference::reference;
 pub use server_url::{ServerUrl, ServerUrlError};
+pub use settings::catalog::key;
 pub use settings::is_tailnet_wide;
+pub use settings::typed::{Key, SettingValue};
 pub use suggestion::edit_distance;
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};

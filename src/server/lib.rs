@@ -30,7 +30,6 @@ mod startup_files;
 mod stateful_set;
 mod tailnets;
 mod tls_files;
-mod user_approval;
 mod watchdog;
 
 use futures::future::LocalBoxFuture;
@@ -43,11 +42,10 @@ use quorumscale_config::{Config, PolicySource, Tls};
 #[doc(hidden)]
 pub use quorumscale_controllers::leader_tasks;
 use quorumscale_controllers::sharing::Sharing;
-use quorumscale_controllers::{delegation_monitor, event_recorder, traffic_sampler};
+use quorumscale_controllers::{event_recorder, traffic_sampler};
 use quorumscale_diagnostics::gauges;
 use quorumscale_diagnostics::metrics;
 use quorumscale_netmap::Hub;
-use quorumscale_policy::CompiledPolicies;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
@@ -130,76 +128,36 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         .with_virtual_ip_check(|ip| quorumscale_client_access::check_virtual_ip(ip).err().map(|e| e.to_string()))
         .with_provider_check(|issuer| Box::pin(quorumscale_oidc::discovery_problem(issuer)));
     let live = start_settings(&settings, &cluster, &stop).await;
-    let policies = Arc::new(CompiledPolicies::default());
     let relay = relay::RelayParts::new(&config, &cluster)?;
     let derp_map = relay_maps::start(&live, &cluster, &stop).await?;
-    let dns = client_settings::dns(&live, &stop);
-    let sources = client_settings::MapSources {
-        cluster: &cluster,
-        policies: &policies,
-        settings: &settings,
-        config: &live,
-        derp_map: derp_map.clone(),
-        dns: dns.clone(),
-        offline_grace: config.offline_grace,
-    };
-    let hub = client_settings::start_hub(sources, client_settings::of, &stop);
 
     // Each task needs its own `Notify`, because a notification wakes only one waiter.
     let (reload, reload_certificate) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-    let environment = quorumscale_oidc::Environment {
-        cluster: cluster.clone(),
-        policies: policies.clone(),
-        server_url: routers::server_url(&live),
-        limits: config.limits,
-    };
-    let oidc = identity_providers::start(&live, environment, None, &stop).await?;
     let acme = match &config.tls {
         Some(Tls::Acme(rules)) => Some(acme::Acme::new(rules, &cluster)),
         _ => None,
     };
     let from_files = sockets.certificate.as_ref().map(tls_files::TlsReload::served);
     let certificate_end = Live::new(move || from_files.as_ref()?.end());
-    spawn_cancellable(&stop, quorumscale_webhooks::watch_conditions(cluster.clone(), certificate_end.clone()));
     let outbound = Outbound::new(Live::derived(&live, |config| config.outbound_allowed_networks.clone()));
     let journal = Journal::open(&config.data_dir);
     let (hosts, sharing) = (routers::hosts(&config, &live, &cluster), Sharing::default());
-    let sites = tailnets::Sites::new(tailnets::Common {
+    let common = tailnets::Common {
         tailnets: cluster.tailnets().expect("a replica should start with the default tailnet's handle"),
         sharing: sharing.clone(),
-        hub: hub.clone(),
         file: Arc::new(config.clone()),
         live: live.clone(),
-        derp_map: derp_map.clone(),
-        outbound: outbound.clone(),
-        hosts: hosts.clone(),
-        stop: stop.clone(),
-    });
-    spawn_cancellable(&stop, sites.clone().run());
-    let components = Components {
-        sites: &sites,
+        derp_map,
+        outbound,
         hosts,
-        journal: journal.clone(),
-        config: &config,
-        cluster: &cluster,
-        hub: &hub,
-        policies: &policies,
-        relay: relay.as_ref(),
-        local: quorumscale_api::types::LocalSettings {
-            dns,
-            derp_map,
-            certificate_end: Arc::new(move || certificate_end.get()),
-            messages: Live::derived(&live, |config| config.messages),
-            delegation_problem: delegation_monitor::start(&live, &cluster, &stop),
-        },
-        oidc,
-        settings: &settings,
-        live: &live,
-        outbound: &outbound,
-        acme: acme.as_ref(),
-        stop: &stop,
+        stop: stop.clone(),
     };
-    let routers = components.routers(recorder);
+    let default = tailnets::Site::start_default(&common, settings.clone(), journal.clone(), certificate_end).await?;
+    let (policies, sites) = (default.control.policies.clone(), tailnets::Sites::new(common, default));
+    spawn_cancellable(&stop, sites.clone().run());
+    let routers = Components { sites: &sites, config: &config, relay: relay.as_ref(), acme: acme.as_ref() }
+        .routers(recorder)
+        .await;
     let relay_handle = relay.as_ref().map(|parts| parts.relay.clone());
     if let Some(parts) = &relay {
         quorumscale_derp::separate_tailnets(&parts.relay, cluster.clone(), move |a, b| sharing.are_linked(a, b));
@@ -242,21 +200,16 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     if let Some(sockets) = name_server {
         sockets.serve(&cluster, &policies, &live, &close_to_clients);
     }
-    spawn_cancellable(&stop, quorumscale_oidc::report_providers(cluster.clone(), live.clone()));
-    spawn_cancellable(&stop, backup_settings::follow_retention(cluster.clone(), settings.clone()));
-    spawn_cancellable(&stop, user_approval::follow(cluster.clone(), settings.clone()));
     spawn_until(&stop, gauges::run(cluster.clone(), stop.clone()));
     spawn_until(
         &stop,
-        identity::announce(cluster.clone(), identity, settings, live.clone(), names_reserved, stop.clone()),
+        identity::announce(cluster.clone(), identity, settings.clone(), live.clone(), names_reserved, stop.clone()),
     );
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone()));
     spawn_cancellable(&stop, traffic_sampler::run(cluster.clone()));
     spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));
-    spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), live.clone()));
-    spawn_cancellable(&stop, quorumscale_log_stream::run(cluster.clone(), outbound.clone()));
-    spawn_cancellable(&stop, quorumscale_webhooks::run(cluster.clone(), outbound.clone(), routers::server_url(&live)));
+    spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), settings, live.clone()));
     spawn_cancellable(&stop, event_recorder::run(cluster.clone(), journal));
     spawn_cancellable(&stop, quorumscale_diagnostics::allocator::give_back_regularly());
     let stop_access = stop.child_token();

@@ -9,22 +9,17 @@ use axum::middleware::from_fn;
 use quorumscale_api::gateway::HostedApis;
 use quorumscale_certificates::acme;
 use quorumscale_cluster::Cluster;
-use quorumscale_cluster::journal::Journal;
-use quorumscale_config::{Config, LiveConfig, PolicySource};
+use quorumscale_config::key;
+use quorumscale_config::{Config, LiveConfig};
 use quorumscale_diagnostics::debug;
 use quorumscale_diagnostics::metrics;
-use quorumscale_netmap::Hub;
-use quorumscale_oidc::Oidc;
 use quorumscale_operations::id_token::{self, Subject};
 use quorumscale_pages::HostedPages;
-use quorumscale_policy::CompiledPolicies;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::live::Live;
-use quorumscale_util::outbound::Outbound;
 use quorumscale_web::request_id;
 use std::future::ready;
 use std::sync::Arc;
-use tokio_util::sync::CancellationToken;
 
 /// The router for each listener.
 pub(super) struct Routers {
@@ -37,68 +32,25 @@ pub(super) struct Routers {
 
 /// The components that the routers are built from.
 pub(super) struct Components<'a> {
-    pub journal: Journal,
     pub sites: &'a Arc<Sites>,
-    pub hosts: quorumscale_web::KnownHosts,
     /// This replica's configuration file, for settings that require a restart.
     pub config: &'a Config,
-    pub cluster: &'a Cluster,
-    pub hub: &'a Hub,
-    pub policies: &'a Arc<CompiledPolicies>,
     pub relay: Option<&'a relay::RelayParts>,
-    pub local: quorumscale_api::types::LocalSettings,
-    pub oidc: Live<Option<Arc<Oidc>>>,
-    pub settings: &'a TailnetSettings,
-    pub live: &'a LiveConfig,
-    pub outbound: &'a Outbound,
     pub acme: Option<&'a acme::Acme>,
-    pub stop: &'a CancellationToken,
 }
 
 impl Components<'_> {
-    pub fn routers(self, recorder: metrics::Handle) -> Routers {
-        let Self { journal, config, cluster, hub, policies, relay, local, oidc, settings, live, acme, stop, .. } = self;
-        let (server_url, providers) = (server_url(live), oidc.clone());
-        let has_provider = Live::new(move || providers.get().is_some());
-        let api = quorumscale_api::Options {
-            cluster: cluster.clone(),
-            policies: policies.clone(),
-            policy_mode: match config.policy {
-                PolicySource::Database => quorumscale_api::PolicyMode::Database,
-                PolicySource::File(_) => quorumscale_api::PolicyMode::File,
-            },
-            has_tls: config.tls.is_some(),
-            server_url: server_url.clone(),
-            has_provider: has_provider.clone(),
-            settings: settings.clone(),
-            journal: journal.clone(),
-            outage_sessions: quorumscale_api::OutageSessions::new(config.listen_addr),
-            outbound: self.outbound.clone(),
-        };
+    pub async fn routers(self, recorder: metrics::Handle) -> Routers {
+        let Self { sites, config, relay, acme } = self;
+        let ((api, local), pages) = (sites.default.api_parts.clone(), sites.default.pages().await);
+        let debug::TailnetParts { cluster, policies, hub, config: live } = &sites.default.debug();
+        let (settings, server_url, hosts) = (&api.settings, api.server_url.clone(), pages.hosts.clone());
         let handle = recorder.clone();
         quorumscale_api::types::debug_bundle::share(api.clone(), Live::new(move || handle.values()));
-        let (sites, hosts) = (self.sites, self.hosts);
         let hosted_apis = Extension(HostedApis(sites.opener(|site| ready(site.api()))));
-        let hosted_pages = Extension(HostedPages(sites.opener(|site| async move { site.pages().await })));
-        let pages = quorumscale_pages::Options {
-            cluster: cluster.clone(),
-            server_url: server_url.clone(),
-            hosts: hosts.clone(),
-            limits: config.limits,
-            has_console: config.console.enabled,
-            oidc,
-        };
+        let hosted_pages = Extension(HostedPages(sites.opener(|site| async move { Arc::new(site.pages().await) })));
         let mut others = quorumscale_control::router_with(
-            quorumscale_control::Options {
-                cluster: cluster.clone(),
-                hub: hub.clone(),
-                policies: policies.clone(),
-                server_url: server_url.clone(),
-                limits: config.limits,
-                by_provider: has_provider,
-                journal,
-                stop: stop.clone(),
-            },
+            sites.default.control.clone(),
             id_token_subject(settings.clone(), cluster.clone()),
             Some(sites.opener(|site| ready(site.machine()))),
         )
@@ -151,13 +103,13 @@ impl Components<'_> {
 
 fn node_metrics(settings: TailnetSettings, cluster: Cluster) -> axum::Router {
     let own = cluster.clone();
-    let is_enabled = Live::new(move || settings.value(&own.view(), "metrics.per_node").unwrap_or_default() == true);
+    let is_enabled = Live::new(move || settings.get(&own.view(), key::METRICS_PER_NODE));
     quorumscale_diagnostics::node_metrics::router(cluster, is_enabled)
 }
 
 pub(super) fn id_token_subject(settings: TailnetSettings, cluster: Cluster) -> Live<Subject> {
-    Live::new(move || match settings.value(&cluster.view(), "id_tokens.subject") {
-        Some(value) if value == "unique_id" => Subject::UniqueId,
+    Live::new(move || match settings.get(&cluster.view(), key::ID_TOKENS_SUBJECT).as_str() {
+        "unique_id" => Subject::UniqueId,
         _ => Subject::Name,
     })
 }

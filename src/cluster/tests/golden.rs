@@ -8,6 +8,7 @@
 //! Cargo.toml. Run it before that version is released and never afterward, because a release's output can't change.
 
 mod features;
+mod lifecycle;
 mod people;
 pub(super) mod samples;
 

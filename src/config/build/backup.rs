@@ -38,8 +38,6 @@ pub(super) fn backup(reader: &mut Reader, data_dir: &Path) -> Option<BackupSched
     if keep == 0 {
         reader.problem(KEEP, &text, "must be a positive integer");
     }
-    // The server reads this through the settings.
-    reader.flag("cluster.backup.continuous");
     let enabled = reader.boolean(ENABLED);
     if enabled == Some(false) {
         return None;

@@ -8,8 +8,6 @@ use std::net::IpAddr;
 const MAX_INTERFACE_NAME: usize = 15;
 
 pub(super) fn client_access(reader: &mut Reader, listener: IpAddr) -> ClientAccessConfig {
-    // The server reads this through the settings.
-    let _: Option<u64> = reader.parsed("cluster.spread_clients_above", "must be a number of nodes, such as 10000");
     ClientAccessConfig {
         virtual_ip: virtual_ip(reader, listener),
         interface: interface(reader),

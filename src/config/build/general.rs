@@ -248,33 +248,10 @@ pub(super) fn offline_grace(reader: &mut Reader) -> Duration {
     grace
 }
 
-/// Validates `id_tokens.subject`, which the server reads through the settings.
-pub(super) fn check_id_token_subject(reader: &mut Reader) {
-    const KEY: &str = "id_tokens.subject";
-    let subject = reader.text_or_default(KEY);
-    if !["name", "unique_id"].contains(&subject.as_str()) {
-        reader.problem(KEY, &subject, "must be name or unique_id");
-    }
-}
-
-/// Validates `trash`, which the server reads through the settings.
-pub(super) fn check_trash(reader: &mut Reader) {
-    const RETENTION: &str = "trash.retention";
-    const SIZE: &str = "trash.max_size_mib";
-    let (retention, size) = (reader.text_or_default(RETENTION), reader.text_or_default(SIZE));
-    if crate::duration::prometheus(&retention).is_err() {
-        reader.problem(RETENTION, &retention, "must be a duration such as 30d, or 0");
-    }
-    if !matches!(size.parse(), Ok(1..=1024)) {
-        reader.problem(SIZE, &size, "must be between 1 and 1024");
-    }
-}
-
 /// Validates the settings for an externally managed policy. Only the API and the console use their values.
 pub(super) fn check_external_policy(reader: &mut Reader) {
     const LINK: &str = "policy.external_link";
     const MAX_LENGTH: usize = 2048;
-    reader.flag("policy.managed_externally");
     let Some(link) = reader.non_empty(LINK) else { return };
     let rest = link.strip_prefix("https://").or_else(|| link.strip_prefix("http://"));
     if rest.is_none_or(str::is_empty) || link.contains(char::is_whitespace) || link.len() > MAX_LENGTH {

@@ -14,9 +14,9 @@ pub(super) mod general;
 mod limits;
 mod oidc;
 mod outbound;
-mod people;
 mod recordings;
 mod rfc2136;
+mod smtp;
 mod stateful_set;
 mod timing;
 mod tls;
@@ -103,14 +103,10 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
         funnel,
         cluster,
     };
-    // The server reads these through the settings.
-    reader.flag("metrics.per_node");
-    reader.flag("node.routes.regional");
+    crate::settings::typed::check(reader);
     general::check_proxies(reader, &config);
     general::check_external_policy(reader);
-    general::check_id_token_subject(reader);
-    general::check_trash(reader);
-    people::check(reader);
+    smtp::check(reader);
     recordings::check(reader);
     config
 }

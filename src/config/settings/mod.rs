@@ -3,9 +3,10 @@
 //! `catalog` defines each setting, and `value` checks a value against its kind. Rules that involve several keys are in
 //! `build`, which the file and the stored values both go through (`source`).
 
-mod catalog;
+pub(crate) mod catalog;
 mod files;
 mod source;
+pub(crate) mod typed;
 mod value;
 
 pub use catalog::SECTIONS;
@@ -97,14 +98,6 @@ pub enum UnknownSetting {
 }
 
 impl Setting {
-    const fn new(key: &'static str, kind: Kind, default: DefaultValue, description: &'static str) -> Self {
-        Self { key, kind, default, description, replaces: None }
-    }
-
-    const fn replaces(self, key: &'static str) -> Self {
-        Self { replaces: Some(key), ..self }
-    }
-
     /// Returns all settings.
     pub fn all() -> impl Iterator<Item = &'static Self> {
         SECTIONS.iter().flat_map(|section| section.settings)

@@ -138,6 +138,12 @@ pub struct Options {
 }
 
 impl Options {
+    /// Returns the current value of a setting.
+    #[doc(hidden)]
+    pub fn setting<T: quorumscale_config::SettingValue>(&self, key: quorumscale_config::Key<T>) -> T {
+        self.settings.get(&self.cluster.view(), key)
+    }
+
     /// Returns the options for a request, all of whose writes are made as `caller`.
     #[doc(hidden)]
     pub fn acting_as(&self, caller: impl Into<quorumscale_state::Caller>) -> Arc<Self> {

@@ -5,6 +5,7 @@
 //! changes that it applies and stores nothing, so a restarted replica can end a probation early.
 
 use quorumscale_cluster::Cluster;
+use quorumscale_config::key;
 use quorumscale_netmap::Hub;
 use quorumscale_policy::regional::RegionalRouters;
 use quorumscale_settings::TailnetSettings;
@@ -13,7 +14,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
-const SETTING: &str = "node.routes.regional";
 const PROBATION: Duration = Duration::from_secs(120);
 /// The minimum time between two evaluations, which cover all routes.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -25,7 +25,7 @@ pub async fn run(cluster: Cluster, settings: TailnetSettings, hub: Hub) {
     loop {
         let view = cluster.view();
         if version.replace(view.settings_version()) != Some(view.settings_version()) {
-            is_enabled = settings.value(&view, SETTING).unwrap_or_default() == true;
+            is_enabled = settings.get(&view, key::NODE_ROUTES_REGIONAL);
         }
         let (now, routers) = (Instant::now(), if is_enabled { view.redundant_routers() } else { [].into() });
         history.observe(routers.into_iter().map(|id| (id, is_healthy(&view, id))), now);

@@ -226,7 +226,11 @@ fn id_and_name<'a>(resource: &'a AuditResource, subject: &'a str) -> Option<(Str
         AuditTarget::ApiKey(id) => id.to_string(),
         AuditTarget::Service(name) => name.to_string(),
         AuditTarget::Webhook(id) | AuditTarget::Feature { id, .. } => id.to_string(),
-        AuditTarget::Policy | AuditTarget::Dns | AuditTarget::Addresses | AuditTarget::Settings => return None,
+        AuditTarget::Policy
+        | AuditTarget::Dns
+        | AuditTarget::Addresses
+        | AuditTarget::Settings
+        | AuditTarget::Tailnet => return None,
     };
     Some((id, resource.name.as_deref().unwrap_or(subject)))
 }

@@ -4,9 +4,10 @@
 use super::lock;
 use super::render::{Json, to_json};
 use quorumscale_policy::NetworkOptions;
-use quorumscale_state::{FEATURE_FORMAT, Relay, Replica, ReplicaId, State};
+use quorumscale_state::{FEATURE_FORMAT, Relay, Replica, ReplicaId, State, retired_relays};
 use quorumscale_tailcfg::{DerpMap, DerpNode, DerpRegion};
-use std::collections::HashSet;
+use serde::Serialize;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
@@ -22,9 +23,26 @@ struct CachedDerpMap {
     configured: Arc<DerpMap>,
     replicas: Vec<Arc<Replica>>,
     withdrawn: Vec<ReplicaId>,
+    retired: Vec<Relay>,
     options: Arc<NetworkOptions>,
     json: Json,
     detects_portals: bool,
+}
+
+/// Clients keep their last scores unless they get new ones, so even an empty set is sent.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Scored<'a> {
+    #[serde(flatten)]
+    map: &'a DerpMap,
+    home_params: HomeParams,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct HomeParams {
+    /// The factor by which clients multiply a region's latency when they choose their home.
+    region_score: BTreeMap<u32, u32>,
 }
 
 impl DerpMapCache {
@@ -53,6 +71,7 @@ impl DerpMapCache {
             && Arc::ptr_eq(&cached.configured, &configured)
             && (Arc::ptr_eq(&cached.options, options) || cached.options == *options)
             && cached.withdrawn == withdrawn
+            && cached.retired.iter().eq(retired_relays::all(state))
             && cached.replicas.len() == state.replicas().count()
             && cached.replicas.iter().zip(state.replicas()).all(|(a, b)| Arc::ptr_eq(a, b))
         {
@@ -65,12 +84,16 @@ impl DerpMapCache {
         }
         options.change_relays(&mut map);
         add_fallbacks(&mut map, &replicas, &withdrawn, self.avoided);
+        let retired: Vec<_> = retired_relays::all(state).cloned().collect();
+        let region_score = add_retired(&mut map, &replicas, &retired);
         rename_duplicates(&mut map);
-        let (json, detects_portals) = (to_json(&map), map.detects_portals());
+        let (json, detects_portals) =
+            (to_json(&Scored { map: &map, home_params: HomeParams { region_score } }), map.detects_portals());
         read(last.insert(CachedDerpMap {
             configured,
             replicas,
             withdrawn,
+            retired,
             options: options.clone(),
             json,
             detects_portals,
@@ -108,6 +131,22 @@ fn add_fallbacks(map: &mut DerpMap, replicas: &[Arc<Replica>], withdrawn: &[Repl
             map.regions.insert(own.region_id, DerpRegion { nodes, ..own.clone() });
         }
     }
+}
+
+/// Serves the regions of retired relays through the remaining ones. Returns the scores that make clients leave them.
+fn add_retired(map: &mut DerpMap, replicas: &[Arc<Replica>], retired: &[Relay]) -> BTreeMap<u32, u32> {
+    /// Clients ignore differences below 10 ms, and a relay on their own network can respond in 0.1 ms.
+    const SCORE: u32 = 10_000;
+    let remaining = replicas.iter().find_map(|replica| map.regions.get(&replica.relay.as_ref()?.region_id)).cloned();
+    let mut scores = BTreeMap::new();
+    for relay in retired {
+        let Some(other) = remaining.as_ref().filter(|_| !map.regions.contains_key(&relay.region_id)) else { continue };
+        let listed = |node: &DerpNode| DerpNode { stun_port: node.stun_port, ..listed_in(relay.region_id, node) };
+        map.regions
+            .insert(relay.region_id, DerpRegion { nodes: other.nodes.iter().map(listed).collect(), ..region(relay) });
+        scores.insert(relay.region_id, SCORE);
+    }
+    scores
 }
 
 /// Returns a relay's entry for a region, without STUN.
@@ -221,6 +260,14 @@ mod tests {
         assert_eq!(regions([11; 3], &[1, 2, 3].map(ReplicaId), |_| {}), ["1*", "2*", "3*"]);
         assert_eq!(regions([11, 10, 11], &[], |_| {}), ["1* 1-3", "2*", "3* 3-1"]);
         assert_eq!(regions([11; 3], &[], |map| drop(map.regions.remove(&2))), ["1* 1-3", "3* 3-1"]);
+    }
+
+    #[test]
+    fn retired_region_is_served_by_another_relay_and_scored_last() {
+        let replica = Arc::new(Replica { relay: Some(relay(1)), ..quorumscale_state::testing::replica(1, 1) });
+        let mut map = DerpMap { regions: [(1, region(&relay(1)))].into(), ..DerpMap::default() };
+        let scores = add_retired(&mut map, &[replica], &[relay(1), Relay { derp_port: 1, ..relay(2) }]);
+        assert_eq!((scores.into_keys().collect::<Vec<_>>(), map.regions[&2].nodes[0].derp_port), (vec![2], 8443));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
 use quorumscale_config::settings::{
     ImportNote, Importable, InvalidValue, Kind, Resolved, Setting, SettingValues, SkipReason, UnknownSetting,
 };
-use quorumscale_config::{Config, LoadError};
+use quorumscale_config::{Config, LoadError, key};
 use quorumscale_state::setting_rules::{DnsCounts, Violation};
 use quorumscale_state::{AdminAction, Command, CoreChange, Nameserver, Refused, SettingsEdit, State};
 use serde_json::Value;
@@ -149,6 +149,9 @@ impl TailnetSettings {
                     Err(WriteError::Refused(Refused::Stale)) => continue,
                     written => drop(written?),
                 }
+                for edit in self.cluster.view().edits_for_format_11() {
+                    self.cluster.submit(RequestContext::default(), edit).await?;
+                }
                 self.audit_providers(context, &view, &changes).await;
             }
             drop(turn);
@@ -160,8 +163,7 @@ impl TailnetSettings {
     /// Records a change to `oidc.providers`, which grants roles. The state machine cannot, because it is encrypted.
     async fn audit_providers(&self, context: &RequestContext, before: &State, changes: &Changes) {
         let Some(setting) = changes.settings().find(|setting| setting.kind == Kind::Providers) else { return };
-        let shown =
-            |view: &State| self.value(view, setting.key).map_or("unset".into(), |value| setting.display(&value));
+        let shown = |view: &State| self.value_of(view, setting).map_or("unset".into(), |value| setting.display(&value));
         let (before, now) = (shown(before), shown(&self.cluster.view()));
         let note = AdminAction {
             action: "settings.set".into(),
@@ -200,9 +202,9 @@ impl TailnetSettings {
 
     /// Returns a warning if the change configures scheduled backups while they are turned off.
     fn disabled_backups(&self, changes: &Changes) -> Option<String> {
-        const ENABLED: &str = "cluster.backup.enabled";
+        const ENABLED: &str = key::CLUSTER_BACKUP_ENABLED.name();
         changes.values.keys().find(|key| key.starts_with("cluster.backup.") && **key != ENABLED)?;
-        (self.value(&self.cluster.view(), ENABLED)? == Value::Bool(false))
+        (!self.find(&self.cluster.view(), key::CLUSTER_BACKUP_ENABLED)?)
             .then(|| format!("scheduled backups are off: to turn them on, set {ENABLED} to true"))
     }
 

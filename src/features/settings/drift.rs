@@ -11,9 +11,13 @@ const INTERVAL: Duration = Duration::from_secs(2);
 impl TailnetSettings {
     /// Keeps this replica's report up to date. Never returns.
     pub async fn report_file(self) {
-        let replica = self.cluster.id();
+        let (replica, mut applied) = (self.cluster.id(), self.cluster.applied());
         loop {
-            self.cluster.metronome().tick(INTERVAL).await;
+            // The first report must not wait, because it puts some of the file's settings into effect.
+            tokio::select! {
+                _ = self.cluster.metronome().tick(INTERVAL) => {}
+                Ok(()) = applied.changed(), if self.cluster.view().file_settings(replica).is_none() => {}
+            }
             let view = self.cluster.view();
             if view.replica(replica).is_none() || !self.cluster.supports(FORMAT) || !*self.cluster.quorum().borrow() {
                 continue;

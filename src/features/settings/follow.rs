@@ -57,8 +57,9 @@ impl TailnetSettings {
         );
         if **sender.borrow() != resolved.config {
             tracing::info!(version = view.settings_version(), "applying the cluster's settings");
-            sender.send_replace(Arc::new(resolved.config));
         }
+        // Also if it is the same, because some settings are not part of it.
+        sender.send_replace(Arc::new(resolved.config));
     }
 }
 

@@ -52,8 +52,8 @@ pub use quorumscale_state::setting_rules::{MAX_NAMESERVERS, MAX_SEARCH_DOMAINS};
 
 use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;
-use quorumscale_config::Config;
 use quorumscale_config::settings::{Resolved, Setting, SettingValues, ValueSource};
+use quorumscale_config::{Config, Key, SettingValue};
 use quorumscale_state::{State, StoredValue};
 use quorumscale_util::sensitive::Sensitive;
 use serde_json::Value;
@@ -131,7 +131,24 @@ impl TailnetSettings {
 
     /// Returns the current value of one setting.
     pub fn value(&self, view: &State, key: &str) -> Option<Value> {
-        self.current(Setting::find(key)?, self.stored(view).remove(key)).value
+        self.value_of(view, Setting::find(key)?)
+    }
+
+    /// Returns the value of a setting, or the type's default if it has none.
+    #[doc(hidden)]
+    pub fn get<T: SettingValue>(&self, view: &State, key: Key<T>) -> T {
+        self.find(view, key).unwrap_or_default()
+    }
+
+    /// Returns the value of a setting, unless it is unset or has a derived default.
+    #[doc(hidden)]
+    pub fn find<T: SettingValue>(&self, view: &State, key: Key<T>) -> Option<T> {
+        T::of(self.value_of(view, &key.setting)?)
+    }
+
+    fn value_of(&self, view: &State, setting: &Setting) -> Option<Value> {
+        let core = view.settings().and_then(|record| core_record::values(record).remove(setting.key));
+        self.current(setting, core.or_else(|| self.decode(setting, view.stored_setting(setting.key)?))).value
     }
 
     fn current(&self, setting: &Setting, stored: Option<Value>) -> CurrentValue {

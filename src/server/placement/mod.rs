@@ -10,6 +10,7 @@ use crate::tailnets::Sites;
 use moves::Moves;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;
+use quorumscale_config::key;
 use quorumscale_derp::Relay;
 use quorumscale_settings::TailnetSettings;
 #[allow(clippy::disallowed_types, reason = "a replica serves the clients of all tailnets")]
@@ -20,7 +21,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const ROUND: Duration = Duration::from_secs(1);
-const SPREAD_SETTING: &str = "cluster.spread_clients_above";
 
 pub struct Placement {
     pub cluster: Cluster,
@@ -39,7 +39,7 @@ impl Placement {
             self.cluster.metronome().tick(ROUND).await;
             let view = self.cluster.view();
             if version.replace(view.settings_version()) != Some(view.settings_version()) {
-                limit = self.settings.value(&view, SPREAD_SETTING).and_then(|it| it.as_u64()).unwrap_or(u64::MAX);
+                limit = self.settings.find(&view, key::CLUSTER_SPREAD_CLIENTS_ABOVE).unwrap_or(u64::MAX);
             }
             let configured = self.config.borrow().cluster.client_access.virtual_ip;
             let lease = view.virtual_ip_lease().filter(|lease| Some(lease.address) == configured);

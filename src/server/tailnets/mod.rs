@@ -22,16 +22,18 @@ use tokio::time::{Instant, MissedTickBehavior};
 /// How long a tailnet keeps running after its last use.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// The hosted tailnets that are running on this replica.
+/// The tailnets that are running on this replica.
 pub(super) struct Sites {
     common: Common,
-    /// Each with the time of its last use.
+    /// Runs for as long as the replica does.
+    pub default: Arc<Site>,
+    /// The hosted ones, each with the time of its last use.
     running: Mutex<HashMap<TailnetId, (Arc<Site>, Instant)>>,
 }
 
 impl Sites {
-    pub fn new(common: Common) -> Arc<Self> {
-        Arc::new(Self { common, running: Mutex::default() })
+    pub fn new(common: Common, default: Arc<Site>) -> Arc<Self> {
+        Arc::new(Self { common, default, running: Mutex::default() })
     }
 
     fn running(&self) -> MutexGuard<'_, HashMap<TailnetId, (Arc<Site>, Instant)>> {
@@ -44,7 +46,7 @@ impl Sites {
         let mut running = self.running();
         let site = match running.remove(&id) {
             Some((site, _)) => site,
-            None => Site::start(&self.common, id)
+            None => Site::start_hosted(&self.common, id)
                 .inspect_err(|error| tracing::error!(tailnet = %id, %error, "cannot start a tailnet"))
                 .ok()?,
         };
@@ -65,14 +67,14 @@ impl Sites {
     /// Returns a tailnet's hub, unless the tailnet is not running.
     pub fn hub(&self, id: TailnetId) -> Option<Hub> {
         match id.is_default() {
-            true => Some(self.common.hub.clone()),
+            true => Some(self.default.hub.clone()),
             false => self.running().get(&id).map(|(site, _)| site.hub.clone()),
         }
     }
 
     /// Returns the hubs of all running tailnets, including the default one.
     pub fn hubs(&self) -> Vec<Hub> {
-        self.running().values().map(|(site, _)| site.hub.clone()).chain([self.common.hub.clone()]).collect()
+        self.running().values().map(|(site, _)| site.hub.clone()).chain([self.default.hub.clone()]).collect()
     }
 
     /// Runs until the future is dropped.

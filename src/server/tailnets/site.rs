@@ -1,24 +1,25 @@
-//! The components of one hosted tailnet. They get only its handle, its settings and its guard for outbound requests.
+//! The components of one tailnet. They get only its handle, its settings and its guard for outbound requests.
 
-use crate::{backup_settings, client_settings, identity_providers, routers, user_approval};
+use crate::{StartError, client_settings, identity_providers, routers};
 use axum::Router;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
+use quorumscale_api::PolicyMode;
 use quorumscale_api::gateway::TailnetApi;
 use quorumscale_api::types::LocalSettings;
+use quorumscale_cluster::journal::Journal;
 use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::settings::Source;
-use quorumscale_config::{Config, LiveConfig, LoadError};
+use quorumscale_config::{Config, LiveConfig, LoadError, PolicySource};
 use quorumscale_controllers::sharing::Sharing;
 use quorumscale_diagnostics::debug::TailnetParts;
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_netmap::{ClientSettings, Hub};
 use quorumscale_oidc::Oidc;
 use quorumscale_operations::id_token::Issuer;
-use quorumscale_policy::CompiledPolicies;
 use quorumscale_settings::TailnetSettings;
-use quorumscale_state::{State, TailnetId};
+use quorumscale_state::{State, TailnetId, Time};
 use quorumscale_tailcfg::DerpMap;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
@@ -32,8 +33,6 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 pub(crate) struct Common {
     pub tailnets: Tailnets,
     pub sharing: Sharing,
-    /// The default tailnet's hub.
-    pub hub: Hub,
     /// The replica's configuration file.
     pub file: Arc<Config>,
     /// The configuration with the cluster's settings.
@@ -53,91 +52,142 @@ pub(crate) struct Site {
     pub hub: Hub,
     pub issuer: Arc<Issuer>,
     config: LiveConfig,
-    control: quorumscale_control::Options,
+    pub control: quorumscale_control::Options,
     machine: OnceLock<Router>,
-    api_parts: (quorumscale_api::Options, LocalSettings),
+    pub api_parts: (quorumscale_api::Options, LocalSettings),
     api: OnceLock<Arc<TailnetApi>>,
     providers: Shared<BoxFuture<'static, Providers>>,
     hosts: KnownHosts,
     has_console: bool,
 }
 
+/// The parts in which the default tailnet differs from a hosted one.
+struct Own {
+    api: quorumscale_api::Options,
+    local: LocalSettings,
+    live: LiveConfig,
+    providers: Shared<BoxFuture<'static, Providers>>,
+    clients: fn(&Config) -> ClientSettings,
+    stop: CancellationToken,
+}
+
+impl Common {
+    /// Returns the options of a tailnet that uses none of this replica's files.
+    fn api(&self, cluster: Cluster, settings: TailnetSettings, live: &LiveConfig) -> quorumscale_api::Options {
+        quorumscale_api::Options {
+            cluster,
+            policies: Arc::default(),
+            policy_mode: PolicyMode::Database,
+            has_tls: self.file.tls.is_some(),
+            server_url: routers::server_url(&self.live),
+            has_provider: Live::derived(live, |config| !config.oidc.is_empty()),
+            settings,
+            journal: Default::default(),
+            outage_sessions: Default::default(),
+            outbound: self.outbound.public_only(Live::derived(live, |it| it.outbound_allowed_networks.clone())),
+        }
+    }
+
+    fn local(&self, live: &LiveConfig, dns: watch::Receiver<Arc<DnsSettings>>) -> LocalSettings {
+        LocalSettings {
+            dns,
+            derp_map: self.derp_map.clone(),
+            certificate_end: Arc::new(|| None),
+            messages: Live::derived(live, |config| config.messages),
+            delegation_problem: watch::channel(None).1,
+        }
+    }
+
+    fn login(&self, api: &quorumscale_api::Options) -> quorumscale_oidc::Environment {
+        let quorumscale_api::Options { cluster, policies, server_url, .. } = api.clone();
+        quorumscale_oidc::Environment { cluster, policies, server_url, limits: self.file.limits }
+    }
+}
+
 impl Site {
-    pub fn start(common: &Common, id: TailnetId) -> Result<Arc<Self>, LoadError> {
-        let Common { file, derp_map, .. } = common;
+    /// Starts the default tailnet, which also uses this replica's files and private networks.
+    pub async fn start_default(
+        common: &Common,
+        settings: TailnetSettings,
+        journal: Journal,
+        certificate_end: Live<Option<Time>>,
+    ) -> Result<Arc<Self>, StartError> {
+        let (cluster, live, stop) = (common.tailnets.root(), common.live.clone(), common.stop.child_token());
+        let api = common.api(cluster.clone(), settings, &live);
+        let oidc = identity_providers::start(&live, common.login(&api), None, &stop).await?;
+        let providers = std::future::ready(oidc.clone()).boxed().shared();
+        spawn_cancellable(&stop, quorumscale_oidc::report_providers(cluster.clone(), live.clone()));
+        let api = quorumscale_api::Options {
+            policy_mode: match common.file.policy {
+                PolicySource::Database => PolicyMode::Database,
+                PolicySource::File(_) => PolicyMode::File,
+            },
+            has_provider: Live::new(move || oidc.get().is_some()),
+            journal,
+            outage_sessions: quorumscale_api::OutageSessions::new(common.file.listen_addr),
+            outbound: common.outbound.clone(),
+            ..api
+        };
+        let local = LocalSettings {
+            certificate_end: Arc::new(move || certificate_end.get()),
+            delegation_problem: quorumscale_controllers::delegation_monitor::start(&live, cluster, &stop),
+            ..common.local(&live, client_settings::dns(&live, &stop))
+        };
+        Ok(Self::start(common, Own { api, local, live, providers, clients: client_settings::of, stop }))
+    }
+
+    pub fn start_hosted(common: &Common, id: TailnetId) -> Result<Arc<Self>, LoadError> {
         let (cluster, stop) = (common.tailnets.open(id), common.stop.child_token());
-        let server_url = routers::server_url(&common.live);
-        let settings = TailnetSettings::new(cluster.clone(), Source::for_hosted_tailnet(&server_url.get())?);
+        let settings = TailnetSettings::new(
+            cluster.clone(),
+            Source::for_hosted_tailnet(&routers::server_url(&common.live).get())?,
+        );
         let (live, follow) = settings.follow();
         spawn_cancellable(&stop, follow);
-        let outbound = common.outbound.public_only(Live::derived(&live, |it| it.outbound_allowed_networks.clone()));
-        let policies = Arc::new(CompiledPolicies::default());
-        let dns = dns(&live, &common.live, &stop);
+        spawn_cancellable(&stop, quorumscale_oidc::report_hosted_providers(cluster.clone(), live.clone()));
+        let (api, local) = (common.api(cluster, settings, &live), common.local(&live, dns(&live, &common.live, &stop)));
+        let providers = start_providers(live.clone(), common.login(&api), api.outbound.clone(), &stop);
+        Ok(Self::start(common, Own { api, local, live, providers, clients, stop }))
+    }
+
+    fn start(common: &Common, Own { api, local, live, providers, clients, stop }: Own) -> Arc<Self> {
+        let quorumscale_api::Options { cluster, policies, settings, server_url, has_provider, journal, .. } =
+            api.clone();
         let sources = client_settings::MapSources {
             cluster: &cluster,
             policies: &policies,
             settings: &settings,
             config: &live,
-            derp_map: derp_map.clone(),
-            dns: dns.clone(),
-            offline_grace: file.offline_grace,
+            derp_map: local.derp_map.clone(),
+            dns: local.dns.clone(),
+            offline_grace: common.file.offline_grace,
         };
         let hub = client_settings::start_hub(sources, clients, &stop);
-        hub.set_guests(common.sharing.guests(id));
-        spawn_cancellable(&stop, user_approval::follow(cluster.clone(), settings.clone()));
-        spawn_cancellable(&stop, backup_settings::follow_retention(cluster.clone(), settings.clone()));
-        spawn_cancellable(&stop, quorumscale_oidc::report_hosted_providers(cluster.clone(), live.clone()));
-        start_deliveries(&cluster, &outbound, &server_url, &stop);
-
-        let (limits, has_provider) = (file.limits, Live::derived(&live, |config| !config.oidc.is_empty()));
-        let login = quorumscale_oidc::Environment {
-            cluster: cluster.clone(),
-            policies: policies.clone(),
-            server_url: server_url.clone(),
-            limits,
-        };
-        let api = quorumscale_api::Options {
-            cluster: cluster.clone(),
-            policies: policies.clone(),
-            policy_mode: quorumscale_api::PolicyMode::Database,
-            has_tls: file.tls.is_some(),
-            server_url: server_url.clone(),
-            has_provider: has_provider.clone(),
-            settings: settings.clone(),
-            journal: Default::default(),
-            outage_sessions: Default::default(),
-            outbound: outbound.clone(),
-        };
-        let local = LocalSettings {
-            dns,
-            derp_map: derp_map.clone(),
-            certificate_end: Arc::new(|| None),
-            messages: Live::derived(&live, |config| config.messages),
-            delegation_problem: watch::channel(None).1,
-        };
+        hub.set_guests(common.sharing.guests(cluster.tailnet()));
+        start_deliveries(&api, &local, &stop);
         let subject = routers::id_token_subject(settings, cluster.clone());
-        Ok(Arc::new(Self {
+        Arc::new(Self {
             issuer: Issuer::new(cluster.clone(), server_url.clone(), subject),
             control: quorumscale_control::Options {
                 cluster,
                 hub: hub.clone(),
                 policies,
                 server_url,
-                limits,
+                limits: common.file.limits,
                 by_provider: has_provider,
-                journal: Default::default(),
+                journal,
                 stop: stop.clone(),
             },
             hub,
-            config: live.clone(),
+            config: live,
             machine: OnceLock::new(),
             api_parts: (api, local),
             api: OnceLock::new(),
-            providers: start_providers(live, login, outbound, &stop),
+            providers,
             hosts: common.hosts.clone(),
-            has_console: file.console.enabled,
+            has_console: common.file.console.enabled,
             _stop: stop.drop_guard(),
-        }))
+        })
     }
 
     pub fn machine(&self) -> Router {
@@ -154,15 +204,15 @@ impl Site {
         TailnetParts { cluster, policies, hub, config: self.config.clone() }
     }
 
-    pub async fn pages(&self) -> Arc<quorumscale_pages::Options> {
-        Arc::new(quorumscale_pages::Options {
+    pub async fn pages(&self) -> quorumscale_pages::Options {
+        quorumscale_pages::Options {
             cluster: self.control.cluster.clone(),
             server_url: self.control.server_url.clone(),
             hosts: self.hosts.clone(),
             limits: self.control.limits,
             has_console: self.has_console,
             oidc: self.providers.clone().await,
-        })
+        }
     }
 }
 
@@ -215,17 +265,20 @@ fn start_providers(
     providers
 }
 
-/// Starts the senders once they are configured, because they have timers.
-fn start_deliveries(cluster: &Cluster, outbound: &Outbound, server_url: &Live<String>, stop: &CancellationToken) {
+/// Starts a hosted tailnet's senders once they are configured, because they have timers. Those of the default tailnet
+/// also export metrics.
+fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop: &CancellationToken) {
+    let quorumscale_api::Options { cluster, outbound, server_url, .. } = api;
+    let certificate_end = local.certificate_end.clone();
     let once = |is_needed: fn(&State) -> bool, task: BoxFuture<'static, ()>| {
         let (cluster, mut applied) = (cluster.clone(), cluster.applied());
         spawn_cancellable(stop, async move {
-            while !is_needed(&cluster.view()) && applied.changed().await.is_ok() {}
+            while !cluster.tailnet().is_default() && !is_needed(&cluster.view()) && applied.changed().await.is_ok() {}
             task.await;
         });
     };
     let has_webhooks = |view: &State| view.webhooks_including_deleted().next().is_some();
     once(has_webhooks, quorumscale_webhooks::run(cluster.clone(), outbound.clone(), server_url.clone()));
-    once(has_webhooks, quorumscale_webhooks::watch_conditions(cluster.clone(), Live::default()));
+    once(has_webhooks, quorumscale_webhooks::watch_conditions(cluster.clone(), Live::new(move || certificate_end())));
     once(|view| view.log_stream().is_some(), quorumscale_log_stream::run(cluster.clone(), outbound.clone()));
 }

@@ -41,6 +41,8 @@ pub enum AuditTarget {
     /// The reserved addresses, whose prefixes are the fields.
     Addresses,
     Settings,
+    /// The features and connections that a tailnet has, whose names are the fields.
+    Tailnet,
     /// A record that a feature owns, such as a `share`.
     Feature {
         kind: String,
@@ -107,6 +109,7 @@ impl fmt::Display for AuditTarget {
             Self::Policy => f.write_str("policy"),
             Self::Dns => f.write_str("dns"),
             Self::Addresses => f.write_str("addresses"),
+            Self::Tailnet => f.write_str("tailnet"),
             Self::Settings => f.write_str("settings"),
             Self::Feature { kind, id } => write!(f, "{kind}:{id}"),
         }

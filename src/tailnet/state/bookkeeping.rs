@@ -66,6 +66,9 @@ pub(super) struct Counters {
     pub webhooks: u64,
     #[serde(skip_serializing_if = "is_zero")]
     pub shares: u64,
+    /// The length of the logs of the clusters that this tailnet came from. See `Transaction::serial`.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub serial_offset: u64,
 }
 
 fn is_zero(number: &u64) -> bool {

@@ -91,6 +91,10 @@ pub enum Owner {
 }
 
 impl Owner {
+    pub(crate) fn user_mut(&mut self) -> Option<&mut UserId> {
+        if let Self::User(user) = self { Some(user) } else { None }
+    }
+
     /// Returns true if releases before format 8 can read this value.
     pub(super) fn is_plain(&self) -> bool {
         match self {

@@ -3,9 +3,9 @@
 use super::{COMMAND_FORMAT, Replica, ReplicaId, Standing, State, Time, table};
 use super::{Command, FUNNEL_PORTS, FunnelEdit, IngressReport, LoginDecision, PendingLogin};
 use quorumscale_tailcfg::{CapVer, MachineKey, NodeKey};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns the stored keys of a table in `table.rs`, without the table's number.
+/// Returns the stored keys of a table in `table/mod.rs`, without the table's number.
 pub fn keys_in(state: &State, name: &str) -> Vec<Vec<u8>> {
     let number = (0..=u8::MAX).find(|number| table::kind(&[*number]) == name).expect("the table should exist");
     state.rows().filter_map(|row| row.key.strip_prefix(&[number]).map(<[u8]>::to_vec)).collect()
@@ -63,4 +63,21 @@ pub fn replica(id: u64, incarnation: u64) -> Replica {
         standing: Standing::Serving,
         device_approval: false,
     }
+}
+
+/// Returns the name of a row's table.
+pub fn table_of(key: &[u8]) -> &'static str {
+    table::kind(key)
+}
+
+/// Returns the names of the tables that declare a relation to other records.
+pub fn linked_tables() -> BTreeSet<&'static str> {
+    table::lifecycle::links().map(|(number, _)| table::kind(&[number])).collect()
+}
+
+/// Returns the names of the tables whose rows an import leaves unchanged.
+pub fn portable_tables() -> BTreeSet<&'static str> {
+    let portable =
+        table::lifecycle::DECLARATIONS.iter().filter(|table| table.export == table::declaration::Export::Portable);
+    portable.map(|table| table::kind(&[table.number])).collect()
 }

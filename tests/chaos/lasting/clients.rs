@@ -53,6 +53,11 @@ impl Clients {
         this
     }
 
+    /// Lets the clients choose their home relay again, as they do by default. A forced home ignores the server's scores.
+    pub fn release_homes(&self) {
+        self.nodes.iter().for_each(|(client, _)| drop(run(client, &["debug", "force-prefer-derp", "0"])));
+    }
+
     /// Starts the idle clients' traffic.
     pub fn wake(&mut self, deployment: &Deployment) {
         self.idle_flows = IDLE.map(|from| self.flow(deployment, from, from % 3 + 1)).into();

@@ -90,9 +90,7 @@ pub async fn run(wanted: &str) -> bool {
 /// Returns the gaps in seconds at which a mechanism has failed. They leave room for a busy machine, but are below the
 /// clients' own timeouts.
 fn limits(fault: Fault, access: Access) -> [u64; 4] {
-    // After a removal, relayed traffic can wait for the client's next network check (docs/concepts/reliability.md).
-    let traffic = if fault == Fault::Removed { 35 } else { 20 };
-    [if (fault, access) == (Fault::PowerLoss, Access::DnsName) { 135 } else { 20 }, 30, traffic, traffic]
+    [if (fault, access) == (Fault::PowerLoss, Access::DnsName) { 135 } else { 20 }, 30, 20, 20]
 }
 
 async fn drill(fault: Fault, access: Access) -> [Duration; 4] {
@@ -109,6 +107,9 @@ async fn drill(fault: Fault, access: Access) -> [Duration; 4] {
     deployment.resolve_first(victim);
     let newcomers = start_newcomers(&mut deployment, 40).await;
 
+    if fault == Fault::Removed {
+        clients.release_homes();
+    }
     let (start, watchdog) = (Instant::now(), inject(&mut deployment, fault, victim));
     clients.wake(&deployment);
     let mut joins = join(&deployment, newcomers);

@@ -19,7 +19,7 @@ type Step = (Value, BTreeMap<String, Option<String>>);
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-fn proposals(state: &State) -> Vec<AnyProposal> {
+pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
     let (replica, session) = (state.replicas().next().unwrap().id, state.sessions().next().unwrap());
     let url = |url: &str| Command::EditClientAccess {
         edit: ClientAccessEdit::Report { replica, access: ReplicaAccess { server_url: url.into(), virtual_ip: None } },

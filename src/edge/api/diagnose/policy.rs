@@ -4,12 +4,9 @@ use super::context::Context;
 use super::destination::{Destination, Way};
 use super::question::{Question, Traffic};
 use super::types::{Finding, FindingCode, FindingStatus, Stage};
-use quorumscale_policy::explain::{self, AccessVerdict, ExplainError, Explanation, NearMiss, Place};
+use quorumscale_policy::explain::{AccessVerdict, ExplainError, NearMiss, Place};
 use quorumscale_policy::{Budget, Connection, Receiver};
 use quorumscale_state::Node;
-
-/// The words with which an explanation reports a source that lacks a rule's posture.
-const UNMET_POSTURE: &str = " does not meet ";
 
 pub fn check(context: &Context, question: &Question, destination: &Destination, budget: &Budget) -> Vec<Finding> {
     let receiver = match &destination.way {
@@ -46,7 +43,7 @@ fn packets(
 ) -> Result<Finding, ExplainError> {
     let (protocol, port) = traffic.packets();
     let connection = Connection { source: &context.source, receiver, address: destination.address, protocol, port };
-    let explanation = connection.explain(context.view, budget)?;
+    let (explanation, posture_misses) = connection.explain(context.view, budget)?;
     let ports = traffic.port().unwrap_or_else(|| "traffic".into());
     let subject = format!("{ports} from {} to {}", context.source.given_name, destination.name);
     Ok(match explanation.verdict {
@@ -55,18 +52,13 @@ fn packets(
             Stage::Policy.passed(format!("{} allows {subject}.", rule_name(context, rule)))
         }
         AccessVerdict::Denied | AccessVerdict::Partly => {
-            denied(context, FindingCode::PolicyDenied, &subject, explanation.near_misses.first())
+            denied(context, FindingCode::PolicyDenied, &subject, explanation.near_misses.first(), &posture_misses)
         }
     })
 }
 
 fn ssh(context: &Context, user: &str, node: &Node, budget: &Budget) -> Result<Option<Finding>, ExplainError> {
-    let text = context.view.policy().map_or("", |policy| &policy.text);
-    let question =
-        explain::Question::Ssh { source: context.source.id.to_string(), destination: format!("{user}@{}", node.id) };
-    let Explanation::Ssh(explanation) = explain::explain_within(text, context.view, &question, budget)? else {
-        return Ok(None);
-    };
+    let (explanation, posture_misses) = Connection::explain_ssh(context.view, &context.source, user, node, budget)?;
     let subject = format!("logging in to {} as {user}", node.given_name);
     Ok(explanation.pairs.first().map(|pair| {
         let allows = format!("{} allows {subject}", rule_name(context, pair.rule.as_ref()));
@@ -74,7 +66,8 @@ fn ssh(context: &Context, user: &str, node: &Node, budget: &Budget) -> Result<Op
             "accept" => Stage::Policy.passed(format!("{allows}.")),
             "check" => Stage::Policy.warning(FindingCode::SshCheck, format!("{allows}, after a check in the browser.")),
             _ => {
-                let finding = denied(context, FindingCode::SshDenied, &subject, explanation.near_misses.first());
+                let finding =
+                    denied(context, FindingCode::SshDenied, &subject, explanation.near_misses.first(), &posture_misses);
                 let command = format!("policy explain ssh {} {user}@{}", context.source.given_name, node.given_name);
                 match explanation.near_misses.is_empty() {
                     // The reason can also be a missing recorder.
@@ -93,14 +86,20 @@ fn rule_name(context: &Context, rule: Option<&Place>) -> String {
     }
 }
 
-fn denied(context: &Context, code: FindingCode, subject: &str, closest: Option<&NearMiss>) -> Finding {
+fn denied(
+    context: &Context,
+    code: FindingCode,
+    subject: &str,
+    closest: Option<&NearMiss>,
+    posture_misses: &[Place],
+) -> Finding {
     let text = format!("The policy does not allow {subject}.");
     let Some(NearMiss { rule, why }) = closest.filter(|_| context.member.is_none()) else {
         let fix = if context.member.is_some() { "Ask an admin for access." } else { "Add a rule to the policy." };
         return Stage::Policy.failed(code, text).with_fix(fix);
     };
     let text = format!("{text} The closest rule is {}: {why}.", rule_name(context, Some(rule)));
-    match why.contains(UNMET_POSTURE) {
+    match posture_misses.contains(rule) {
         true => Stage::Policy
             .failed(FindingCode::PostureNotMet, text)
             .with_fix(format!("Make {} meet the posture, or change the rule.", context.source.given_name))

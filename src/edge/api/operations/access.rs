@@ -4,10 +4,11 @@ use super::edit_people;
 use crate::Options;
 use crate::auth::Principal;
 use crate::people::session::Myself;
-use crate::people::{console_url, mail, setting};
+use crate::people::{console_url, mail};
 use crate::rest::problem::ApiError;
 use crate::rest::request::WriteContext;
 use quorumscale_config::duration;
+use quorumscale_config::key;
 use quorumscale_state::people::access::{self, AccessEdit, RequestStatus};
 use quorumscale_state::people::{self, PeopleEdit};
 use quorumscale_state::{Role, State as View, User};
@@ -88,12 +89,7 @@ pub(crate) async fn withdraw(options: &Options, me: &Myself, ctx: WriteContext, 
 }
 
 pub fn rules(options: &Options) -> (Vec<String>, Duration) {
-    let longest =
-        setting(options, "access_requests.max_duration").as_str().and_then(|text| duration::prometheus(text).ok());
-    (
-        serde_json::from_value(setting(options, "access_requests.groups")).unwrap_or_default(),
-        longest.unwrap_or_default(),
-    )
+    (options.setting(key::ACCESS_REQUESTS_GROUPS), options.setting(key::ACCESS_REQUESTS_MAX_DURATION))
 }
 
 fn check(options: &Options, view: &Arc<View>, group: &str, length: Duration) -> Result<(), ApiError> {

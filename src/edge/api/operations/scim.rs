@@ -4,10 +4,10 @@ use super::edit_people;
 use super::secret::SecretWrite;
 use crate::Options;
 use crate::auth::Principal;
-use crate::people::setting;
 use crate::rest::problem::ApiError;
 use crate::rest::request::WriteContext;
 use quorumscale_cluster::WriteError;
+use quorumscale_config::key;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::directory::{self, Directory, DirectoryEdit, LinkBy, Provision};
 use quorumscale_state::{AuditAuthor, Done, FeatureEdit, Origin, Refused, SecretHash};
@@ -86,7 +86,7 @@ impl NewConnection {
 
     fn issuer(&self, options: &Options, current: Option<&Directory>) -> Result<String, ApiError> {
         match self.issuer.as_ref().or(current.map(|it| &it.issuer).filter(|issuer| !issuer.is_empty())) {
-            None => Ok(setting(options, "oidc.issuer").as_str().unwrap_or_default().into()),
+            None => Ok(options.setting(key::OIDC_ISSUER)),
             Some(issuer) if issuer.parse::<http::Uri>().is_ok_and(|url| url.scheme().is_some()) => Ok(issuer.clone()),
             Some(issuer) => {
                 Err(ApiError::conflict(format!("{issuer:?} is not a URL: use the issuer from the oidc settings")))

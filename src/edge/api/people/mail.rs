@@ -1,24 +1,22 @@
 //! Sends email if the `smtp` settings name a server.
 
-use super::setting;
 use crate::Options;
 use quorumscale_accounts::mail::{Mailer, Security};
+use quorumscale_config::key;
 use quorumscale_state::User;
-use quorumscale_util::sensitive::Sensitive;
 
 pub(crate) fn mailer(options: &Options) -> Option<Mailer> {
-    let text = |key| setting(options, key).as_str().unwrap_or_default().to_owned();
     Some(Mailer {
-        host: Some(text("smtp.host")).filter(|host| !host.is_empty())?,
-        port: setting(options, "smtp.port").as_u64().and_then(|port| port.try_into().ok()),
-        security: match text("smtp.security").as_str() {
+        host: Some(options.setting(key::SMTP_HOST)).filter(|host| !host.is_empty())?,
+        port: options.setting(key::SMTP_PORT).try_into().ok().filter(|port| *port > 0),
+        security: match options.setting(key::SMTP_SECURITY).as_str() {
             "none" => Security::None,
             "tls" => Security::Tls,
             _ => Security::StartTls,
         },
-        username: text("smtp.username"),
-        password: Sensitive::new(text("smtp.password")),
-        from: text("smtp.from"),
+        username: options.setting(key::SMTP_USERNAME),
+        password: options.setting(key::SMTP_PASSWORD),
+        from: options.setting(key::SMTP_FROM),
     })
 }
 

@@ -15,10 +15,6 @@ use crate::rest::problem::ApiError;
 use quorumscale_state::{State as View, User, UserId};
 use std::sync::Arc;
 
-pub(crate) fn setting(options: &Options, key: &str) -> serde_json::Value {
-    options.settings.value(&options.cluster.view(), key).unwrap_or_default()
-}
-
 pub(crate) fn console_url(options: &Options, fragment: &str) -> String {
     format!("{}{}#{fragment}", options.server_url.get().trim_end_matches('/'), options.cluster.view().console_path())
 }

@@ -16,7 +16,6 @@ mod resources;
 use crate::Options;
 use crate::auth::Principal;
 use crate::operations::scim::{self, NewConnection};
-use crate::people::setting;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
@@ -24,6 +23,7 @@ use crate::rest::request::{ReadState, WriteContext};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_config::key;
 use quorumscale_state::people::directory;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -97,9 +97,9 @@ fn issuer_warning(options: &Options, issuer: &str) -> Option<String> {
     if issuer.is_empty() {
         return Some("oidc.issuer is not set. If you add single sign-on, create a new token to link its logins".into());
     }
-    let (main, others) = (setting(options, "oidc.issuer"), setting(options, "oidc.providers"));
+    let (main, others) = (options.setting(key::OIDC_ISSUER), options.setting(key::OIDC_PROVIDERS));
     let others = others.as_object().into_iter().flatten().map(|(_, provider)| &provider["issuer"]);
-    let mut configured = others.chain([&main]).filter_map(|url| url.as_str());
+    let mut configured = others.filter_map(|url| url.as_str()).chain([main.as_str()]);
     (!configured.any(|url| url.trim_end_matches('/') == issuer.trim_end_matches('/'))).then(|| {
         format!("no identity provider has the issuer {issuer}, so no logins will be linked: check the oidc settings")
     })

@@ -4,6 +4,7 @@ use super::timestamp;
 use crate::Options;
 use crate::rest::render;
 use crate::types::LocalSettings;
+use quorumscale_config::key;
 use quorumscale_state::{Node, State as View};
 use quorumscale_tailcfg::{ClientRelease, DerpMap};
 use schemars::JsonSchema;
@@ -130,10 +131,10 @@ pub struct Renderer<'v> {
 
 impl<'v> Renderer<'v> {
     pub fn new(options: &Options, view: &'v View, local: Option<&LocalSettings>) -> Self {
-        let latest_version = options.settings.value(view, "devices.latest_version");
+        let latest_version = options.settings.get(view, key::DEVICES_LATEST_VERSION);
         Self {
             view,
-            latest_version: latest_version.and_then(|version| version.as_str()?.parse().ok()),
+            latest_version: latest_version.parse().ok(),
             relays: local.map(|local| local.derp_map.borrow().clone()),
         }
     }

@@ -10,6 +10,7 @@ use crate::types::LocalSettings;
 use crate::{Options, PolicyMode};
 use axum::extract::State;
 use axum::{Extension, Json};
+use quorumscale_config::key;
 use quorumscale_dns::Certificates;
 use quorumscale_settings::{ChangeError, Changes};
 use quorumscale_state::State as View;
@@ -34,10 +35,10 @@ pub fn operations() -> Vec<Operation> {
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-const MANAGED_EXTERNALLY: &str = "policy.managed_externally";
-const EXTERNAL_LINK: &str = "policy.external_link";
-const AUTO_UPDATE: &str = "auto_update.enabled";
-const REGIONAL: &str = "node.routes.regional";
+const MANAGED_EXTERNALLY: &str = key::POLICY_MANAGED_EXTERNALLY.name();
+const EXTERNAL_LINK: &str = key::POLICY_EXTERNAL_LINK.name();
+const AUTO_UPDATE: &str = key::AUTO_UPDATE_ENABLED.name();
+const REGIONAL: &str = key::NODE_ROUTES_REGIONAL.name();
 
 /// The values of `routeSelection` without and with regional routing.
 const ROUTE_SELECTIONS: [&str; 2] = ["active-passive-failover", "regional-routing"];
@@ -65,19 +66,20 @@ struct Settings {
 
 impl Settings {
     fn of(options: &Options, local: Option<&LocalSettings>, view: &View) -> Self {
-        let value = |key| options.settings.value(view, key).unwrap_or_default();
+        let value = |key| options.settings.get::<bool>(view, key);
         let publishes_challenges = local.is_some_and(|local| local.dns.borrow().certificates != Certificates::Nowhere);
         let expiry = view.settings().map_or(Duration::ZERO, |settings| settings.node_expiry);
         Self {
-            acls_externally_managed_on: options.policy_mode == PolicyMode::File || value(MANAGED_EXTERNALLY) == true,
-            acls_external_link: value(EXTERNAL_LINK).as_str().unwrap_or_default().into(),
+            acls_externally_managed_on: options.policy_mode == PolicyMode::File
+                || value(key::POLICY_MANAGED_EXTERNALLY),
+            acls_external_link: options.settings.get(view, key::POLICY_EXTERNAL_LINK),
             devices_approval_on: view.requires_approval(),
-            users_approval_on: value("users.approval") == true,
-            devices_auto_updates_on: value(AUTO_UPDATE) == true,
+            users_approval_on: value(key::USERS_APPROVAL),
+            devices_auto_updates_on: value(key::AUTO_UPDATE_ENABLED),
             devices_key_duration_days: expiry.as_secs().div_ceil(DAY.as_secs()),
             users_role_allowed_to_join_external_tailnets: "none",
-            regional_routing_on: value(REGIONAL) == true,
-            route_selection: ROUTE_SELECTIONS[usize::from(value(REGIONAL) == true)],
+            regional_routing_on: value(key::NODE_ROUTES_REGIONAL),
+            route_selection: ROUTE_SELECTIONS[usize::from(value(key::NODE_ROUTES_REGIONAL))],
             https_enabled: publishes_challenges && !view.base_domain().is_empty(),
             ..Self::default()
         }

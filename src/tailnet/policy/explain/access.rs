@@ -399,8 +399,7 @@ fn missed(
     if let Some(unmet) = explainer.unmet_postures(&rule.postures, pair.source)? {
         let for_any_posture = Rule { postures: Arc::default(), ..rule.clone() };
         if passes(&single_rule_filter(explainer, devices, for_any_posture, pair.node)?, &pair.packets) {
-            let why = shortened(format!("the rule matches, but {unmet}"));
-            return Ok(Some((0, NearMiss { rule: locations.entry(section, number), why })));
+            return Ok(Some((0, explainer.posture_miss(locations.entry(section, number), &unmet))));
         }
     }
     let everything = Access { protocol: None, destinations: vec![(Alias::Any, [Ports::ALL].into())] };

@@ -11,6 +11,11 @@ use std::sync::Arc;
 const MAX_POSTURES: usize = 3;
 
 impl Explainer<'_> {
+    pub(super) fn posture_miss(&self, rule: super::Place, unmet: &str) -> super::NearMiss {
+        self.posture_misses.borrow_mut().push(rule.clone());
+        super::NearMiss { rule, why: super::shortened(format!("the rule matches, but {unmet}")) }
+    }
+
     /// Describes why a source meets none of a rule's postures. Returns `None` if the postures accept the source.
     pub(super) fn unmet_postures(&self, postures: &Postures, source: &Subject) -> Result<Option<String>, OverBudget> {
         if postures.is_empty() {

@@ -306,8 +306,7 @@ impl SshEvaluator<'_> {
         if let Some(unmet) = self.explainer.unmet_postures(&rule.postures, session.from)?
             && self.accepts(SshRule { postures: Arc::default(), ..rule.clone() }, session)?
         {
-            let why = shortened(format!("the rule matches, but {unmet}"));
-            return Ok(Some((0, NearMiss { rule: self.locations.entry("ssh", number), why })));
+            return Ok(Some((0, self.explainer.posture_miss(self.locations.entry("ssh", number), &unmet))));
         }
         let all_nodes = || vec![Alias::Member, Alias::Tagged];
         let requested_user = || vec![SshUser::Literal(self.user.into())];

@@ -7,14 +7,32 @@
 //! characters.
 
 use super::super::audit_detail::AuditDetail;
-use super::super::table::{
-    ApiKeys, AuditDetails, DnsRecords, DnsTable, FederatedIdentities, Nodes, OauthClients, PolicyTable,
-    PostureAttributeTable, PreAuthKeys, Reservations, Services, SettingsTable, StoredSettings, Table, Users, Webhooks,
-};
+use super::super::table::*;
 use super::super::*;
+use super::audit_fields::user_and_tags;
 use super::transaction::Transaction;
 use crate::apply::Cause;
 use serde_json::{Value, json};
+
+/// The tables that format 11 audits, in its order.
+const FORMAT_11: [u8; 16] = [
+    Users::NUMBER,
+    Nodes::NUMBER,
+    PostureAttributeTable::NUMBER,
+    PreAuthKeys::NUMBER,
+    ApiKeys::NUMBER,
+    OauthClients::NUMBER,
+    FederatedIdentities::NUMBER,
+    Services::NUMBER,
+    Webhooks::NUMBER,
+    PolicyTable::NUMBER,
+    DnsRecords::NUMBER,
+    Reservations::NUMBER,
+    StoredSettings::NUMBER,
+    DnsTable::NUMBER,
+    SettingsTable::NUMBER,
+    Shares::NUMBER,
+];
 
 /// Stores the details of this command's entry.
 pub(super) fn store(
@@ -75,30 +93,17 @@ fn unchanged(txn: &Transaction, command: Option<&Command>) -> Option<Value> {
 
 /// Returns the changes to all audited records, whichever command wrote them.
 fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
-    use AuditTarget as Target;
     // These are too large or too frequent, and their text describes them fully.
     if matches!(command, Some(Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. })) {
         return Vec::new();
     }
-    let tables = [
-        compare::<Users>(txn, |id| Target::User(*id), |_, it| user(it)),
-        compare::<Nodes>(txn, |id| Target::Node(*id), |_, it| node(it)),
-        compare::<PostureAttributeTable>(txn, |id| Target::Node(*id), |_, it| attributes(it)),
-        compare::<PreAuthKeys>(txn, |id| Target::AuthKey(*id), |_, it| auth_key(it)),
-        compare::<ApiKeys>(txn, |id| Target::ApiKey(*id), |_, it| api_key(it)),
-        compare::<OauthClients>(txn, |id| Target::Client(id.clone()), |_, it| oauth_client(it)),
-        compare::<FederatedIdentities>(txn, |id| Target::Client(id.clone()), |_, it| federated_identity(it)),
-        compare::<Services>(txn, |name| Target::Service(name.clone()), |_, it| service(it)),
-        compare::<Webhooks>(txn, |id| Target::Webhook(*id), |_, it| webhook(it)),
-        compare::<PolicyTable>(txn, |()| Target::Policy, |(), it| json!({"version": it.version})),
-        compare::<DnsRecords>(txn, |_| Target::Dns, |_, it| json!({it.name.to_string(): it.data})),
-        compare::<Reservations>(txn, |_| Target::Addresses, |prefix, it| json!({prefix.to_string(): it.comment})),
-        compare::<StoredSettings>(txn, |_| Target::Settings, |key, it| json!({key: setting(&it.value)})),
-        compare::<DnsTable>(txn, |()| Target::Settings, |(), it| nameservers(it)),
-        base_domain(txn, command),
-        Features::audit_changes(txn),
-    ];
-    tables.into_iter().flatten().collect()
+    let later =
+        lifecycle::DECLARATIONS.iter().filter(|table| txn.has_join_rules() && !FORMAT_11.contains(&table.number));
+    // Only `dns set-domain` changes the base domain without also storing it as a setting.
+    let is_repeated = |number| number == SettingsTable::NUMBER && !matches!(command, Some(Command::EditDns { .. }));
+    let tables = FORMAT_11.into_iter().filter(|number| !is_repeated(*number)).filter_map(lifecycle::of).chain(later);
+    let changes = tables.filter_map(|table| table.audit.as_ref()).flat_map(|compare| compare(txn));
+    changes.chain(super::audit_policy::changes(txn)).collect()
 }
 
 /// Returns the changes to a table's written records. `fields` returns the audited fields of a record as an object.
@@ -125,96 +130,4 @@ fn differences(target: &AuditTarget, before: &Value, after: &Value) -> Vec<Audit
         after: after[name].clone(),
     };
     names.into_iter().map(change).collect()
-}
-
-/// Returns the name servers from `dns nameservers add`, which are stored apart from the settings.
-fn nameservers(dns: &ManagedDns) -> Value {
-    let server =
-        |it: &Nameserver| json!({"address": it.address, "domain": it.domain, "useWithExitNode": it.use_with_exit_node});
-    let servers: Vec<_> = dns.nameservers.iter().map(server).collect();
-    json!({"dns.nameservers": (!servers.is_empty()).then_some(servers)})
-}
-
-/// Returns the change that `dns set-domain` makes. A change through the settings is stored, and compared, as a setting.
-fn base_domain(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
-    let Some(Command::EditDns { .. }) = command else { return Vec::new() };
-    compare::<SettingsTable>(txn, |()| AuditTarget::Settings, |(), it| json!({"dns.base_domain": it.base_domain}))
-}
-
-fn setting(value: &StoredValue) -> Value {
-    match value {
-        StoredValue::Text(text) => text.as_str().into(),
-        StoredValue::Json(json) => serde_json::from_str(json).unwrap_or_default(),
-        StoredValue::Sealed(_) => "(secret)".into(),
-    }
-}
-
-fn time(time: Option<Time>) -> Option<String> {
-    time.map(|time| time.to_string())
-}
-
-fn user_and_tags(owner: &Owner) -> (Option<String>, Option<&std::collections::BTreeSet<Tag>>) {
-    match owner {
-        Owner::User(user) => (Some(user.to_string()), None),
-        Owner::Tags(tags) => (None, Some(tags)),
-    }
-}
-
-fn user(user: &User) -> Value {
-    json!({
-        "disabled": user.is_disabled(), "email": user.email, "groups": user.access.groups, "name": user.name,
-        "role": user.access.role.name(),
-    })
-}
-
-fn node(node: &Node) -> Value {
-    let (user, tags) = user_and_tags(&node.owner);
-    json!({
-        "addresses": node.addresses().collect::<Vec<_>>(), "approved": !node.awaits_approval,
-        "approvedRoutes": node.approved_routes, "expiry": time(node.expiry), "name": node.given_name,
-        "rejectedRoutes": node.rejected_routes, "tags": tags, "user": user,
-    })
-}
-
-fn attributes(attributes: &posture::PostureAttributes) -> Value {
-    attributes.iter().map(|(name, attribute)| (name.to_string(), json!(attribute.value))).collect()
-}
-
-fn auth_key(key: &PreAuthKey) -> Value {
-    let (user, tags) = user_and_tags(&key.owner);
-    json!({
-        "description": key.note.description, "ephemeral": key.ephemeral, "expiry": time(key.expiration),
-        "preapproved": key.preapproved, "reusable": key.reusable, "revoked": time(key.revoked), "tags": tags,
-        "user": user,
-    })
-}
-
-fn api_key(key: &ApiKey) -> Value {
-    json!({"expiry": time(key.expiration), "owner": key.owner, "role": key.role.name()})
-}
-
-fn oauth_client(client: &OauthClient) -> Value {
-    json!({"description": client.note.description, "scopes": client.scopes, "tags": client.tags})
-}
-
-fn federated_identity(FederatedIdentity { trust, settings, .. }: &FederatedIdentity) -> Value {
-    json!({
-        "audience": trust.audience, "claims": trust.claims, "description": settings.description, "issuer": trust.issuer,
-        "scopes": settings.scopes, "subject": trust.subject, "tags": settings.tags,
-    })
-}
-
-fn service(Service { ipv4, ipv6, spec, .. }: &Service) -> Value {
-    json!({
-        "annotations": spec.annotations, "comment": spec.comment, "displayName": spec.display_name, "ipv4": ipv4,
-        "ipv6": ipv6, "ports": spec.ports, "tags": spec.tags,
-    })
-}
-
-/// Omits the URL's path, which is often a secret.
-fn webhook(webhook: &Webhook) -> Value {
-    match webhook.deleted {
-        true => Value::Null,
-        false => json!({"origin": webhook.url.origin, "subscriptions": webhook.subscriptions}),
-    }
 }

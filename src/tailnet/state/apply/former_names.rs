@@ -14,7 +14,7 @@ pub(super) fn remember(txn: &mut Transaction, node: &Node) {
         return txn.delete::<FormerNames>(&node.given_name);
     }
     let former =
-        FormerName { owner: node.owner.clone(), is_lasting: !node.ephemeral || is_target(), index: txn.index() };
+        FormerName { owner: node.owner.clone(), is_lasting: !node.ephemeral || is_target(), index: txn.serial() };
     txn.put::<FormerNames>(node.given_name.clone(), former);
     if txn.tables.former_names.len() > MAX_NAMES
         && let Some((.., oldest)) = txn.indexes.former_name_age.get_min().cloned()

@@ -154,7 +154,6 @@ pub(super) fn delete_api_key(txn: &mut Transaction, id: ApiKeyId) -> Outcome {
         return Err(Refused::ApiKeyNotFound);
     }
     txn.delete::<ApiKeys>(&id);
-    txn.delete::<table::ApiKeyOwners>(&id.0);
     Ok(Done::Nothing)
 }
 

@@ -53,12 +53,6 @@ pub(super) fn delete_signatures(txn: &mut Transaction) {
     }
 }
 
-/// Deletes the records of a node that is being deleted.
-pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
-    txn.delete::<LockKeys>(&id);
-    txn.delete::<NodeSignatures>(&id);
-}
-
 /// Returns true if this command gave the node a different signature.
 pub(super) fn has_new_signature(txn: &Transaction, id: NodeId) -> bool {
     txn.touched().signatures.contains(&id) && txn.node_signature(id).is_some()

@@ -1,6 +1,6 @@
 //! Applies changes to existing nodes: names, tags, expiry, addresses and deletion.
 
-use super::super::table::{AcmeChallengeTable, ClientUpdateTable, DuplicateSessions, Nodes, Sessions, TakeoverPermits};
+use super::super::table::{Nodes, Sessions};
 use super::super::*;
 use super::transaction::Transaction;
 use crate::refusal::NodeConflict;
@@ -168,7 +168,6 @@ pub(crate) fn delete(txn: &mut Transaction, id: NodeId) -> Outcome {
 pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
     let sessions: Vec<_> = txn.sessions_of(id).collect();
     for session in sessions {
-        txn.delete::<DuplicateSessions>(&session);
         txn.delete::<Sessions>(&session);
     }
     if let Some(node) = txn.node(id).cloned() {
@@ -176,15 +175,6 @@ pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
     }
     super::former_url::record_use(txn, id, false);
     super::funnel::forget_node(txn, id);
-    txn.delete::<AcmeChallengeTable>(&id);
-    txn.delete::<ClientUpdateTable>(&id);
-    txn.delete::<table::PublicAddresses>(&id);
-    txn.delete::<table::ImpliedRoutes>(&id);
-    txn.delete::<TakeoverPermits>(&id);
-    super::login_retry::end(txn, id);
-    super::posture::clear(txn, id);
-    super::lock_nodes::remove(txn, id);
-    txn.delete::<table::TaggedNodeCreators>(&id);
     txn.delete::<Nodes>(&id);
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     }
     let expiry = node.expiry.or_else(|| first_expiry(txn, &node));
     super::login_retry::end(txn, id);
-    if txn.has_feature_format() {
+    if txn.has_feature_format() && !(txn.has_join_rules() && txn.merged.is_some()) {
         super::posture::clear(txn, id);
     }
     txn.edit_node(id, |node| (node.owner, node.expiry) = (owner, expiry))?;

@@ -71,7 +71,7 @@ fn put(
     }
     let (ipv4, ipv6) = choose_addresses(txn, old.as_deref(), addresses)?;
     let created = old.as_ref().map_or(txn.now(), |old| old.created);
-    let service = Service { name: new_name.clone(), ipv4, ipv6, spec: spec.clone(), created, version: txn.index() };
+    let service = Service { name: new_name.clone(), ipv4, ipv6, spec: spec.clone(), created, version: txn.serial() };
     // The Kubernetes operator repeats its requests, which must not wake any stream or fill the audit log.
     if let Some(old) = old.filter(|old| Service { version: old.version, ..service.clone() } == **old) {
         return Ok(Service::clone(&old));

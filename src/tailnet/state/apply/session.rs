@@ -84,7 +84,6 @@ fn close(txn: &mut Transaction, session: SessionId) {
         return;
     }
     txn.delete::<Sessions>(&session);
-    txn.delete::<DuplicateSessions>(&session);
     if txn.is_online(session.node) {
         return;
     }

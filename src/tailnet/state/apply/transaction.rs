@@ -182,10 +182,11 @@ impl<'a> Transaction<'a> {
         self.write::<T>(key, old, Some(Arc::new(record)));
     }
 
-    /// Deletes a record if it exists.
+    /// Deletes a record if it exists, with the rows that are declared to be part of it.
     pub fn delete<T: Table>(&mut self, key: &T::Key) {
         let Some(old) = T::get(&self.state.tables, key).cloned() else { return };
         self.write::<T>(key.clone(), Some(old), None);
+        table::lifecycle::cascade(self, T::NUMBER, &|| key.bytes());
     }
 
     fn write<T: Table>(&mut self, key: T::Key, old: Option<Arc<T::Record>>, new: Option<Arc<T::Record>>) {
@@ -223,6 +224,16 @@ impl<'a> Transaction<'a> {
         }
         self.put::<Nodes>(id, node);
         Ok(())
+    }
+
+    /// Returns a number that identifies this command among all that the tailnet has applied, on any cluster.
+    pub fn serial(&self) -> u64 {
+        self.index + self.tables.counters.get(&()).map_or(0, |counters| counters.serial_offset)
+    }
+
+    /// Returns an ID for a new record. A tailnet that 0.4.0 moved to a younger cluster can already have later ones.
+    pub fn new_id(&self, is_taken: impl Fn(u64) -> bool) -> u64 {
+        (self.serial()..).find(|id| !(self.has_join_rules() && is_taken(*id))).unwrap_or_default()
     }
 
     /// Updates the counters.
@@ -339,6 +350,7 @@ impl<'a> Transaction<'a> {
 
     /// Elects primary routers and service hosts, and returns all writes and changes.
     fn settle(&mut self) -> (Vec<Write>, Vec<Change>) {
+        super::derived_settings::reconcile(self);
         routes::elect(self);
         service_hosts::reconcile(self);
         let changes = self.changes();

@@ -1,6 +1,6 @@
 //! Applies changes to users.
 
-use super::super::table::{RefreshTokens, Users};
+use super::super::table::Users;
 use super::super::*;
 use super::transaction::Transaction;
 use super::{console, keys, nodes};
@@ -89,7 +89,6 @@ pub(crate) fn delete(txn: &mut Transaction, id: UserId) -> Outcome {
         keys::delete_pre_auth_key(txn, key)?;
     }
     console::end_all_of(txn, id);
-    txn.delete::<RefreshTokens>(&id);
     txn.delete::<Users>(&id);
     Ok(Done::Nothing)
 }

@@ -1,8 +1,7 @@
 //! Applies changes to webhook endpoints, and maintains their queues.
 
 use super::super::table::{
-    AttemptedAlerts, ForwardingReportTable, Table, WebhookAlerts, WebhookAttempts, WebhookEvents, WebhookQueues,
-    Webhooks,
+    ForwardingReportTable, Table, WebhookAlerts, WebhookAttempts, WebhookEvents, WebhookQueues, Webhooks,
 };
 use super::super::*;
 use super::audit::{AuditEvent, Subject, event};
@@ -115,9 +114,6 @@ pub(crate) fn delete(txn: &mut Transaction, id: u64) -> Outcome {
 fn purge(txn: &mut Transaction, id: u64) {
     let mut queue = txn.webhook_queue(id);
     advance(txn, id, &mut queue, u64::MAX);
-    txn.delete::<WebhookQueues>(&id);
-    txn.delete::<WebhookAttempts>(&id);
-    txn.delete::<AttemptedAlerts>(&id);
     txn.delete::<Webhooks>(&id);
     // Deleted nodes are only noticed while an endpoint exists.
     if txn.tables.webhooks.is_empty() {

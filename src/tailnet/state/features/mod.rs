@@ -1,22 +1,24 @@
-//! The features that own their records, commands and effects. A new one is listed only here and in `table.rs`.
+//! The features that own their records, commands and effects. A new one is listed only here and in `table/`.
 //!
 //! | Module | Contents |
 //! |---|---|
 //! | [`joining`] | superseded logins, and clients that have missed the end of their login |
 //! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
 //! | [`restoration`] | restored clusters, and the clients that they don't know |
+//! | [`retired_relays`] | the relay regions that clients are about to lose |
 //! | [`sharing`] | the nodes that tailnets share |
 //! | [`trash`] | deleted resources |
 
 pub mod joining;
 pub mod people;
 pub mod restoration;
+pub mod retired_relays;
 pub mod sharing;
 pub mod trash;
 
 use crate::apply::Cause;
 use crate::apply::{self, Transaction};
-use crate::{AdminAction, AuditChange, Done, NodeId, Refused, SecretHash, State, Time, UserId, table, tailnets};
+use crate::{AdminAction, Done, NodeId, Refused, SecretHash, State, Time, UserId, table, tailnets};
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
@@ -118,31 +120,29 @@ impl Features {
         restoration::reconcile(txn, cause.command);
         sharing::reconcile(txn);
         if txn.has_join_rules() {
-            joining::superseded::reconcile(txn);
+            table::lifecycle::follow_owners(txn);
+            retired_relays::reconcile(txn);
             joining::stale_maps::reconcile(txn, cause.command);
         }
         Ok(())
     }
 
-    /// Returns the changes to the features' records, for the command's audit entry.
-    pub fn audit_changes(txn: &Transaction) -> Vec<AuditChange> {
-        sharing::audit_changes(txn)
-    }
-
     /// Returns the earliest time at which [`Self::expire`] has work.
     pub fn next_due(state: &State) -> Option<Time> {
         let access_end = state.indexes.features.access_end.get_min().map(|(time, _)| *time);
-        [trash::next_due(state), access_end].into_iter().flatten().min()
+        [trash::next_due(state), retired_relays::next_due(state), access_end].into_iter().flatten().min()
     }
 
     pub fn expire(txn: &mut Transaction) -> Result<(), Refused> {
         trash::expire(txn);
+        retired_relays::expire(txn, txn.now());
         people::expire(txn)
     }
 
     /// Adjusts stored times after cluster time was moved back. `expiry` corrects an expiry, given when it was issued.
     pub fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time) {
         restoration::rewind(txn);
+        retired_relays::expire(txn, Time(i64::MAX));
         sharing::rewind(txn);
         people::rewind(txn, expiry);
     }

@@ -86,6 +86,8 @@ pub(crate) struct ShareEvent {
 enum EventKind {
     /// Has the recipient's login name.
     Accepted(String),
+    /// Has the user whom the recipient was merged into, and their login name.
+    Merged(UserId, String),
     Left,
     Revoked,
 }
@@ -184,7 +186,7 @@ fn invite(txn: &mut Transaction, terms: &Terms) -> Result<String, Refused> {
     Ok(id.to_string())
 }
 
-fn revoke(txn: &mut Transaction, id: u64) {
+pub(crate) fn revoke(txn: &mut Transaction, id: u64) {
     let events: Vec<_> = txn.share(id).into_iter().flat_map(revocations).collect();
     txn.share_events.extend(events);
     txn.delete::<Shares>(&id);
@@ -221,18 +223,6 @@ fn assign_addresses(txn: &mut Transaction, node: NodeId) {
     txn.put::<Guests>(node, addresses);
 }
 
-/// Returns the changes to this tailnet's invitations.
-pub(crate) fn audit_changes(txn: &Transaction) -> Vec<AuditChange> {
-    let fields = |_: &u64, Share { terms, recipients, .. }: &Share| {
-        let recipients: Vec<_> = recipients.iter().map(|(_, name)| name).collect();
-        serde_json::json!({
-            "allowExitNode": terms.allows_exit_node, "email": terms.email, "multiUse": terms.is_multi_use,
-            "node": terms.node.to_string(), "recipients": recipients,
-        })
-    };
-    apply::audit_detail::compare::<Shares>(txn, |id| AuditTarget::Feature { kind: "share".into(), id: *id }, fields)
-}
-
 /// Ends the shares of deleted nodes and users. Restoring them from the trash doesn't share them again.
 pub(crate) fn reconcile(txn: &mut Transaction) {
     if !txn.tables.shares.is_empty() && txn.touched().nodes.iter().any(|id| txn.node(*id).is_none()) {
@@ -246,6 +236,16 @@ pub(crate) fn reconcile(txn: &mut Transaction) {
         if !txn.tables.shares.is_empty() && txn.user(user).is_none_or(|user| user.is_disabled()) {
             close_invitations_of(txn, user);
         }
+    }
+}
+
+pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
+    let name = txn.user(into).map_or("", |user| login_name(user)).to_owned();
+    for received in txn.received_shares().filter(|received| received.user == from).cloned().collect::<Vec<_>>() {
+        let share = received.share;
+        txn.delete::<ReceivedShares>(&(share, from.0));
+        txn.put::<ReceivedShares>((share, into.0), ReceivedShare { user: into, ..received });
+        txn.share_events.push(ShareEvent { share, user: from, kind: EventKind::Merged(into, name.clone()) });
     }
 }
 
@@ -319,7 +319,15 @@ impl ShareEvent {
                 txn.put::<Shares>(share.id, share);
                 note("share.leave", subject, format!("by {name}"))
             }
-            (EventKind::Left, None) => Ok(None),
+            (EventKind::Merged(into, name), Some(mut share)) => {
+                if share.recipients.iter().any(|(user, _)| *user == self.user) {
+                    share.recipients.retain(|(user, _)| ![self.user, *into].contains(user));
+                    share.recipients.push((*into, name.clone()));
+                    txn.put::<Shares>(share.id, share);
+                }
+                Ok(None)
+            }
+            (EventKind::Left | EventKind::Merged(..), None) => Ok(None),
             (EventKind::Revoked, _) => {
                 let key = (self.share, self.user.0);
                 let Some(received) = txn.tables.received_shares.get(&key).cloned() else { return Ok(None) };

@@ -5,6 +5,7 @@ use super::{Claim, SettingScope, TailnetId};
 use crate::apply::{self, Transaction, Write};
 use crate::command::rules::Reach;
 use crate::refusal::{Limit, TailnetConflict};
+use crate::table::declaration::Quota;
 use crate::table::{self, Logins, Table};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
@@ -15,25 +16,6 @@ const TAILNETS_PER_TICK: usize = 256;
 
 /// How much a record may grow in a tailnet that is over its storage quota, so that it can still revoke access.
 const SMALL_EDIT: i64 = 256;
-
-/// The tables that are bounded separately, and that grow when something is deleted or revoked.
-const SIDE_EFFECTS: [u8; 15] = [
-    table::StaleMaps::NUMBER,
-    table::SupersededLogins::NUMBER,
-    table::ClockTable::NUMBER,
-    table::ClockHistoryTable::NUMBER,
-    table::CountersTable::NUMBER,
-    table::RememberedRequests::NUMBER,
-    table::AuditTable::NUMBER,
-    table::AuditDetails::NUMBER,
-    table::TrashItems::NUMBER,
-    table::FormerNames::NUMBER,
-    table::WebhookEvents::NUMBER,
-    table::WebhookQueues::NUMBER,
-    table::ConsoleSessions::NUMBER,
-    table::People::NUMBER,
-    table::SignInBuckets::NUMBER,
-];
 
 /// Rejects a command that the caller may not write in a hosted tailnet.
 fn check(command: &AnyCommand, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
@@ -77,7 +59,11 @@ fn check_quotas(root: &State, before: &State, after: &State, writes: &[Write]) -
     if after.node_count() > before.node_count().max(quotas.nodes as usize) {
         return Err(Limit::TailnetNodes { name, limit: quotas.nodes }.into());
     }
-    let own = || writes.iter().filter(|write| !SIDE_EFFECTS.contains(&write.key[0]));
+    let own = || {
+        writes
+            .iter()
+            .filter(|write| table::lifecycle::of(write.key[0]).is_none_or(|table| table.quota == Quota::Counted))
+    };
     let growth: i64 = own().map(Write::growth).sum();
     let is_addition = growth > SMALL_EDIT || growth > 0 && own().any(|write| write.before.is_none());
     if is_addition && root.stored_bytes(tailnet.id).saturating_add_signed(growth) > u64::from(quotas.storage_mib) << 20

@@ -241,8 +241,10 @@ fn import(
     check_room(root)?;
     let (copy_replicas, replica) = (replica_copier(root), root.replicas().next().map_or(ReplicaId(0), |it| it.id));
     let tailnet = Tailnet { name, deletion: None, sealed_key: sealed_key.into(), ..tailnet };
-    let exported =
-        super::export::rebased(&exported, root.index()).map_err(|e| Refused::ImportInvalid(e.to_string()))?;
+    let exported = if root.has_join_rules() { super::export::detached(&exported, root.index()) } else { Ok(exported) };
+    let exported = exported
+        .and_then(|state| super::export::rebased(&state, root.index()))
+        .map_err(|e| Refused::ImportInvalid(e.to_string()))?;
     let (_, state, (_, mut changes)) = prepare(root, exported, &mut |txn| {
         txn.put::<TailnetTable>((), tailnet.clone());
         txn.replicas().map(|replica| replica.id).collect::<Vec<_>>().iter().for_each(|id| {
@@ -276,6 +278,7 @@ fn keep_from(replaced: &State, txn: &mut Transaction) {
     txn.update_counters(|last| {
         (last.users, last.nodes) = (last.users.max(used.users), last.nodes.max(used.nodes));
         last.shares = last.shares.max(used.shares);
+        last.serial_offset = last.serial_offset.max(used.serial_offset);
     });
     let is_operators = |key: &&String| SettingScope::of(key) == SettingScope::Operator;
     let exported = txn.tables.stored_settings.clone();

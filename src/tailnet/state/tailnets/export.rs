@@ -1,6 +1,7 @@
 //! The portable form of a hosted tailnet.
 
 use super::{ROW_PREFIX, TailnetId};
+use crate::table::declaration::Export;
 use crate::table::{self, AuditDetails, AuditTable, ClockTable, LogStreamTable, Nodes, OnlineSince, Table};
 use crate::*;
 use base64::Engine;
@@ -57,6 +58,16 @@ impl std::fmt::Debug for PackedTailnet {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "PackedTailnet({} bytes)", self.0.len())
     }
+}
+
+/// Returns an exported state without the rows of its former cluster, and with serial numbers that continue after its own.
+pub(super) fn detached(exported: &State, index: u64) -> Result<State, LoadError> {
+    let mut tables = exported.tables.clone();
+    let mut counters = tables.counters.get(&()).map(|counters| **counters).unwrap_or_default();
+    counters.serial_offset = counters.serial_offset.saturating_add(exported.index().saturating_sub(index));
+    table::CountersTable::set(&mut tables, (), Some(Arc::new(counters)));
+    let is_kept = |row: &Row| table::lifecycle::of(row.key[0]).is_some_and(|table| table.export != Export::Local);
+    State::load(tables.rows().filter(is_kept).map(|row| (row.key, row.value.unwrap_or_default())))
 }
 
 /// Returns a state whose log positions are all below `index`. Those from another cluster may be ahead of this one's,

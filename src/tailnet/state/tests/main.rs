@@ -19,6 +19,7 @@ mod invitation;
 mod key_logins;
 mod key_uses;
 mod keys;
+mod lifecycle;
 mod lock;
 mod log_stream;
 mod login;
@@ -169,9 +170,12 @@ impl World {
         self.check_rows();
     }
 
-    /// Asserts that the stored rows match the state exactly.
+    /// Asserts that the stored rows match the state exactly, and refer to no missing record.
     fn check_rows(&self) {
         quorumscale_state::testing::assert_stored(&self.state, &self.rows);
+        if self.format == COMMAND_FORMAT {
+            assert_eq!(self.state.dangling_references(), [""; 0]);
+        }
     }
 
     pub fn run(&mut self, command: Command) -> Outcome {

@@ -16,6 +16,7 @@ use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::{Path, State};
 use query::MachineQuery;
+use quorumscale_config::key;
 use quorumscale_inventory::Inventory;
 use quorumscale_state::{State as View, Time};
 use std::sync::Arc;
@@ -74,8 +75,8 @@ async fn show(
 }
 
 fn inventory<'v>(options: &Options, view: &'v View, principal: &Principal) -> Inventory<'v> {
-    let latest_version = options.settings.value(view, "devices.latest_version");
-    let latest_version = latest_version.and_then(|version| version.as_str()?.parse().ok());
+    let latest_version = options.settings.get(view, key::DEVICES_LATEST_VERSION);
+    let latest_version = latest_version.parse().ok();
     let inventory = Inventory::new(view, principal.member(), Time::cluster_now(), latest_version);
     if !view.is_funnel_enabled() {
         return inventory;

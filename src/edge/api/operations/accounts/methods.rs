@@ -4,10 +4,10 @@ use super::attempts::hasher;
 use crate::Options;
 use crate::auth::now;
 use crate::operations::secret::seal;
-use crate::people::setting;
 use crate::rest::problem::ApiError;
 use quorumscale_accounts::passkey::RelyingParty;
 use quorumscale_accounts::totp;
+use quorumscale_config::key;
 use quorumscale_state::people::accounts::{CHALLENGE_LIFETIME, Challenge, MethodChange, Passkey, Totp, totp_step};
 use quorumscale_state::{SecretHash, Time, User};
 use schemars::JsonSchema;
@@ -82,7 +82,7 @@ impl NewMethods {
 }
 
 pub fn requires_second_factor(options: &Options) -> bool {
-    setting(options, "users.require_second_factor") == true
+    options.setting(key::USERS_REQUIRE_SECOND_FACTOR)
 }
 
 pub fn second_factor_required() -> ApiError {

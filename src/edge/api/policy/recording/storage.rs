@@ -2,6 +2,7 @@
 
 use crate::Options;
 use crate::rest::problem::ApiError;
+use quorumscale_config::{Key, key};
 use quorumscale_recorder::{Archive, ArchiveError, Bucket};
 use quorumscale_s3::{S3Credentials, S3Location, S3Options};
 use quorumscale_state::State as View;
@@ -12,25 +13,28 @@ use std::str::FromStr;
 /// Returns the storage, or `None` if none is configured.
 pub fn open(options: &Options, view: &View) -> Result<Option<Archive>, ApiError> {
     let settings = Settings { options, view };
-    let Some(url) = settings.parsed("s3.url")? else {
-        return Ok(settings.text("directory").map(|directory| Archive::Directory(directory.into())));
+    let Some(url) = settings.parsed(key::RECORDINGS_S3_URL)? else {
+        return Ok(settings.text(key::RECORDINGS_DIRECTORY).map(|directory| Archive::Directory(directory.into())));
     };
     let location = S3Location {
         url,
-        endpoint: settings.parsed("s3.endpoint")?,
-        region: settings.parsed("s3.region")?.unwrap_or_default(),
+        endpoint: settings.parsed(key::RECORDINGS_S3_ENDPOINT)?,
+        region: settings.parsed(key::RECORDINGS_S3_REGION)?.unwrap_or_default(),
         credentials: S3Credentials {
-            access_key_id: settings.text("s3.access_key_id").unwrap_or_default(),
-            secret_access_key: Sensitive::new(settings.text("s3.secret_access_key").unwrap_or_default()),
+            access_key_id: settings.text(key::RECORDINGS_S3_ACCESS_KEY_ID).unwrap_or_default(),
+            secret_access_key: Sensitive::new(
+                options.settings.get(view, key::RECORDINGS_S3_SECRET_ACCESS_KEY).trim().into(),
+            ),
             session_token: None,
         },
     };
     let access = S3Options {
-        addressing: settings.parsed("s3.addressing_style")?.unwrap_or_default(),
-        uses_role: options.settings.value(view, "recordings.s3.use_role").is_some_and(|value| value == true),
+        addressing: settings.parsed(key::RECORDINGS_S3_ADDRESSING_STYLE)?.unwrap_or_default(),
+        uses_role: options.settings.get(view, key::RECORDINGS_S3_USE_ROLE),
     };
-    let location = location.with_options(access).map_err(|reason| invalid("s3.addressing_style", reason))?;
-    let bucket = Bucket::new(&location).map_err(|error| invalid("s3.url", error))?;
+    let location =
+        location.with_options(access).map_err(|reason| invalid(key::RECORDINGS_S3_ADDRESSING_STYLE.name(), reason))?;
+    let bucket = Bucket::new(&location).map_err(|error| invalid(key::RECORDINGS_S3_URL.name(), error))?;
     Ok(Some(Archive::Bucket(Box::new(bucket))))
 }
 
@@ -53,16 +57,16 @@ struct Settings<'a> {
 }
 
 impl Settings<'_> {
-    fn text(&self, name: &str) -> Option<String> {
-        let value = self.options.settings.value(self.view, &format!("recordings.{name}"))?;
-        value.as_str().map(str::trim).filter(|text| !text.is_empty()).map(Into::into)
+    fn text(&self, key: Key<String>) -> Option<String> {
+        Some(self.options.settings.get(self.view, key).trim().to_owned()).filter(|text| !text.is_empty())
     }
 
-    fn parsed<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, ApiError> {
-        self.text(name).map(|text| text.parse().map_err(|reason| invalid(name, reason))).transpose()
+    fn parsed<T: FromStr<Err: Display>>(&self, key: Key<String>) -> Result<Option<T>, ApiError> {
+        let name = key.name();
+        self.text(key).map(|text| text.parse().map_err(|reason| invalid(name, reason))).transpose()
     }
 }
 
 fn invalid(name: &str, reason: impl Display) -> ApiError {
-    ApiError::conflict(format!("recordings.{name}: {reason}"))
+    ApiError::conflict(format!("{name}: {reason}"))
 }

@@ -2,6 +2,7 @@
 //!
 //! Values are returned as they were written, because Terraform would report a normalized domain as a change.
 
+use quorumscale_config::key;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_state::{DnsName, Nameserver, State as View};
 use schemars::JsonSchema;
@@ -9,12 +10,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-pub const GLOBAL: &str = "dns.nameservers.global";
-pub const SPLIT: &str = "dns.nameservers.split";
-pub const USE_WITH_EXIT_NODE: &str = "dns.nameservers.use_with_exit_node";
-pub const SEARCH_DOMAINS: &str = "dns.search_domains";
-pub const MAGIC_DNS: &str = "dns.magic_dns";
-pub const OVERRIDE_LOCAL_DNS: &str = "dns.override_local_dns";
+pub const GLOBAL: &str = key::DNS_NAMESERVERS_GLOBAL.name();
+pub const SPLIT: &str = key::DNS_NAMESERVERS_SPLIT.name();
+pub const USE_WITH_EXIT_NODE: &str = key::DNS_NAMESERVERS_USE_WITH_EXIT_NODE.name();
+pub const SEARCH_DOMAINS: &str = key::DNS_SEARCH_DOMAINS.name();
+pub const MAGIC_DNS: &str = key::DNS_MAGIC_DNS.name();
+pub const OVERRIDE_LOCAL_DNS: &str = key::DNS_OVERRIDE_LOCAL_DNS.name();
 
 /// The DNS configuration in Tailscale's format.
 #[derive(Clone, JsonSchema, Serialize)]
@@ -61,7 +62,6 @@ impl DnsConfiguration {
     /// Returns the part of the configuration that the settings define.
     pub fn of_settings(settings: &TailnetSettings, view: &View) -> Self {
         let parsed = settings.config(view).dns.settings();
-        let value = |key| settings.value(view, key).unwrap_or_default();
         let resolvers = |domain: Option<&str>, addresses: &Value| -> Vec<_> {
             let resolver = |address: String| DnsResolver {
                 use_with_exit_node: parsed.is_used_with_exit_node(view, domain, &address),
@@ -69,17 +69,19 @@ impl DnsConfiguration {
             };
             strings(addresses).into_iter().map(resolver).collect()
         };
-        let split = value(SPLIT);
+        let split = settings.get(view, key::DNS_NAMESERVERS_SPLIT);
         let split = split.as_object().into_iter().flatten();
         Self {
-            nameservers: resolvers(None, &value(GLOBAL)),
+            nameservers: resolvers(None, &settings.get(view, key::DNS_NAMESERVERS_GLOBAL).into()),
             split_dns: split
                 .map(|(domain, list)| (domain.clone(), resolvers(Some(&normalize(domain)), list)))
                 .collect(),
-            search_paths: strings(&value(SEARCH_DOMAINS)),
+            search_paths: settings.get(view, key::DNS_SEARCH_DOMAINS),
             preferences: DnsFlags {
                 // The parsed value is false while there are no global name servers.
-                override_local_dns: value(OVERRIDE_LOCAL_DNS).as_bool().unwrap_or(parsed.override_local_dns),
+                override_local_dns: settings
+                    .find(view, key::DNS_OVERRIDE_LOCAL_DNS)
+                    .unwrap_or(parsed.override_local_dns),
                 magic_dns: parsed.magic_dns,
             },
         }

@@ -5,8 +5,9 @@
 
 use super::configuration::{
     DnsConfiguration, DnsResolver, GLOBAL, MAGIC_DNS, OVERRIDE_LOCAL_DNS, SEARCH_DOMAINS, SPLIT, USE_WITH_EXIT_NODE,
-    normalize, strings,
+    normalize,
 };
+use quorumscale_config::key;
 use quorumscale_dns::exit_node_entry;
 use quorumscale_settings::{ChangeError, ChangeProblem, Changes, MAX_NAMESERVERS, MAX_SEARCH_DOMAINS, TailnetSettings};
 use quorumscale_state::{DnsName, Nameserver, State as View};
@@ -109,7 +110,7 @@ impl Update {
         let split = next.split_dns.iter().map(|(domain, list)| (domain.clone(), addresses(list)));
         let exit_node_entries = exit_node_entries(&next, &after);
         let changes_entries = (changes_split || self.global.is_some())
-            && exit_node_entries != strings(&settings.value(view, USE_WITH_EXIT_NODE).unwrap_or_default());
+            && exit_node_entries != settings.get(view, key::DNS_NAMESERVERS_USE_WITH_EXIT_NODE);
         // A global name server from `dns nameservers add` overrides local DNS, so its replacement has to as well.
         let implied_override = removed.iter().any(|server| server.domain.is_none()).then_some(true);
         let values: [(&str, Option<Value>); 6] = [

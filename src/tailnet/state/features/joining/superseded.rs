@@ -76,11 +76,3 @@ pub(super) fn cancel(txn: &mut Transaction, machine: &MachineKey, except: Option
         txn.put::<Logins>(login.id.clone(), rejected);
     }
 }
-
-/// Deletes the marks of the logins that a command has deleted.
-pub(crate) fn reconcile(txn: &mut Transaction) {
-    let is_orphaned = |id: &&AuthId| contains(txn, id) && txn.login(id).is_none();
-    for id in txn.touched().logins.iter().filter(is_orphaned).cloned().collect::<Vec<_>>() {
-        txn.delete::<SupersededLogins>(&id);
-    }
-}

@@ -85,7 +85,8 @@ impl AccessEdit {
         match *self {
             Self::Request { user, ref group, ref reason, duration } => {
                 let (group, reason, status) = (group.clone(), audit::sanitize(reason), RequestStatus::Pending);
-                add(txn, user, AccessRequest { id: txn.index(), group, reason, duration, created: txn.now(), status })
+                let id = txn.new_id(|id| request(txn, id).is_ok());
+                add(txn, user, AccessRequest { id, group, reason, duration, created: txn.now(), status })
             }
             Self::Approve { id, by } => approve(txn, id, by),
             Self::Close { id, by } => close(txn, id, by),

@@ -3,7 +3,6 @@
 use super::*;
 use crate::apply::{console, users};
 use crate::refusal::UserConflict;
-use crate::table::RefreshTokens;
 
 /// Moves everything from one user to another, and deletes the first.
 pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result<Edited, Refused> {
@@ -14,14 +13,11 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
         asset.id.transfer(txn, from, &target)?;
     }
     creators::reassign_nodes(txn, from, into);
-    if let Some(account) = accounts::get(txn, from).cloned() {
-        txn.put::<Accounts>(into, account);
+    if accounts::get(txn, from).is_some() {
         invites::revoke_all(txn, into);
     }
-    if let Some(token) = txn.refresh_token(from).map(|token| RefreshToken::clone(token)) {
-        txn.put::<RefreshTokens>(into, token);
-    }
-    directory::reassign(txn, from, into);
+    table::lifecycle::merge(txn, from, into);
+    let moved = person(txn, from);
     users::delete(txn, from)?;
     let gains_provider = !source.provider_id.is_empty();
     if gains_provider {
@@ -30,7 +26,6 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
         target.email = source.email;
     }
     txn.put::<Users>(into, target.clone());
-    let moved = person(txn, from);
     edit_person(txn, into, |person| {
         person.requests.extend(moved.requests.into_iter().filter(|request| request.end().is_some()));
         person.end = person.end.into_iter().chain(moved.end).min();

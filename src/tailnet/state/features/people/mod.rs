@@ -164,8 +164,6 @@ fn follow_user(txn: &mut Transaction, user: &User) {
 fn forget_user(txn: &mut Transaction, id: UserId) {
     invites::revoke_all(txn, id);
     directory::forget(txn, id);
-    txn.delete::<Accounts>(&id);
-    txn.delete::<People>(&id);
 }
 
 fn has_lost_admin_role(txn: &Transaction, id: UserId) -> bool {

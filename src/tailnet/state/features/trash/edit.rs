@@ -58,12 +58,7 @@ impl TrashEdit {
                 ("trash.purge", txn.tables.trash.clone().into_iter().collect())
             }
             Self::SetLimits(limits) => {
-                txn.put::<TrashLimitsTable>((), *limits);
-                if limits.retention.is_zero() {
-                    retention::clear(txn)
-                } else {
-                    retention::evict(txn)
-                }
+                set_limits(txn, *limits);
                 return Ok(Edited::UNAUDITED);
             }
         };
@@ -161,14 +156,17 @@ fn restore_item(txn: &mut Transaction, content: &Deleted) -> Result<(), Refused>
                 return Err(ServiceConflict::TooMany.into());
             }
             services::check_name(txn, &service.name)?;
-            txn.put::<Services>(service.name.clone(), Service { version: txn.index(), ..service.clone() });
+            txn.put::<Services>(service.name.clone(), Service { version: txn.serial(), ..service.clone() });
             approvals.iter().for_each(|(node, approval)| restore_approval(txn, &service.name, *node, *approval));
             Ok(())
         }
     }
 }
 
-fn restore_user(txn: &mut Transaction, DeletedUser { user, person }: &DeletedUser) -> Result<(), Refused> {
+fn restore_user(
+    txn: &mut Transaction,
+    DeletedUser { user, person, parts, memberships }: &DeletedUser,
+) -> Result<(), Refused> {
     let is_local = user.provider_id.is_empty();
     let collides = |other: &&Arc<User>| {
         other.name == user.name && other.provider_id.is_empty() == is_local
@@ -188,15 +186,17 @@ fn restore_user(txn: &mut Transaction, DeletedUser { user, person }: &DeletedUse
     if let Some(person) = person {
         txn.put::<People>(user.id, person.clone());
     }
-    Ok(())
+    lifecycle::restore(txn, Parent::User, user.id.0, parts);
+    people::directory::restore(txn, user.id, memberships)
 }
 
 fn restore_node(txn: &mut Transaction, deleted: &DeletedNode) -> Result<(), Refused> {
-    let DeletedNode { node, attributes, lock_key, signature, approvals, implied_route } = deleted;
+    let DeletedNode { node, attributes, lock_key, signature, approvals, implied_route, parts } = deleted;
     check_node(txn, node)?;
     let (id, now) = (node.id, txn.now());
     let auth_key = node.auth_key.filter(|key| txn.pre_auth_key(*key).is_some());
     txn.put::<Nodes>(id, Node { auth_key, expired: node.is_expired(now), silent_in: None, ..node.clone() });
+    lifecycle::restore(txn, Parent::Node, id.0, parts);
     let mut attributes = attributes.clone();
     attributes.retain(|_, attribute| attribute.expiry.is_none_or(|expiry| expiry > now));
     if !attributes.is_empty() {

@@ -15,9 +15,11 @@ mod edit;
 mod retention;
 
 pub use edit::TrashEdit;
-pub(crate) use retention::{capture, expire, next_due, rewind};
+pub(crate) use retention::{capture, expire, follow_merge, next_due, rewind, set_limits};
 
 use crate::index::Indexes;
+use crate::table::declaration::Parent;
+use crate::table::lifecycle::{self, SavedParts};
 use crate::*;
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
@@ -55,6 +57,10 @@ pub struct DeletedUser {
     /// Includes the end date, but no access requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     person: Option<people::Person>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    parts: SavedParts,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    memberships: people::directory::Memberships,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -66,9 +72,11 @@ pub struct DeletedNode {
     approvals: Vec<(ServiceName, HostApproval)>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     implied_route: Option<ipnet::IpNet>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    parts: SavedParts,
 }
 
-/// The `trash` settings, as the leader last reported them.
+/// The `trash` settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrashLimits {
     pub retention: Duration,

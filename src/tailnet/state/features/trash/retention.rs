@@ -4,7 +4,7 @@ use super::*;
 use crate::apply::Cause;
 use crate::apply::{Transaction, audit, service_hosts};
 use crate::people::Person;
-use crate::table::{Nodes, People, TrashItems, Users, stored_value};
+use crate::table::{Nodes, People, Table, TaggedNodeCreators, TrashItems, Users, stored_value};
 use std::collections::VecDeque;
 
 /// Nodes that one caller deletes with shorter pauses form one deletion. The API has no bulk request, so this is what
@@ -60,17 +60,21 @@ fn deleted_by(txn: &Transaction, command: Option<&Command>) -> Vec<Deleted> {
         }
         _ => None,
     };
-    users.chain(nodes.map(|node| copy_node(txn.before(), &node))).chain(service).collect()
+    users.chain(nodes.map(|node| copy_node(txn, &node))).chain(service).collect()
 }
 
 fn copy_user(txn: &Transaction, user: &User) -> Deleted {
     let person = txn.record_before::<People>(&user.id);
     let person = person.map(|person| Person { requests: Vec::new(), ..Person::clone(&person) });
     let person = person.filter(|person| *person != Person::default());
-    Deleted::User(Box::new(DeletedUser { user: user.clone(), person }))
+    let parts = lifecycle::save(txn, Parent::User, user.id.0);
+    let memberships =
+        if txn.has_join_rules() { people::directory::memberships(txn.before(), user.id) } else { Vec::new() };
+    Deleted::User(Box::new(DeletedUser { user: user.clone(), person, parts, memberships }))
 }
 
-fn copy_node(before: &State, node: &Node) -> Deleted {
+fn copy_node(txn: &Transaction, node: &Node) -> Deleted {
+    let before = txn.before();
     let approval = |name: &ServiceName| Some((name.clone(), before.host_approval(name, node.id)?));
     Deleted::Node(Box::new(DeletedNode {
         node: node.clone(),
@@ -79,15 +83,34 @@ fn copy_node(before: &State, node: &Node) -> Deleted {
         signature: before.node_signature(node.id).cloned(),
         approvals: before.services_deciding_on(node.id).filter_map(approval).collect(),
         implied_route: before.implied_route(node.id),
+        parts: lifecycle::save(txn, Parent::Node, node.id.0),
     }))
 }
 
-pub(super) fn clear(txn: &mut Transaction) {
+/// Gives the deleted nodes that a merged user owned or created to the other user.
+pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
+    let creator = |user: UserId| (TaggedNodeCreators::NUMBER, serde_json::json!(user).to_string());
+    for (key, item) in txn.tables.trash.clone().iter() {
+        let Deleted::Node(mut deleted) = item.content.clone() else { continue };
+        deleted.node.owner.user_mut().into_iter().filter(|user| **user == from).for_each(|user| *user = into);
+        deleted.parts.iter_mut().filter(|part| **part == creator(from)).for_each(|part| *part = creator(into));
+        if !matches!(&item.content, Deleted::Node(old) if *old == deleted) {
+            txn.put::<TrashItems>(*key, TrashItem { content: Deleted::Node(deleted), ..TrashItem::clone(item) });
+        }
+    }
+}
+
+pub(crate) fn set_limits(txn: &mut Transaction, limits: TrashLimits) {
+    txn.put::<table::TrashLimitsTable>((), limits);
+    if limits.retention.is_zero() { clear(txn) } else { evict(txn) }
+}
+
+fn clear(txn: &mut Transaction) {
     txn.tables.trash.clone().keys().for_each(|key| txn.delete::<TrashItems>(key));
 }
 
 /// Purges the oldest items of the callers who use the most space, so that no one can push out another's mistake.
-pub(super) fn evict(txn: &mut Transaction) {
+fn evict(txn: &mut Transaction) {
     let max_bytes = limits(txn).max_bytes;
     if txn.indexes.features.trash.bytes <= max_bytes {
         return;

@@ -5,7 +5,8 @@ mod logins;
 mod user_edits;
 
 pub(crate) use logins::link;
-pub(super) use user_edits::{forget, keep_disabled, reassign};
+pub(crate) use user_edits::{Memberships, memberships, restore};
+pub(super) use user_edits::{forget, keep_disabled};
 
 use super::*;
 use crate::refusal::{Limit, UserConflict};
@@ -188,7 +189,9 @@ impl Revision {
         content: T,
     ) -> Result<Resource<T>, Refused> {
         let (Self { replaces, attributes, name, external_id }, mut created) = (self.clone(), None);
-        let (id, version) = (replaces.map_or(txn.index(), |(id, _)| id), txn.index());
+        let is_taken =
+            |id| txn.tables.directory_groups.contains_key(&id) || users(txn, domain).any(|(_, user)| user.id == id);
+        let (id, version) = (replaces.map_or_else(|| txn.new_id(is_taken), |(id, _)| id), txn.serial());
         for other in existing {
             if replaces == Some((other.id, other.version)) {
                 created = Some(other.created);

@@ -99,14 +99,7 @@ pub(in crate::features::people) fn forget(txn: &mut Transaction, id: UserId) {
         groups(txn, &record.domain).filter(|group| group.content.contains(&record.id)).cloned().collect::<Vec<_>>()
     {
         group.content.remove(&record.id);
-        txn.put::<DirectoryGroups>(group.id, Resource { version: txn.index(), ..group });
-    }
-}
-
-pub(in crate::features::people) fn reassign(txn: &mut Transaction, from: UserId, to: UserId) {
-    if let Some(record) = user(txn, from).cloned() {
-        txn.delete::<DirectoryUsers>(&from);
-        txn.put::<DirectoryUsers>(to, record);
+        txn.put::<DirectoryGroups>(group.id, Resource { version: txn.serial(), ..group });
     }
 }
 
@@ -116,4 +109,34 @@ pub(in crate::features::people) fn keep_disabled(txn: &mut Transaction, id: User
         record.content.was_disabled_here = false;
         txn.put::<DirectoryUsers>(id, record);
     }
+}
+
+/// The groups of a deleted user, each with the time at which the directory had last written it.
+pub(crate) type Memberships = Vec<(u64, Time)>;
+
+pub(crate) fn memberships(state: &State, id: UserId) -> Memberships {
+    let Some(record) = user(state, id) else { return Vec::new() };
+    groups(state, &record.domain).filter(|it| it.content.contains(&record.id)).map(|it| (it.id, it.modified)).collect()
+}
+
+/// Completes the link of a user who came back from the trash. They rejoin only the groups that the directory has not
+/// written since, because any such write may have been meant to remove them.
+pub(crate) fn restore(txn: &mut Transaction, id: UserId, memberships: &Memberships) -> Result<(), Refused> {
+    let Some(record) = user(txn, id).cloned() else { return Ok(()) };
+    let is_same = |other: &DirectoryUser| {
+        is_same_name(&other.name, &record.name)
+            || !record.external_id.is_empty() && other.external_id == record.external_id
+    };
+    if let Some((id, _)) = users(txn, &record.domain).find(|(other_id, other)| *other_id != id && is_same(other)) {
+        return Err(crate::refusal::TrashConflict::UserReplaced { id, remedy: "delete" }.into());
+    }
+    if !txn.tables.directories.contains_key(&record.domain) {
+        txn.delete::<DirectoryUsers>(&id);
+    }
+    let unchanged = groups(txn, &record.domain).filter(|group| memberships.contains(&(group.id, group.modified)));
+    for mut group in unchanged.cloned().collect::<Vec<_>>() {
+        group.content.insert(record.id);
+        txn.put::<DirectoryGroups>(group.id, Resource { version: txn.serial(), ..group });
+    }
+    Ok(())
 }

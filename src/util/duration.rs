@@ -89,7 +89,8 @@ pub fn go(text: &str) -> Result<Duration, DurationError> {
 }
 
 /// Rewrites `1 day 12 hours` as `1d12h`. Unknown units are kept, including months, whose length varies.
-pub(crate) fn abbreviate(text: &str) -> String {
+#[doc(hidden)]
+pub fn abbreviate(text: &str) -> String {
     let (mut rest, mut short) = (text, String::new());
     while !rest.is_empty() {
         let (number, after) = split_at(rest, |c| !c.is_ascii_digit());

@@ -1,0 +1,117 @@
+//! Deletes, restores and merges everything in each state that the golden log passes through.
+
+use super::*;
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::testing::{linked_tables, table_of};
+use quorumscale_state::trash::TrashEdit;
+use quorumscale_state::{COMMAND_FORMAT, Command, Envelope, FeatureEdit, RequestId};
+use std::collections::BTreeSet;
+
+const BOOKKEEPING: &str = "clock incarnations requests former_names stale_maps webhook_events webhook_queues";
+const CREDENTIALS: &str = "accounts api_key_owners api_keys auth_key_creators auth_key_uses console_sessions \
+    login_retry_deadlines pre_auth_keys received_shares shares ssh_approvals takeover_permits user_invites";
+const REPORTED_BY_CLIENTS: &str = "acme_challenges advertisements client_updates duplicate_sessions former_url_nodes \
+    former_urls forwarding_reports online_since primaries public_addresses service_routings sessions";
+
+fn history() -> Vec<State> {
+    let (mut state, log) = (State::default(), samples::log());
+    let features = features::proposals(&apply(&log).0);
+    let step = |proposal| {
+        state.apply_any(state.index() + 1, proposal);
+        state.clone()
+    };
+    log.into_iter().map(Proposal::into_any).chain(features).map(step).collect()
+}
+
+/// Returns the state after a command, unless it is refused.
+fn after(state: &State, command: impl Into<Envelope>) -> Option<State> {
+    let (mut next, index, time) = (state.clone(), state.index() + 1, state.clock());
+    let (request, command) = (RequestId { incarnation: u64::MAX, sequence: index, acknowledged: 0 }, command.into());
+    let proposal = Proposal {
+        format: COMMAND_FORMAT,
+        request,
+        deadline: time,
+        time,
+        idempotency_key: None,
+        origin: None,
+        command,
+    };
+    next.apply_any(index, proposal.clone()).outcome.ok()?;
+    assert_eq!(next.dangling_references(), [""; 0], "after {proposal:?}");
+    Some(next)
+}
+
+/// Returns the rows that a deletion and a restore must not change.
+fn lasting(state: &State) -> BTreeSet<String> {
+    let may_change = |table| {
+        [BOOKKEEPING, CREDENTIALS, REPORTED_BY_CLIENTS].iter().any(|list| list.split(' ').any(|it| it == table))
+    };
+    let describe = |row: Row| {
+        let (table, mut value) = (table_of(&row.key), serde_json::from_slice::<Value>(&row.value?).unwrap());
+        if let Some(fields) = value.as_object_mut() {
+            // Temporary access is revoked, and the policy's approvals are evaluated again.
+            fields.retain(|name, value| {
+                !["version", "auth_key", "silent_in", "requests"].contains(&name.as_str()) && value != "Auto"
+            });
+            fields.retain(|_, value| !matches!(value, Value::Null | Value::Bool(false)));
+        }
+        (value != serde_json::json!({})).then(|| format!("{table} {} {value}", hex::encode(row.key)))
+    };
+    // A hosted tailnet records in its audit log that a share has ended.
+    state
+        .rows()
+        .filter(|row| !may_change(table_of(&row.key)) && !table_of(&row.key).starts_with("audit"))
+        .filter_map(describe)
+        .collect()
+}
+
+#[test]
+fn history_fills_every_table_with_a_reference() {
+    let filled = history().iter().flat_map(State::rows).map(|row| table_of(&row.key)).collect();
+    assert_eq!(&linked_tables() - &filled, BTreeSet::new(), "add a sample that writes these tables");
+}
+
+#[test]
+fn restoring_undoes_everything_but_revocations() {
+    let mut restored = 0;
+    for state in history().iter().filter_map(|state| after(state, Command::Tick)) {
+        let is_kept = |node: &&std::sync::Arc<quorumscale_state::Node>| !node.ephemeral && !node.ingress;
+        let nodes = state
+            .nodes()
+            .filter(is_kept)
+            .map(|node| (Command::DeleteNode { id: node.id }, format!("node:{}", node.id)));
+        let has_temporary_group =
+            |user: &quorumscale_state::User| user.access.groups.iter().any(|group| !group.contains('@'));
+        let users = state
+            .users()
+            .filter(|user| !has_temporary_group(user) && state.nodes_of_user(user.id).all(|node| is_kept(&node)));
+        let expected = lasting(&state);
+        for (delete, target) in
+            nodes.chain(users.map(|user| (Command::DeleteUserWithNodes { id: user.id }, format!("user:{}", user.id))))
+        {
+            let deleted = after(&state, delete).unwrap();
+            let Some(undone) = after(&deleted, FeatureEdit::Trash(TrashEdit::Restore(vec![target.clone()]))) else {
+                panic!("cannot restore {target} at {}", state.index());
+            };
+            assert_eq!(&expected ^ &lasting(&undone), BTreeSet::new(), "{target} at {}", state.index());
+            restored += 1;
+        }
+    }
+    assert!(restored > 100);
+}
+
+#[test]
+fn merges_and_transfers_leave_no_dangling_reference() {
+    let mut merged = 0;
+    for state in history() {
+        for into in state.users().map(|user| user.id) {
+            let merge = |from| after(&state, FeatureEdit::People(PeopleEdit::Merge { from, into }));
+            for next in state.users().filter_map(|from| merge(from.id)) {
+                assert_eq!((next.node_count(), next.shares().count()), (state.node_count(), state.shares().count()));
+                merged += 1;
+            }
+            state.nodes().for_each(|node| drop(after(&state, Command::SetNodeOwner { id: node.id, user: into })));
+        }
+    }
+    assert!(merged > 100);
+}

@@ -1,0 +1,56 @@
+//! Applies the settings that decide the outcome of commands, in the command that changes them.
+//!
+//! A stored value takes precedence. Otherwise the replicas' files count, and the most cautious one wins.
+
+use super::transaction::Transaction;
+use crate::table::{ClockTable, FileSettingsTable, UserApproval};
+use crate::trash::{self, TrashEdit, TrashLimits};
+use crate::*;
+use quorumscale_util::duration;
+
+pub(super) fn reconcile(txn: &mut Transaction) {
+    let is_upgrade = || txn.record_before::<ClockTable>(&()).is_some_and(|clock| clock.format < JOIN_RULES_FORMAT);
+    let has_report = || txn.written_keys::<FileSettingsTable>().next().is_some();
+    if !(txn.has_join_rules() && (txn.touched().stored_settings || has_report() || is_upgrade())) {
+        return;
+    }
+    match requires_approval(txn) {
+        true => txn.put::<UserApproval>((), ()),
+        false => txn.delete::<UserApproval>(&()),
+    }
+    if trash_limits(txn) != trash::limits(txn) {
+        trash::set_limits(txn, trash_limits(txn));
+    }
+}
+
+fn requires_approval(state: &State) -> bool {
+    highest(state, "users.approval", false, |text| text.parse().ok())
+}
+
+fn trash_limits(state: &State) -> TrashLimits {
+    let TrashLimits { retention, max_bytes } = TrashLimits::default();
+    TrashLimits {
+        retention: highest(state, "trash.retention", retention, |text| duration::prometheus(text).ok()),
+        max_bytes: highest(state, "trash.max_size_mib", max_bytes, |text| Some(text.parse::<u64>().ok()? << 20)),
+    }
+}
+
+fn highest<T: Copy + Ord>(state: &State, key: &str, default: T, parse: fn(&str) -> Option<T>) -> T {
+    let files = state.replicas().filter_map(|replica| state.file_settings(replica.id));
+    let in_files = files.map(|file| file.get(key).and_then(|value| parse(&value.summary)).unwrap_or(default));
+    state.setting_text(key).and_then(|text| parse(&text)).or(in_files.max()).unwrap_or(default)
+}
+
+#[doc(hidden)]
+impl State {
+    /// Returns the edits that put these settings into effect while a replica still runs 0.4.0.
+    pub fn edits_for_format_11(&self) -> Vec<FeatureEdit> {
+        let (approval, limits) = (requires_approval(self), trash_limits(self));
+        let edits = [
+            (approval != people::requires_approval(self))
+                .then_some(FeatureEdit::People(people::PeopleEdit::RequireApproval(approval))),
+            (limits != trash::limits(self)).then_some(FeatureEdit::Trash(TrashEdit::SetLimits(limits))),
+        ];
+        edits.into_iter().flatten().filter(|_| self.command_format() == FEATURE_FORMAT).collect()
+    }
+}

@@ -1,0 +1,223 @@
+//! Declares for each table whether it counts toward the quota, what an import does with it, which of its fields are
+//! audited, and what it refers to. `declaration` defines the terms, and `lifecycle` carries them out.
+//!
+//! These decide the outcome of commands, so a change to a released declaration needs a new format.
+
+use super::declaration::{Export::*, Of, OnDelete::*, OnMerge::*, OnNewOwner::*, OnTrash::*, Parent, Quota::*};
+use super::*;
+use crate::AuditTarget as Target;
+use crate::apply::audit_fields as fields;
+use serde_json::json;
+
+macro_rules! declare {
+    ($($Table:ident: $quota:ident, $export:ident, $audit:ident $fields:tt, [$($link:ident $terms:tt),* $(,)?];)*) => {$(
+        impl Declared for $Table {
+            fn declaration() -> Declaration {
+                let links: Vec<Vec<_>> = vec![$(Of::<Self>::$link $terms),*];
+                let (audit, links) = (Of::<Self>::$audit $fields, links.into_iter().flatten().collect());
+                Declaration { number: Self::NUMBER, quota: $quota, export: $export, audit, links }
+            }
+        }
+    )*};
+}
+
+declare! {
+    // Bookkeeping
+    ClockTable: Exempt, Adjusted, unaudited(), [];
+    ClockHistoryTable: Exempt, Adjusted, unaudited(), [];
+    CountersTable: Exempt, Adjusted, unaudited(), [];
+    Incarnations: Counted, Local, unaudited(), [];
+    Requests: Counted, Local, unaudited(), [];
+    RememberedRequests: Exempt, Portable, unaudited(), [];
+    AuditTable: Exempt, Adjusted, unaudited(), [];
+    AuditDetails: Exempt, Adjusted, unaudited(), [];
+    Imports: Counted, Portable, unaudited(), [];
+    RestorationTable: Counted, Adjusted, unaudited(), [];
+    StrandedClients: Counted, Adjusted, unaudited(), [];
+    TrashItems: Exempt, Adjusted, unaudited(), [on_merge(trash::follow_merge)];
+
+    // The cluster
+    ServerKeysTable: Counted, Local, unaudited(), [];
+    Replicas: Counted, Local, unaudited(), [];
+    ReplicaAccessTable: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
+    Withdrawals: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
+    FileSettingsTable: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
+    RetiredRelays: Exempt, Local, unaudited(), [];
+    PodReplicas: Counted, Local, audited(|pod| feature("pod", *pod), |_, it| json!({"replica": it.replica})), [];
+    Invitations: Counted, Local, audited(|_| Target::Tailnet, fields::replica_invitation), [];
+    Certificates: Counted, Local, unaudited(), [];
+    VirtualIpTable: Counted, Local, unaudited(), [];
+    ClusterEvents: Counted, Local, unaudited(), [];
+    FormerUrls: Counted, Local, unaudited(), [];
+    FormerUrlNodes: Counted, Local, unaudited(), [of_node(Handled, Lost, Kept)];
+    FunnelTable: Counted, Local, audited(|()| Target::Tailnet, |(), _| json!({"funnel": true})), [];
+    IngressNodes: Counted, Local, unaudited(), [refers(Parent::Node, Handled, |_, node| vec![*node])];
+    IngressReports: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
+
+    // Settings, policy and DNS
+    TailnetTable: Counted, Adjusted, audited(|()| Target::Tailnet, fields::tailnet), [];
+    SettingsTable: Counted, Portable,
+        audited(|()| Target::Settings, |(), it| json!({"dns.base_domain": it.base_domain})), [];
+    StoredSettings: Counted, Portable, audited(|_| Target::Settings, |key, it| json!({key: fields::setting(&it.value)})), [];
+    SettingsVersion: Counted, Portable, unaudited(), [];
+    TrashLimitsTable: Counted, Portable, unaudited(), [];
+    UserApproval: Counted, Portable, unaudited(), [];
+    ProviderTable: Counted, Portable, unaudited(), [];
+    PolicyTable: Counted, Portable, audited(|()| Target::Policy, |(), it| json!({"version": it.version})), [];
+    PolicyHistory: Counted, Portable, unaudited(), [];
+    RetiredTags: Counted, Portable, unaudited(), [];
+    DnsTable: Counted, Portable, audited(|()| Target::Settings, |(), it| fields::nameservers(it)), [];
+    DnsRecords: Counted, Portable, audited(|_| Target::Dns, |_, it| json!({it.name.to_string(): it.data})), [];
+    ConfiguredDnsNames: Counted, Portable, unaudited(), [];
+    Reservations: Counted, Portable, audited(|_| Target::Addresses, |net, it| json!({net.to_string(): it.comment})), [];
+
+    // People
+    Users: Counted, Portable, audited(user, |_, it| fields::user(it)), [];
+    People: Exempt, Portable, audited(user, fields::person), [of_user(Cascade, Rechecked, Combined)];
+    Accounts: Counted, Portable, audited(user, fields::account), [of_user(Cascade, Lost, Moved)];
+    // Without its token, the identity provider could no longer end a restored user's access.
+    RefreshTokens: Counted, Portable, unaudited(), [of_user(Cascade, Restored, Moved)];
+    UserInvites: Counted, Portable, audited(|_| Target::Tailnet, fields::invitation), [
+        refers(Parent::User, Handled, |_, it| vec![it.user]),
+        names_user(Stays, |it| it.inviter.as_mut()),
+    ];
+    SignInBuckets: Exempt, Portable, unaudited(), [];
+    Directories: Counted, Portable, audited(|_| Target::Tailnet, |domain, it| fields::directory(domain, it)), [
+        names_user(Stays, |it| it.creator.as_mut()),
+    ];
+    DirectoryUsers: Counted, Portable, audited(user, fields::directory_user), [
+        of_user(Handled, Restored, Moved),
+        refers(Parent::Directory, Handled, |_, it| vec![it.domain.clone()]),
+    ];
+    DirectoryGroups: Counted, Portable, audited(|id| feature("scim-group", *id), fields::directory_group), [
+        refers(Parent::Directory, Handled, |_, it| vec![it.domain.clone()]),
+    ];
+
+    // Credentials
+    PreAuthKeys: Counted, Portable, audited(|id| Target::AuthKey(*id), |_, it| fields::auth_key(it)), [
+        names_user(Handled, |it| it.owner.user_mut()),
+        names_user(Stays, |it| it.note.creator.as_mut()),
+    ];
+    AuthKeyUses: Counted, Portable, unaudited(), [part_of(Parent::AuthKey, CascadeSince(12))];
+    AuthKeyCreators: Counted, Portable, audited(|id| Target::AuthKey(AuthKeyId(*id)), fields::creator), [
+        part_of(Parent::AuthKey, CascadeSince(12)),
+        names_user(Stays, |user| Some(user)),
+    ];
+    ApiKeys: Counted, Portable, audited(|id| Target::ApiKey(*id), |_, it| fields::api_key(it)), [
+        names_user(Stays, |it| it.user.as_mut()),
+    ];
+    ApiKeyOwners: Counted, Portable,
+        audited(|id| Target::ApiKey(ApiKeyId(*id)), |_, user| json!({"user": user.to_string()})), [
+        part_of(Parent::ApiKey, Cascade),
+        names_user(Stays, |user| Some(user)),
+    ];
+    OauthClients: Counted, Portable, audited(|id| Target::Client(id.clone()), |_, it| fields::oauth_client(it)), [
+        names_user(Stays, |it| it.note.creator.as_mut()),
+    ];
+    OauthClientUpdates: Counted, Portable, unaudited(), [];
+    FederatedIdentities: Counted, Portable,
+        audited(|id| Target::Client(id.clone()), |_, it| fields::federated_identity(it)), [
+        names_user(Stays, |it| it.creator.as_mut()),
+    ];
+    ConsoleSessions: Exempt, Portable, audited(|id| Target::Session(id.clone()), |_, it| fields::session(it)), [
+        refers(Parent::User, Handled, |_, it| match it.kind {
+            ConsoleSessionKind::Member(user) => vec![user],
+            ConsoleSessionKind::Link | ConsoleSessionKind::Browser => vec![],
+        }),
+    ];
+    IdTokenKeyTable: Counted, Portable, audited(|()| Target::Tailnet, |(), it| json!({"idTokenKey": it.id})), [];
+
+    // Nodes. A merge transfers them one by one, because each needs a check.
+    Nodes: Counted, Adjusted, audited(node, |_, it| fields::node(it)), [
+        refers(Parent::User, Handled, |_, it| if let Owner::User(user) = it.owner { vec![user] } else { vec![] }),
+        refers(Parent::AuthKey, Handled, |_, it| Vec::from_iter(it.auth_key)),
+    ];
+    TaggedNodeCreators: Counted, Portable, audited(node, fields::creator), [
+        of_node(Cascade, Restored, Kept),
+        names_user(Stays, |user| Some(user)),
+    ];
+    // A transfer or another owner's login clears these. New tags from an admin don't.
+    PostureAttributeTable: Counted, Portable, audited(node, |_, it| fields::attributes(it)), [
+        of_node(Cascade, Rechecked, Kept),
+    ];
+    ImpliedRoutes: Counted, Portable, unaudited(), [of_node(Cascade, Rechecked, Kept)];
+    PublicAddresses: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Kept)];
+    ClientUpdateTable: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Kept)];
+    AcmeChallengeTable: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Kept)];
+    ForwardingReportTable: Counted, Portable, unaudited(), [of_node(CascadeSince(12), Lost, Kept)];
+    FormerNames: Exempt, Portable, unaudited(), [names_user(Stays, |it| it.owner.user_mut())];
+    Primaries: Counted, Adjusted, unaudited(), [refers(Parent::Node, Handled, |_, node| vec![*node])];
+    Sessions: Counted, Adjusted, unaudited(), [refers(Parent::Node, Handled, |id, _| vec![id.node])];
+    DuplicateSessions: Counted, Adjusted, unaudited(), [part_of(Parent::Session, Cascade)];
+    OnlineSince: Counted, Adjusted, unaudited(), [of_node(Handled, Lost, Kept)];
+
+    // Logins and SSH checks
+    Logins: Counted, Portable, unaudited(), [];
+    SupersededLogins: Exempt, Portable, unaudited(), [part_of(Parent::Login, Cascade)];
+    LoginRetryDeadlines: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Cleared)];
+    TakeoverPermits: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Cleared)];
+    StaleMaps: Exempt, Portable, unaudited(), [of_node(Stays, Lost, Kept)];
+    SshChecks: Counted, Portable, unaudited(), [
+        decided_for(Stays, |it| vec![it.source, it.destination], |txn, id| txn.delete::<SshChecks>(id)),
+    ];
+    // An approval records both owners, and applies only while they are the same.
+    SshApprovals: Counted, Portable, unaudited(), [refers(Parent::Node, Stays, |(from, to), _| vec![*from, *to])];
+
+    // Services
+    Services: Counted, Portable, audited(|name| Target::Service(name.clone()), |_, it| fields::service(it)), [];
+    ServiceApprovals: Counted, Portable, audited(|name| Target::Service(name.clone()), fields::hosts), [
+        part_of(Parent::Service, Handled),
+        refers(Parent::Node, Handled, |_, hosts| hosts.keys().copied().collect()),
+    ];
+    ServiceRoutings: Counted, Adjusted, unaudited(), [part_of(Parent::Service, Handled)];
+    Advertisements: Counted, Portable, unaudited(), [of_node(Handled, Lost, Kept)];
+
+    // Tailnet lock
+    LockConsentTable: Counted, Portable, audited(|()| Target::Tailnet, fields::lock_consent), [
+        decided_for(Stays, |it| Vec::from_iter(it.node), |txn, key| txn.delete::<LockConsentTable>(key)),
+    ];
+    LockActivationTable: Counted, Portable, audited(|()| Target::Tailnet, |(), _| json!({"lock": true})), [];
+    LockEntries: Counted, Portable, unaudited(), [];
+    LockKeys: Counted, Portable, audited(node, |_, key| json!({"lockKey": key.to_string()})), [
+        of_node(Cascade, Rechecked, Kept),
+    ];
+    NodeSignatures: Counted, Portable, audited(node, |_, it| json!({"signer": it.signer().to_string()})), [
+        of_node(Cascade, Rechecked, Kept),
+    ];
+    FormerLocks: Counted, Portable, unaudited(), [];
+    FormerLockEntries: Counted, Portable, unaudited(), [];
+
+    // Sharing
+    Shares: Counted, Portable, audited(|id| feature("share", *id), fields::share), [
+        decided_for(Handled, |it| vec![it.terms.node], |txn, id| sharing::revoke(txn, *id)),
+        names_user(Stays, |it| it.terms.sharer.as_mut()),
+    ];
+    ReceivedShares: Counted, Portable, audited(|(_, user)| Target::User(UserId(*user)), fields::received_share), [
+        refers(Parent::User, Handled, |_, it| vec![it.user]),
+        on_merge(sharing::follow_merge),
+    ];
+    Guests: Counted, Portable, unaudited(), [];
+
+    // Deliveries
+    Webhooks: Counted, Portable, audited(|id| Target::Webhook(*id), |_, it| fields::webhook(it)), [];
+    WebhookQueues: Exempt, Portable, unaudited(), [part_of(Parent::Webhook, Cascade)];
+    WebhookAttempts: Counted, Portable, unaudited(), [part_of(Parent::Webhook, Cascade)];
+    AttemptedAlerts: Counted, Portable, unaudited(), [part_of(Parent::Webhook, Cascade)];
+    WebhookEvents: Exempt, Portable, unaudited(), [refers(Parent::Webhook, Handled, |(id, _), _| vec![*id])];
+    WebhookAlerts: Counted, Portable, unaudited(), [refers(Parent::Webhook, Handled, |(id, _), _| vec![*id])];
+    Conditions: Counted, Portable, unaudited(), [];
+    LogStreamTable: Counted, Adjusted, audited(|()| Target::Tailnet, fields::log_stream), [];
+    LogObjectTime: Counted, Portable, unaudited(), [];
+}
+
+fn node(id: &NodeId) -> Target {
+    Target::Node(*id)
+}
+
+fn user(id: &UserId) -> Target {
+    Target::User(*id)
+}
+
+fn feature(kind: &str, id: u64) -> Target {
+    Target::Feature { kind: kind.into(), id }
+}
