@@ -4,7 +4,7 @@ use super::context::Context;
 use super::error::Error;
 use super::table::{Color, TableStyle, paint, sanitize, wrap};
 use clap::Args;
-use quorumscale_api::diagnose::{Diagnosis, Finding, FindingStatus, Reachability, Stage};
+use quorumscale_admin::diagnose::{Diagnosis, Finding, FindingStatus, Reachability, Stage};
 use serde_json::json;
 use std::time::Duration;
 

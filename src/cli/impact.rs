@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::error::Error;
 use super::table::sanitize;
-use quorumscale_api::impact::Impact;
+use quorumscale_admin::impact::Impact;
 use serde_json::json;
 
 #[derive(Debug, clap::Args)]

@@ -1,18 +1,17 @@
 //! Reports how nodes connect: their network conditions, their online history, and how much of their traffic is relayed.
 
 use crate::Options;
-use crate::auth::Permission;
-use crate::diagnose::{PEER_RELAY_FIX, UDP_FIX};
 use crate::nodes::listing::scan;
-use crate::relays::region_name;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::{Query, page_size};
 use crate::rest::request::{self, ReadState};
-use crate::types::LocalSettings;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::diagnose::{PEER_RELAY_FIX, UDP_FIX};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::relays::region_name;
+use quorumscale_admin::{LocalSettings, formats};
 use quorumscale_cluster::node_history::{HourOfNode, Presence, SLOT, TrafficBytes};
 use quorumscale_cluster::{C2nError, Cluster};
 use quorumscale_state::{Node, NodeId};
@@ -153,7 +152,7 @@ async fn list(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Query(query): Query<RelayedQuery>,
-) -> Result<Json<RelayedNodes>, ApiError> {
+) -> Result<Json<RelayedNodes>, OperationError> {
     let limit = page_size(&query.limit)?;
     scan(move || {
         let relayed = options.cluster.traffic_by_node().into_iter().filter(|(_, bytes)| bytes.relay > 0);
@@ -170,9 +169,9 @@ async fn show(
     ReadState(view): ReadState,
     local: Option<Extension<LocalSettings>>,
     Path(id): Path<String>,
-) -> Result<Json<NodeConnectivity>, ApiError> {
+) -> Result<Json<NodeConnectivity>, OperationError> {
     let id: NodeId = request::id("invalid node id", &id)?;
-    let node = view.node(id).ok_or_else(|| ApiError::not_found("node not found"))?;
+    let node = view.node(id).ok_or_else(|| OperationError::not_found("node not found"))?;
     let sample_problem = refresh(&options.cluster, id).await;
     let (history, network, now) =
         (options.cluster.node_history(id), NetInfo::of(&node.hostinfo), options.cluster.now());

@@ -3,21 +3,22 @@
 //! A credential belongs to one tailnet, its *home*. An admin of the default tailnet is a cluster operator, and can
 //! *visit* another tailnet by naming it in [`HEADER`], in a path of `/api/v2`, or when requesting an OAuth token.
 
-use crate::auth::{
-    AuthAttempts, Authorizer, ClientSecret, PresentedKey, WorkloadVerifier, basic, key_in_cookie, presented, token,
-};
+use crate::auth::headers::{basic, key_in_cookie, presented};
+use crate::auth::{AuthAttempts, Authorizer, WorkloadVerifier};
 use crate::console::{SESSION_PREFIX, SIGN_IN_PATH};
 use crate::rest::body::read_up_to;
 use crate::rest::problem::ApiError;
 use crate::tailnet::events::Streams;
-use crate::tailnets::not_found;
-use crate::types::LocalSettings;
 use crate::{Options, v2};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::request::Parts;
-use axum::http::{Extensions, HeaderMap, Method, StatusCode, header};
+use axum::http::{Extensions, HeaderMap, Method, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use quorumscale_admin::LocalSettings;
+use quorumscale_admin::auth::{ClientSecret, PresentedKey, token};
+use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::tailnets::not_found;
 use quorumscale_cluster::tailnets::Opener;
 #[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
 use quorumscale_state::tailnets::AcrossTailnets;
@@ -74,7 +75,7 @@ impl TailnetApi {
         self.options.cluster.view()
     }
 
-    async fn open(self: &Arc<Self>, id: TailnetId, hosted: Option<HostedApis>) -> Result<Arc<Self>, ApiError> {
+    async fn open(self: &Arc<Self>, id: TailnetId, hosted: Option<HostedApis>) -> Result<Arc<Self>, OperationError> {
         let api = match hosted {
             _ if id.is_default() => Some(self.clone()),
             Some(HostedApis(open)) => open(id).await,
@@ -127,18 +128,18 @@ pub(crate) async fn select(
     let of_token = presented(&parts.headers).and_then(|text| token::peek(&text)?.tailnet);
     let target = match named(&parts.headers)? {
         Some(name) if view.of_tailnet(home).is_some_and(|own| own.is_named(name)) => home,
-        Some(_) if !home.is_default() => return Err(not_a_member(&parts.headers)),
+        Some(_) if !home.is_default() => return Err(not_a_member(&parts.headers).into()),
         Some(name) => view.find_tailnet(name).ok_or_else(|| not_found(name))?,
         None if home.is_default() => of_token.or_else(|| in_path(&view, &parts)).unwrap_or(home),
         None => home,
     };
     if of_token.is_some_and(|id| id != target) {
-        return Err(not_a_member(&parts.headers));
+        return Err(not_a_member(&parts.headers).into());
     }
     drop(view);
     let api = default.open(target, hosted).await?;
     if api.view().purge_time().is_some() {
-        return Err(not_found(&target.to_string()));
+        return Err(not_found(&target.to_string()).into());
     }
     api.enter(&mut parts.extensions);
     (target != home).then(|| parts.extensions.insert(Visit(default)));
@@ -178,13 +179,13 @@ async fn home(
     default: &TailnetApi,
     attempts: Option<AuthAttempts>,
     claim: Option<Claim>,
-) -> Result<TailnetId, ApiError> {
+) -> Result<TailnetId, OperationError> {
     let Some(claim) = claim else { return Ok(TailnetId::DEFAULT) };
     let id = default.find(attempts, |view| view.claimant(&claim)).await.unwrap_or(TailnetId::DEFAULT);
     match default.view().hosted(id).and_then(|state| state.tailnet()) {
         Some(tailnet) if tailnet.deletion.is_some() => Ok(TailnetId::DEFAULT),
         Some(tailnet) if tailnet.is_suspended => {
-            Err(ApiError::forbidden("this tailnet is suspended: ask a cluster operator"))
+            Err(OperationError::forbidden("this tailnet is suspended: ask a cluster operator"))
         }
         _ => Ok(id),
     }
@@ -215,12 +216,14 @@ fn claim_in_body(parts: &Parts, body: &[u8]) -> Option<Claim> {
     }
 }
 
-fn named(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
+fn named(headers: &HeaderMap) -> Result<Option<&str>, OperationError> {
     let mut values = headers.get_all(HEADER).iter().map(|value| value.to_str());
     match (values.next(), values.next()) {
         (None, _) => Ok(None),
         (Some(Ok(name)), None) => Ok(Some(name)),
-        _ => Err(ApiError::bad_request("the Quorumscale-Tailnet header must appear once, with a tailnet's name or ID")),
+        _ => Err(OperationError::bad_request(
+            "the Quorumscale-Tailnet header must appear once, with a tailnet's name or ID",
+        )),
     }
 }
 
@@ -231,11 +234,13 @@ fn in_path(view: &View, parts: &Parts) -> Option<TailnetId> {
 }
 
 /// Returns the error for a credential of another tailnet. With 401, the console asks the user to sign in.
-pub(crate) fn not_a_member(headers: &HeaderMap) -> ApiError {
+pub(crate) fn not_a_member(headers: &HeaderMap) -> OperationError {
     match headers.contains_key(header::AUTHORIZATION) {
-        true => ApiError::forbidden(
+        true => OperationError::forbidden(
             "this credential is for another tailnet: use one from that tailnet, or an admin's from the default tailnet",
         ),
-        false => ApiError::new(StatusCode::UNAUTHORIZED, "you are signed in to another tailnet: sign in to this one"),
+        false => {
+            OperationError::new(ErrorKind::Unauthenticated, "you are signed in to another tailnet: sign in to this one")
+        }
     }
 }

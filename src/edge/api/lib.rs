@@ -2,13 +2,12 @@
 //! Tailscale's. [`router`] serves the Unix socket, whose file permissions control access. [`authenticated`] serves the
 //! network, and requires an API key, an OAuth token or a console session.
 //!
-//! **To see what a role or an OAuth scope may do, read the table in `auth/permission.rs`.**
+//! Handlers only parse and render. The rules, the permission table and all writes are in [`quorumscale_admin`].
 //!
 //! | Module | Contents |
 //! |---|---|
-//! | `auth` | authentication, the permission table, and rate limits for invalid credentials |
+//! | `auth` | authentication, and rate limits for invalid credentials |
 //! | [`gateway`] | the choice of a request's tailnet |
-//! | `operations` | every change: its rules and its write, for both API versions |
 //! | `routing` | the routers, which serve only declared routes |
 //! | `rest` | route declarations, request extractors and validation, and error responses |
 //! | `openapi` | the OpenAPI document, generated from the operations |
@@ -17,7 +16,7 @@
 //! | [`people`], [`scim`] | built-in accounts, access requests, offboarding and provisioning |
 //! | `keys` | API keys, auth keys and the signing key of ID tokens |
 //! | `nodes` | nodes, addresses, routes, client health and updates, pending logins and WireGuard peers |
-//! | [`diagnose`], [`connectivity`] | why a node cannot reach a destination, and how much of its traffic is relayed |
+//! | `diagnose`, [`connectivity`] | why a node cannot reach a destination, and how much of its traffic is relayed |
 //! | `inbox` | the requests that need approval, and decisions about nodes and routes |
 //! | `lock` | tailnet lock's status, and the consent to enable it |
 //! | `services` | services and their hosts |
@@ -26,7 +25,7 @@
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
 //! | [`tailnets`], [`shares`] | hosted tailnets, and the nodes that tailnets share |
 //! | `cluster` | health, membership, invitations and backups |
-//! | [`trash`], [`impact`], [`stranded`] | undoing deletions, previewing them, and the aftermath of a restore |
+//! | [`trash`], `impact`, [`stranded`] | undoing deletions, previewing them, and the aftermath of a restore |
 //! | `audit` | the audit log |
 //! | `console` | console sessions and sign-in |
 //! | `v2` | Tailscale's API |
@@ -54,19 +53,17 @@ mod auth;
 mod cluster;
 pub mod connectivity;
 mod console;
-pub mod diagnose;
+mod diagnose;
 mod funnel;
 pub mod gateway;
-pub mod impact;
+mod impact;
 mod inbox;
 mod keys;
 mod lock;
 mod nodes;
 mod openapi;
-mod operations;
 pub mod people;
 mod policy;
-mod relays;
 mod rest;
 mod routing;
 pub mod scim;
@@ -84,8 +81,6 @@ mod v2;
 /// use the optimized library.
 #[doc(hidden)]
 pub mod declarations {
-    pub use crate::auth::Permission;
-    pub use crate::auth::outage::COOKIE as OUTAGE_COOKIE;
     pub use crate::auth::request_limits::EXPENSIVE;
     pub use crate::console::SIGN_IN_PATH;
     pub use crate::openapi::Version;
@@ -93,73 +88,27 @@ pub mod declarations {
     pub use crate::rest::operation::{Operation, Reach};
     pub use crate::routing::{declared, declared_method, limit_by_address, open_endpoint, permissions};
     pub use crate::v2::{ROOT as V2_ROOT, operations as v2_operations};
+    pub use quorumscale_admin::auth::Permission;
+    pub use quorumscale_admin::auth::outage::COOKIE as OUTAGE_COOKIE;
 }
 
-use auth::Permission;
-pub use auth::{OutageSessions, limited};
+pub use auth::limited;
 pub use keys::{apikeys, preauthkeys};
 pub use nodes::machines::types::MachinePage;
 use openapi::Version;
-use quorumscale_cluster::Cluster;
-use quorumscale_policy::CompiledPolicies;
-use quorumscale_util::live::Live;
+use quorumscale_admin;
+pub use quorumscale_admin::auth::OutageSessions;
+use quorumscale_admin::auth::Permission;
+pub use quorumscale_admin::{Options, PolicyMode};
 use rest::operation::{Permitted, Reach, group, within};
 pub use rest::request::{SocketUser, parse_timestamp};
 pub use routing::{authenticated, router};
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use tailnet::dns;
 pub use tailnet::{import, settings};
 
 /// The base path of the Headscale-compatible and cluster operations. Tailscale's are in [`v2`].
 const ROOT: &str = "/api/v1";
-
-/// The dependencies and settings of the API.
-#[derive(Clone)]
-pub struct Options {
-    /// The cluster that serves reads and writes.
-    pub cluster: Cluster,
-    /// The compiled policies, used to check tag ownership.
-    pub policies: Arc<CompiledPolicies>,
-    /// Whether the API may change the policy.
-    pub policy_mode: PolicyMode,
-    /// Whether this replica serves its clients over TLS.
-    pub has_tls: bool,
-    /// The server URL that clients and browsers use.
-    pub server_url: Live<String>,
-    /// Whether people can sign in to the console through an OpenID provider.
-    pub has_provider: Live<bool>,
-    pub settings: quorumscale_settings::TailnetSettings,
-    /// The events that this replica has observed but not yet replicated.
-    pub journal: quorumscale_cluster::journal::Journal,
-    /// The read-only console sessions that were created through the Unix socket during an outage.
-    pub outage_sessions: OutageSessions,
-    /// The guard for requests to URLs that callers supply.
-    pub outbound: quorumscale_util::outbound::Outbound,
-}
-
-impl Options {
-    /// Returns the current value of a setting.
-    #[doc(hidden)]
-    pub fn setting<T: quorumscale_config::SettingValue>(&self, key: quorumscale_config::Key<T>) -> T {
-        self.settings.get(&self.cluster.view(), key)
-    }
-
-    /// Returns the options for a request, all of whose writes are made as `caller`.
-    #[doc(hidden)]
-    pub fn acting_as(&self, caller: impl Into<quorumscale_state::Caller>) -> Arc<Self> {
-        let cluster = self.cluster.acting_as(caller);
-        Arc::new(Self { settings: self.settings.through(&cluster), cluster, ..self.clone() })
-    }
-}
-
-/// The source of this replica's policy (`policy.mode`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PolicyMode {
-    /// The policy is set through the API.
-    Database,
-    /// The policy is read from a file, and the API refuses to change it.
-    File,
-}
 
 #[doc(hidden)]
 pub const VERSION: Version = Version {

@@ -1,18 +1,20 @@
 //! Builds the routers from the declared operations. A route that is not declared is not served.
 
-use crate::auth::{self, Permission, request_limits};
+use crate::auth::{self, request_limits};
 use crate::gateway::{self, TailnetApi};
 use crate::openapi::{self, Version};
 use crate::rest::operation::{Operation, Reach};
-use crate::rest::problem::{self, ApiError};
+use crate::rest::problem::ApiError;
 use crate::tailnet::events;
 use crate::{Options, ROOT, VERSIONS, console, people, scim, v2};
 use axum::Router;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::request::Parts;
-use axum::http::{Method, StatusCode, Uri};
+use axum::http::{Method, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_limits::{RequestLimiter, SourceNetwork};
 use quorumscale_operations::audit::Audit;
 use quorumscale_web::ClientIp;
@@ -53,7 +55,7 @@ pub fn authenticated(options: Options) -> Router {
     let select = from_fn_with_state(default.clone(), gateway::select);
     let version = |version: &Version| {
         let guarded = routes(version).layer(from_fn(auth::authorize)).layer(select.clone());
-        Router::new().nest(version.root, guarded.layer(from_fn(problem::adapt_for_client)))
+        Router::new().nest(version.root, guarded.layer(from_fn(crate::rest::problem::adapt_for_client)))
     };
     let versions = VERSIONS.into_iter().map(version).fold(limit_by_address(openapi::router()), Router::merge);
     versions.merge(self_authenticating(default))
@@ -101,12 +103,17 @@ fn routes(version: &Version) -> Router {
     }
     router
         .route(events::PATH, axum::routing::get(events::watch))
-        .fallback(async move |method: Method, uri: Uri| match root {
-            v2::ROOT => v2::guard::not_implemented(&method, &uri),
-            _ => ApiError::not_found(format!("no such operation: {method} {root}{}", uri.path())),
+        .fallback(async move |method: Method, uri: Uri| {
+            ApiError(match root {
+                v2::ROOT => v2::guard::not_implemented(&method, &uri),
+                _ => OperationError::not_found(format!("no such operation: {method} {root}{}", uri.path())),
+            })
         })
         .method_not_allowed_fallback(async move |method: Method, uri: Uri| {
-            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, format!("{root}{} does not support {method}", uri.path()))
+            ApiError(OperationError::new(
+                ErrorKind::NotApplicable,
+                format!("{root}{} does not support {method}", uri.path()),
+            ))
         })
 }
 
@@ -137,7 +144,7 @@ async fn admit_address(
 ) -> Result<Response, ApiError> {
     let path = path.as_str();
     let Some((endpoint, _)) = open_endpoint(path) else {
-        return Err(ApiError::not_found(format!("no such operation: {} {path}", request.method())));
+        return Err(OperationError::not_found(format!("no such operation: {} {path}", request.method())).into());
     };
     let source = request.extensions().get::<ClientIp>().map(|client| SourceNetwork::of(client.0));
     let permit = limiter.admit((endpoint, source)).await;

@@ -1,20 +1,20 @@
 //! Shares nodes with other tailnets by invitation, and lists all connections between tailnets.
 
 use crate::Options;
-use crate::auth::{Permission, Principal, now};
-use crate::operations::shares::{finish, invite, redeem};
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::request::{ReadState, id};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::{Principal, now};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::shares::{finish, invite, node_name, not_found, redeem, secrets};
+use quorumscale_admin::{WriteContext, formats};
 use quorumscale_cluster::tailnets::Offer;
 use quorumscale_policy::sharing::Reason;
+use quorumscale_state::State as View;
 use quorumscale_state::sharing::{self, INVITATION_LIFETIME, Share, Terms, login_name};
-use quorumscale_state::{NodeId, State as View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,24 +118,6 @@ struct AcceptShare {
     user_id: String,
 }
 
-/// Returns the code and the link of an invitation, if the caller may pass them on.
-pub(crate) fn secrets(
-    options: &Options,
-    principal: &Principal,
-    view: &View,
-    share: &Share,
-) -> Option<(String, String)> {
-    let is_shown = principal.has(Permission::ManageShares) && share.is_open(now(&options.cluster, view));
-    let code = options.cluster.share_code(share.id).filter(|_| is_shown)?.to_string();
-    // The recipient's session decides the tailnet.
-    let url = format!("{}/console/#/shares/accept/{code}", options.server_url.get().trim_end_matches('/'));
-    Some((code, url))
-}
-
-pub(crate) fn node_name(view: &View, id: NodeId) -> String {
-    view.node(id).map(|node| node.given_name.clone()).unwrap_or_default()
-}
-
 impl SentShare {
     fn of(options: &Options, principal: &Principal, view: &View, share: &Share) -> Self {
         let (code, url) = secrets(options, principal, view, share).unzip();
@@ -161,10 +143,6 @@ impl ReceivedShare {
         let user = view.user(received.user).map_or("", |user| login_name(user)).into();
         Self { id: received.share.to_string(), node: received.name.clone(), user, problem: None }
     }
-}
-
-pub(crate) fn not_found(id: &str) -> ApiError {
-    ApiError::not_found(format!("share {id:?} not found: see \"quorumscale shares list\""))
 }
 
 /// Returns why none of a tailnet's shares work.
@@ -238,7 +216,7 @@ async fn create(
     principal: Principal,
     ctx: WriteContext,
     Body(NewShare { node_id, is_multi_use, allows_exit_node }): Body<NewShare>,
-) -> Result<Json<SentShare>, ApiError> {
+) -> Result<Json<SentShare>, OperationError> {
     let (node, sharer) = (id("invalid node id", &node_id)?, principal.user(&options.cluster.view()));
     let terms = Terms { node, is_multi_use, allows_exit_node, email: String::new(), sharer };
     let (view, shares) = invite(&options, ctx, vec![terms]).await?;
@@ -249,7 +227,7 @@ async fn accept(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<AcceptShare>,
-) -> Result<Json<ReceivedShare>, ApiError> {
+) -> Result<Json<ReceivedShare>, OperationError> {
     let user = id("invalid user id", &body.user_id)?;
     let Offer { share, node, full_name: name, .. } = redeem(&options, ctx, &body.code, user).await?;
     Ok(Json(ReceivedShare::of(&options.cluster.view(), &sharing::ReceivedShare { share, user, node, name })))
@@ -259,6 +237,6 @@ async fn end(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     finish(&options, ctx, &id).await.map(|()| Json(Empty {}))
 }

@@ -1,16 +1,17 @@
 //! The operations with which cluster operators manage hosted tailnets.
 
 use crate::Options;
-use crate::auth::{Permission, Principal};
 use crate::import::MAX_IMPORT;
-use crate::operations::tailnets::{self, Draft, add};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::tailnets::{self, Draft, add, not_found};
+use quorumscale_admin::{RequestAuthor, WriteContext};
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{PackedTailnet, Quotas};
@@ -151,10 +152,12 @@ impl From<Quotas> for TailnetQuotas {
 }
 
 impl TailnetQuotas {
-    fn over(self, old: Quotas) -> Result<Quotas, ApiError> {
+    fn over(self, old: Quotas) -> Result<Quotas, OperationError> {
         let choose = |new: Option<u32>, old| match new.unwrap_or(old) {
             value @ 1..=MAX_QUOTA => Ok(value),
-            value => Err(ApiError::bad_request(format!("invalid quota {value}: use a number from 1 to {MAX_QUOTA}"))),
+            value => {
+                Err(OperationError::bad_request(format!("invalid quota {value}: use a number from 1 to {MAX_QUOTA}")))
+            }
         };
         Ok(Quotas {
             nodes: choose(self.nodes, old.nodes)?,
@@ -202,11 +205,6 @@ impl CurrentTailnet {
     }
 }
 
-pub(crate) fn not_found(name: &str) -> ApiError {
-    let name: String = name.chars().take(80).collect();
-    ApiError::not_found(format!("tailnet {name:?} not found: a cluster operator can run \"quorumscale tailnets list\""))
-}
-
 /// Returns the tailnets outside the trash: the default one, and then the others by name.
 pub(crate) fn all(root: &View) -> Vec<&View> {
     let mut all: Vec<_> = root.all_tailnets().filter(|state| state.purge_time().is_none()).collect();
@@ -214,11 +212,11 @@ pub(crate) fn all(root: &View) -> Vec<&View> {
     all
 }
 
-fn find<'v>(root: &'v View, name: &str) -> Result<&'v View, ApiError> {
+fn find<'v>(root: &'v View, name: &str) -> Result<&'v View, OperationError> {
     root.find_tailnet(name).and_then(|id| root.of_tailnet(id)).ok_or_else(|| not_found(name))
 }
 
-fn summary(options: &Options, id: TailnetId) -> Result<Json<TailnetSummary>, ApiError> {
+fn summary(options: &Options, id: TailnetId) -> Result<Json<TailnetSummary>, OperationError> {
     let root = options.cluster.view();
     Ok(Json(TailnetSummary::of(&root, find(&root, &id.to_string())?)))
 }
@@ -231,7 +229,7 @@ async fn create(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(CreateTailnet { name, domain, quotas }): Body<CreateTailnet>,
-) -> Result<Json<TailnetSummary>, ApiError> {
+) -> Result<Json<TailnetSummary>, OperationError> {
     let quotas = quotas.over(Quotas::default())?;
     let (id, _) =
         add(&options, ctx, Draft { display_name: name.clone(), name, domain, quotas, has_client: false }).await?;
@@ -243,7 +241,7 @@ async fn update(
     ctx: WriteContext,
     Path(target): Path<String>,
     Body(UpdateTailnet { name, is_suspended, quotas }): Body<UpdateTailnet>,
-) -> Result<Json<TailnetSummary>, ApiError> {
+) -> Result<Json<TailnetSummary>, OperationError> {
     let root = options.cluster.linearizable().await?;
     let state = find(&root, &target)?;
     let old = state.tailnet().map(|tailnet| tailnet.quotas).unwrap_or_default();
@@ -259,7 +257,7 @@ async fn delete(
     RequestAuthor(by): RequestAuthor,
     ctx: WriteContext,
     Path(name): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     let id = find(&*options.cluster.linearizable().await?, &name)?.tailnet_id();
     tailnets::delete(&options, ctx, id, by).await.map(|()| Json(Empty {}))
 }
@@ -268,7 +266,7 @@ async fn export(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(name): Path<String>,
-) -> Result<Json<TailnetExport>, ApiError> {
+) -> Result<Json<TailnetExport>, OperationError> {
     let root = options.cluster.linearizable().await?;
     let id = find(&root, &name)?.tailnet_id();
     let (content, key) = tailnets::export(&options, ctx, &root, id).await?;
@@ -279,9 +277,10 @@ async fn import(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(ImportTailnet { export, name, replace }): Body<ImportTailnet, MAX_IMPORT>,
-) -> Result<Json<TailnetSummary>, ApiError> {
+) -> Result<Json<TailnetSummary>, OperationError> {
     let mut key = Sensitive::new([0; 32]);
-    hex::decode_to_slice(&export.key, &mut *key)
-        .map_err(|_| ApiError::conflict("the export's key is not 64 hexadecimal digits: export the tailnet again"))?;
+    hex::decode_to_slice(&export.key, &mut *key).map_err(|_| {
+        OperationError::conflict("the export's key is not 64 hexadecimal digits: export the tailnet again")
+    })?;
     summary(&options, tailnets::import(&options, ctx, export.content, &key, name, replace).await?)
 }

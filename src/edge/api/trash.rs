@@ -2,13 +2,14 @@
 
 use crate::Options;
 use crate::nodes::listing::scan;
-use crate::operations::trash::edit;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::trash::edit;
 #[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::trash::{self, TrashEdit, TrashItem};
@@ -76,15 +77,15 @@ pub struct TrashResult {
 }
 
 impl TrashTargets {
-    fn checked(self) -> Result<Vec<String>, ApiError> {
+    fn checked(self) -> Result<Vec<String>, OperationError> {
         match self.targets.len() {
             1..=MAX_TARGETS => Ok(self.targets),
-            count => Err(ApiError::bad_request(format!("{count} targets: select between 1 and {MAX_TARGETS}"))),
+            count => Err(OperationError::bad_request(format!("{count} targets: select between 1 and {MAX_TARGETS}"))),
         }
     }
 }
 
-async fn list(ReadState(view): ReadState) -> Result<Json<TrashList>, ApiError> {
+async fn list(ReadState(view): ReadState) -> Result<Json<TrashList>, OperationError> {
     scan(move || {
         let item = |(_, TrashItem { content, .. }): &(u64, &TrashItem)| DeletedItem {
             kind: content.kind().into(),
@@ -127,7 +128,7 @@ async fn restore(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<TrashTargets>,
-) -> Result<Json<TrashResult>, ApiError> {
+) -> Result<Json<TrashResult>, OperationError> {
     Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Restore(body.checked()?)).await? }))
 }
 
@@ -135,10 +136,10 @@ async fn purge(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<TrashTargets>,
-) -> Result<Json<TrashResult>, ApiError> {
+) -> Result<Json<TrashResult>, OperationError> {
     Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Purge(body.checked()?)).await? }))
 }
 
-async fn empty(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<TrashResult>, ApiError> {
+async fn empty(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<TrashResult>, OperationError> {
     Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Empty).await? }))
 }

@@ -4,7 +4,6 @@
 mod cluster;
 mod console;
 mod events;
-mod import;
 mod keys;
 mod lock;
 mod network;
@@ -17,16 +16,18 @@ mod version;
 pub use cluster::{ClusterEvent, ClusterEventList, Invitation, InvitationList, NewInvitation};
 pub use console::{ConsoleLink, ConsoleSession, ConsoleSessions};
 pub use events::{AuditList, AuditRecord, ChangeEvent};
-pub use import::{ImportAnswer, ImportRequest, PrivateKeyText};
 pub use keys::{ApiKey, DeviceCapabilities, KeyCapabilities, NewDevices, PreAuthKey, TailnetKey};
 pub use lock::{LockActivation, LockConsent, LockEnabled, LockStatus, NamedNode, NodeSample, TrustedLockKey};
 pub use network::{
-    Dns, DnsRecord, LocalSettings, Nameserver, NetworkSetting, NetworkSettings, RelayRegion, Reservation, Reservations,
+    Dns, DnsRecord, Nameserver, NetworkSetting, NetworkSettings, RelayRegion, Reservation, Reservations,
     SettingDifference,
 };
 pub use nodes::{Node, PendingAuth, PendingAuthList, REGISTER_METHODS, WireguardConfig};
 pub use policy::{AccessChange, PolicyComparison, PolicyDiff, PolicyHistory, PolicyOfVersion, PolicyVersion};
-pub use responses::{Empty, Problem, ProblemDetail};
+pub use quorumscale_admin::LocalSettings;
+pub use quorumscale_admin::error::ProblemDetail;
+pub use quorumscale_admin::import::{ImportAnswer, ImportRequest, PrivateKeyText};
+pub use responses::{Empty, Problem};
 pub use users::{User, UserRole, UserRoles};
 pub use version::{CompilerInfo, VersionInfo};
 
@@ -36,12 +37,12 @@ pub use crate::funnel::types::{
 };
 pub use crate::inbox::types::{Inbox, InboxItem, InboxKind};
 pub use crate::keys::search::{AuthKeyDetails, AuthKeyList};
-pub use crate::nodes::attributes::{NodeAttribute, NodeAttributes};
 pub use crate::nodes::client_update::{ClientUpdate, ClientUpdateStatus};
-pub use crate::nodes::health::{HealthWarning, NodeHealth, NodeHealthStatus, WarningSeverity};
 pub use crate::nodes::machines::types::{
     Machine, MachineDetails, MachineList, MachineProperty, MachineSort, MachineStatus,
 };
+pub use quorumscale_admin::attributes::{NodeAttribute, NodeAttributes};
+pub use quorumscale_admin::nodes::health::{HealthWarning, NodeHealth, NodeHealthStatus, WarningSeverity};
 
 pub use crate::policy::recording::{Recorder, RecorderState, RecordingRule, RecordingStatus};
 pub use crate::services::types::{
@@ -49,10 +50,10 @@ pub use crate::services::types::{
 };
 
 pub use crate::v2::webhook::{Webhook, WebhookDeliveries, WebhookDelivery, WebhookList, WebhookStatus};
+pub use quorumscale_admin::formats::ZERO_TIME;
 
 // Shared with the CLI, and not part of the stable API.
 #[doc(hidden)]
-pub use crate::{cluster::debug_bundle, nodes::wireguard::file as wireguard_file, rest::error_text};
-
-/// Go's zero time, which Headscale prints for "never set".
-pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
+pub use crate::cluster::debug_bundle;
+pub use quorumscale_admin::error_text;
+pub use quorumscale_admin::wireguard::file as wireguard_file;

@@ -2,16 +2,15 @@
 
 mod resource;
 
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::request::{RFC_3339, ReadState, id, invalid_param, parse_timestamp};
 use crate::types;
 use axum::Json;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_log_stream::entry::FieldChange;
-use quorumscale_state::shown_part;
-use quorumscale_state::{AuditRecord, State, Time};
+use quorumscale_state::{AuditRecord, State, Time, shown_part};
 use resource::Resource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -77,7 +76,7 @@ struct AuditEntry {
     changes: Vec<FieldChange>,
 }
 
-async fn list(ReadState(view): ReadState, Query(query): Query<AuditQuery>) -> Result<Json<AuditPage>, ApiError> {
+async fn list(ReadState(view): ReadState, Query(query): Query<AuditQuery>) -> Result<Json<AuditPage>, OperationError> {
     let filter = Filter::of(&query)?;
     let records = view
         .audit()
@@ -106,7 +105,7 @@ struct Filter {
 }
 
 impl Filter {
-    fn of(query: &AuditQuery) -> Result<Self, ApiError> {
+    fn of(query: &AuditQuery) -> Result<Self, OperationError> {
         Ok(Self {
             by: bare_prefix(&query.by).to_lowercase(),
             from: query.from.to_lowercase(),
@@ -145,7 +144,7 @@ fn bare_prefix(actor: &str) -> &str {
     starts.iter().find_map(|start| actor.strip_prefix(start)).map_or(actor, shown_part)
 }
 
-fn time(name: &str, text: &str) -> Result<Option<Time>, ApiError> {
+fn time(name: &str, text: &str) -> Result<Option<Time>, OperationError> {
     match text {
         "" => Ok(None),
         text => match parse_timestamp(text) {

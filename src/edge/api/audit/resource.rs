@@ -1,7 +1,8 @@
 //! Finds the audit log entries about a node or a user.
 
-use crate::rest::problem::ApiError;
-use crate::rest::request::{invalid_param, read_id};
+use crate::rest::request::invalid_param;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::read_id;
 use quorumscale_state::{Actor, AuditRecord, AuditTarget, NodeId, State, UserId};
 
 /// A node or user. Entries are matched by ID, so renamed and deleted resources keep their history.
@@ -15,7 +16,7 @@ pub(super) struct Resource {
 
 impl Resource {
     /// Parses `node:ID` or `user:ID`.
-    pub fn parse(text: &str) -> Result<Self, ApiError> {
+    pub fn parse(text: &str) -> Result<Self, OperationError> {
         match text.split_once(':').map(|(kind, id)| (kind, read_id::<u64>(id))) {
             Some(("node", Ok(id))) => {
                 Ok(Self { target: AuditTarget::Node(NodeId(id)), reference: format!("node {id}"), actors: Vec::new() })

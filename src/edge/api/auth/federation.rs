@@ -77,7 +77,7 @@ impl WorkloadVerifier {
             // The cache has logged the cause, which may describe the internal network.
             VerifyError::Fetch(_) => WorkloadError::IssuerUnavailable,
         })?;
-        check_claims(trust, &payload, super::now(&self.cluster, &self.cluster.view()))
+        check_claims(trust, &payload, quorumscale_admin::auth::now(&self.cluster, &self.cluster.view()))
     }
 
     fn keys_of(&self, issuer: &str) -> Arc<KeyCache> {

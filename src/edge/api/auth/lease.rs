@@ -1,11 +1,10 @@
 //! Stops uploads, downloads and event streams when the credential that started them is revoked.
 
-use super::authenticator::now;
-use super::outage::OutageSessions;
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
+use quorumscale_admin::auth::{Proof, now};
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{AuditAuthor, Caller, Credential, Time};
+use quorumscale_state::{AuditAuthor, Caller, Time};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -13,13 +12,6 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 
 /// How often an idle body checks its credential.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// The credential of a request.
-#[derive(Clone)]
-pub enum Proof {
-    Replicated(Credential),
-    Outage(OutageSessions, String),
-}
 
 /// Allows a request to continue while its credential is valid.
 #[derive(Clone)]

@@ -1,6 +1,6 @@
 //! Rate-limits invalid credentials per client address.
 
-use super::credentials::{PresentedKey, presented};
+use super::headers::presented;
 use crate::console;
 use crate::gateway::claim_of;
 use crate::rest::problem::ApiError;
@@ -10,6 +10,8 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use quorumscale_admin::auth::PresentedKey;
+use quorumscale_admin::error::OperationError;
 use quorumscale_cluster::Cluster;
 #[allow(clippy::disallowed_types, reason = "runs before a tailnet is selected")]
 use quorumscale_cluster::tailnets::OpenTailnets;
@@ -93,7 +95,7 @@ fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
         return console::is_known(&cluster.view(), headers);
     }
     let Some(key) = presented(headers) else { return Some(false) };
-    if let Some(token) = super::token::read(cluster, &key) {
+    if let Some(token) = quorumscale_admin::auth::token::read(cluster, &key) {
         return Some(token.grant(&cluster.view()).is_some());
     }
     if directory::authenticate(&cluster.view(), SecretHash::of(&key)).is_some() {
@@ -106,7 +108,7 @@ fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
 
 fn rate_limited(wait: Duration) -> Response {
     metrics::counter!("quorumscale_limited_total", "what" => "API keys").increment(1);
-    ApiError::too_many_requests("too many invalid API keys from this address", wait).into_response()
+    ApiError(OperationError::too_many_requests("too many invalid API keys from this address", wait)).into_response()
 }
 
 #[cfg(test)]

@@ -3,15 +3,13 @@
 //! [`MemberGuard`] checks the owner of a node in the request's path. Handlers filter their responses by
 //! [`Principal::member`](super::Principal::member), and the state machine checks every write again.
 
-use super::Permission;
-use crate::rest::problem::ApiError;
-use crate::rest::request;
 use axum::extract::{FromRequestParts, RawPathParams};
 use axum::http::request::Parts;
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::FailureLimiter;
-use quorumscale_state::{NodeId, Owner, State, User, UserId};
-use std::sync::Arc;
+use quorumscale_state::{NodeId, Owner, State, UserId};
 
 /// The write rate limit for each member on one replica. This is also the burst size.
 const WRITES_PER_MINUTE: u32 = 60;
@@ -28,21 +26,30 @@ impl MemberGuard {
     }
 
     /// Rejects a request that exceeds the member's rate limit or refers to a node that they do not own.
-    pub async fn admit(&self, member: UserId, needed: &[Permission], request: &mut Parts) -> Result<(), ApiError> {
+    pub async fn admit(
+        &self,
+        member: UserId,
+        needed: &[Permission],
+        request: &mut Parts,
+    ) -> Result<(), OperationError> {
         // Signing out must always work.
         if !request.method.is_safe() && needed != [Permission::OwnSession] {
             self.writes.try_spend(member).map_err(|wait| {
                 metrics::counter!("quorumscale_limited_total", "what" => "member writes").increment(1);
-                ApiError::too_many_requests(
+                OperationError::too_many_requests(
                     &format!("members are limited to {WRITES_PER_MINUTE} changes per minute"),
                     wait,
                 )
             })?;
         }
         let params = RawPathParams::from_request_parts(request, &()).await;
-        let params = params.map_err(|error| ApiError::bad_request(error.to_string()))?;
+        let params = params.map_err(|error| OperationError::bad_request(error.to_string()))?;
         // The handler reports an invalid ID.
-        match params.iter().find(|(name, _)| *name == "nodeId").map(|(_, id)| request::read_id::<NodeId>(id)) {
+        match params
+            .iter()
+            .find(|(name, _)| *name == "nodeId")
+            .map(|(_, id)| quorumscale_admin::formats::read_id::<NodeId>(id))
+        {
             Some(Ok(id)) => check_owner(&*self.cluster.linearizable().await?, member, id),
             Some(Err(_)) | None => Ok(()),
         }
@@ -50,26 +57,11 @@ impl MemberGuard {
 }
 
 /// Checks that the member owns a node. A deleted node passes, so that a retried deletion gets the original response.
-fn check_owner(view: &State, member: UserId, id: NodeId) -> Result<(), ApiError> {
+fn check_owner(view: &State, member: UserId, id: NodeId) -> Result<(), OperationError> {
     match view.node(id) {
         Some(node) if node.owner == Owner::User(member) => Ok(()),
         None if view.is_deleted_node(id) => Ok(()),
-        None => Err(ApiError::not_found("node not found")),
-        Some(_) => Err(ApiError::forbidden(format!("node {id} is not one of your nodes: ask an admin"))),
+        None => Err(OperationError::not_found("node not found")),
+        Some(_) => Err(OperationError::forbidden(format!("node {id} is not one of your nodes: ask an admin"))),
     }
-}
-
-/// Rejects a request that names a user other than the member. Names are not unique, so the name is not looked up.
-pub fn require_self(view: &State, member: UserId, named: &str) -> Result<UserId, ApiError> {
-    let is_self =
-        |user: &Arc<User>| named == user.name || named == member.to_string() || named.eq_ignore_ascii_case(&user.email);
-    if named.is_empty() || view.user(member).is_some_and(is_self) {
-        return Ok(member);
-    }
-    Err(ApiError::forbidden("members cannot act for another user: omit the user, or ask an admin"))
-}
-
-/// Returns the error for a member's attempt to create a tagged node. The member would not own such a node.
-pub fn tags_refused() -> ApiError {
-    ApiError::forbidden("members cannot add tagged nodes: remove the tags, or ask an admin")
 }

@@ -2,17 +2,12 @@
 //!
 //! | Module | Contents |
 //! |---|---|
-//! | `permission` | the table of what each role and scope allows |
-//! | `credentials`, `token` | the formats of keys, cookies and OAuth tokens |
-//! | `authenticator` | verifies a credential against current state, with [`State::session_authority`](quorumscale_state::State) |
+//! | `headers` | finds a request's credential, which [`quorumscale_admin::auth`] verifies |
 //! | `federation` | verifies a workload's token against a federated identity |
-//! | `caller`, `principal` | the identity of the caller, for permission checks and the audit log |
 //! | `members` | restricts members to their own resources |
-//! | `outage` | read-only sessions created through the Unix socket while there is no quorum |
 //! | `lease` | stops a running request when its credential is revoked |
 //! | `limiter` | rate-limits invalid credentials |
 //! | `request_limits` | limits the rate and concurrency of each principal's requests |
-//! | `key_usage` | records when API keys were last used |
 //!
 //! # Revocation
 //!
@@ -32,44 +27,33 @@
 //! An OAuth token cannot update or delete a client with a scope or tag that the token could not grant. Without the
 //! scope `policy_file`, it also cannot give a node an address that the policy refers to.
 
-mod authenticator;
-mod caller;
-mod credentials;
 mod federation;
-mod key_usage;
+pub mod headers;
 mod lease;
 mod limiter;
 pub mod members;
-pub mod outage;
-mod permission;
-mod principal;
 pub mod request_limits;
-pub mod token;
-
-pub use authenticator::{Authenticator, REVOKED_EVERYWHERE, now};
-pub use caller::{Caller, CurrentSession};
-pub use credentials::{CLIENT_PREFIX, ClientSecret, PresentedKey, basic, key_in_cookie, presented};
-pub use federation::{WorkloadError, WorkloadVerifier};
-pub use limiter::{AuthAttempts, limited};
-pub use outage::OutageSessions;
-pub use permission::Permission;
-pub use principal::Principal;
 
 use crate::gateway::{self, TailnetApi, Visit};
 use crate::rest::operation::Reach;
 use crate::rest::problem::ApiError;
-use crate::rest::request::{AllowStale, RequestAuthor, SocketUser, peer_address};
+use crate::rest::request::{AllowStale, SocketUser, peer_address};
 use crate::routing::{permissions, reach};
 use crate::tailnet::events;
 use crate::{Options, ROOT, v2};
 use axum::body::HttpBody;
 use axum::extract::{Extension, MatchedPath, Request, State};
-use axum::http::{Extensions, StatusCode};
+use axum::http::Extensions;
 use axum::middleware::Next;
 use axum::response::Response;
-use lease::{EndMode, Lease, Proof};
+pub use federation::{WorkloadError, WorkloadVerifier};
+use lease::{EndMode, Lease};
+pub use limiter::{AuthAttempts, limited};
 use members::MemberGuard;
-use principal::Operator;
+use quorumscale_admin::RequestAuthor;
+use quorumscale_admin::auth::outage::OutageSessions;
+use quorumscale_admin::auth::{Authenticator, Caller, Operator, Permission, Principal, Proof};
+use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_cluster::journal::Journal;
 use quorumscale_state::{Actor, Issuer, Origin, ReplicaId, Role};
 use request_limits::PrincipalLimiter;
@@ -117,7 +101,7 @@ pub(crate) async fn authorize(
     let (mut parts, body) = request.into_parts();
     let home = parts.extensions.remove::<Visit>().map(|visit| visit.0);
     let authorizer = &home.as_ref().unwrap_or(&api).authorizer;
-    let mut caller = Caller::of(&mut parts, &authorizer.authenticator, &authorizer.outage_sessions).await?;
+    let mut caller = headers::caller(&mut parts, &authorizer.authenticator, &authorizer.outage_sessions).await?;
     let mut is_visit = false;
     if let Some(home) = &home {
         let visitor = caller.as_visitor().ok_or_else(|| gateway::not_a_member(&parts.headers))?;
@@ -136,7 +120,7 @@ pub(crate) async fn authorize(
     let lease = Lease::new(authorizer.authenticator.cluster().clone(), credential);
     // The request may have waited for its turn.
     if !lease.is_valid() {
-        return Err(revoked());
+        return Err(revoked().into());
     }
     if let Some(path) = &path {
         check_version(&principal, path.as_str())?;
@@ -160,7 +144,7 @@ pub(crate) async fn authorize(
     }
     // A request that revokes its own credential still gets its response.
     if !response.status().is_success() && !lease.is_valid() {
-        return Err(revoked());
+        return Err(revoked().into());
     }
     Ok(match path {
         Some(path) if path.as_str().strip_prefix(ROOT) == Some(events::PATH) => {
@@ -174,13 +158,13 @@ pub(crate) async fn authorize(
     })
 }
 
-fn revoked() -> ApiError {
-    ApiError::new(StatusCode::UNAUTHORIZED, "your access was revoked during this request")
+fn revoked() -> OperationError {
+    OperationError::new(ErrorKind::Unauthenticated, "your access was revoked during this request")
 }
 
-fn read_only(needed: &[Permission]) -> ApiError {
+fn read_only(needed: &[Permission]) -> OperationError {
     let action = needed.first().copied().unwrap_or(Permission::Administer).action();
-    ApiError::forbidden(format!(
+    OperationError::forbidden(format!(
         "this is a read-only outage session, which cannot {action}: run \"quorumscale console\" again when the \
          cluster accepts writes"
     ))
@@ -210,12 +194,12 @@ fn identify(extensions: &mut Extensions, principal: Principal, origin: Origin) {
 
 /// Rejects tokens on `/api/v1`, whose responses are not divided by scope, and members on `/api/v2`, whose responses are
 /// not filtered by owner.
-fn check_version(principal: &Principal, path: &str) -> Result<(), ApiError> {
+fn check_version(principal: &Principal, path: &str) -> Result<(), OperationError> {
     match (principal, path.starts_with(v2::ROOT)) {
         (Principal::OauthClient(_), false) => {
-            Err(ApiError::forbidden("OAuth tokens are only valid for /api/v2: use an API key"))
+            Err(OperationError::forbidden("OAuth tokens are only valid for /api/v2: use an API key"))
         }
-        (Principal::Member(_), true) => Err(ApiError::forbidden("members cannot use /api/v2: ask an admin")),
+        (Principal::Member(_), true) => Err(OperationError::forbidden("members cannot use /api/v2: ask an admin")),
         _ => Ok(()),
     }
 }

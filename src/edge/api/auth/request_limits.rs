@@ -1,7 +1,7 @@
 //! The rate and concurrency limits that every request on the network gets.
 
-use crate::rest::problem::ApiError;
 use axum::http::Method;
+use quorumscale_admin::error::OperationError;
 use quorumscale_limits::{OverLimit, Pacer, RequestLimiter, RequestLimits, RequestPermit};
 use quorumscale_state::{Actor, TailnetId};
 use std::collections::HashMap;
@@ -50,7 +50,12 @@ impl PrincipalLimiter {
     }
 
     /// Waits until a request may run.
-    pub async fn admit(&self, actor: &Actor, method: &Method, path: &str) -> Result<Vec<RequestPermit>, ApiError> {
+    pub async fn admit(
+        &self,
+        actor: &Actor,
+        method: &Method,
+        path: &str,
+    ) -> Result<Vec<RequestPermit>, OperationError> {
         let shared = if matches!(actor, Actor::Member(_)) { &self.members } else { &self.operators };
         let own = self.operations.get(&(path.to_owned(), crate::routing::declared_method(method)));
         let mut permits = Vec::new();
@@ -66,7 +71,7 @@ impl PrincipalLimiter {
 }
 
 /// Rate-limits a hosted tailnet's large bodies, because parsing them uses shared CPU time.
-pub(crate) async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Result<(), ApiError> {
+pub(crate) async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Result<(), OperationError> {
     /// Only the limit on requests covers smaller bodies, so a tailnet can always revoke access, and unauthenticated
     /// callers cannot use up its budget.
     const SMALL: usize = 32 << 10;
@@ -75,16 +80,16 @@ pub(crate) async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Resu
     let Some(tailnet) = tailnet.filter(|id| !id.is_default() && bytes > SMALL) else { return Ok(()) };
     let wait = PARSED.reserve(tailnet, bytes as f64, f64::from(1 << 20), MAX_WAIT).map_err(|wait| {
         metrics::counter!("quorumscale_limited_total", "what" => "API requests").increment(1);
-        ApiError::too_many_requests("this tailnet is limited to 1 MiB of large requests per second", wait)
+        OperationError::too_many_requests("this tailnet is limited to 1 MiB of large requests per second", wait)
     })?;
     tokio::time::sleep(wait).await;
     Ok(())
 }
 
 /// Returns the error for a request over a limit. `subject` is the start of its sentence.
-pub fn refusal(subject: &str, limit: OverLimit) -> ApiError {
+pub fn refusal(subject: &str, limit: OverLimit) -> OperationError {
     metrics::counter!("quorumscale_limited_total", "what" => "API requests").increment(1);
-    ApiError::too_many_requests(&format!("{subject} {limit}"), limit.wait())
+    OperationError::too_many_requests(&format!("{subject} {limit}"), limit.wait())
 }
 
 #[cfg(test)]

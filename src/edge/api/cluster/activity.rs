@@ -1,11 +1,11 @@
 //! Shows the cluster's recent activity.
 
 use crate::Options;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::invalid_param;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::error::OperationError;
 use quorumscale_cluster::activity::{Activity, ActivityRange};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
@@ -32,7 +32,7 @@ fn range_schema(_: &mut SchemaGenerator) -> Schema {
 pub(super) async fn show(
     State(options): State<Arc<Options>>,
     Query(ActivityQuery { range }): Query<ActivityQuery>,
-) -> Result<Json<Activity>, ApiError> {
+) -> Result<Json<Activity>, OperationError> {
     let unknown = || invalid_param("range", &format!("one of {}", ActivityRange::NAMES.join(", ")), &range);
     Ok(Json(options.cluster.activity(ActivityRange::named(&range).ok_or_else(unknown)?)))
 }

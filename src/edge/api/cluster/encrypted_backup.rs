@@ -2,15 +2,14 @@
 //! themselves.
 
 use crate::Options;
-use crate::operations::cluster;
 use crate::rest::body::Body;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::{formats, task};
+use crate::rest::request::ReadState;
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::{WriteContext, cluster, formats, task};
 use quorumscale_cluster::backup::{BackupError, BackupWriter, EncryptionKey};
 use quorumscale_util::sensitive::Sensitive;
 use schemars::JsonSchema;
@@ -42,17 +41,17 @@ pub(super) async fn take(
     ctx: WriteContext,
     ReadState(view): ReadState,
     Body(body): Body<NewBackup>,
-) -> Result<Response, ApiError> {
+) -> Result<Response, OperationError> {
     let passphrase = Sensitive::new(body.passphrase);
     let length = passphrase.chars().count();
     if length < MIN_PASSPHRASE_LEN {
         let reason = format!("the passphrase must be at least {MIN_PASSPHRASE_LEN} characters long, got {length}");
-        return Err(ApiError::bad_request(ACTION).because(reason));
+        return Err(OperationError::bad_request(ACTION).because(reason));
     }
     let parts = cluster::take_backup(&options, ctx, view, false).await?;
     let written = task::spawn_blocking(move || write(parts, EncryptionKey::Passphrase(passphrase))).await;
     let file = written.map_err(FileError::from).flatten();
-    let file = file.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ACTION).because(error))?;
+    let file = file.map_err(|error| OperationError::new(ErrorKind::Internal, ACTION).because(error))?;
     let (sender, receiver) = mpsc::channel(4);
     task::spawn_blocking(move || send(file, &sender));
     let body = axum::body::Body::from_stream(ReceiverStream::new(receiver));

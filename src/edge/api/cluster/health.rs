@@ -2,9 +2,9 @@
 
 use crate::Options;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::error::OperationError;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ struct HealthAnswer {
 }
 
 /// Performs a linearizable read, so that a partitioned replica does not report itself as healthy.
-async fn health(State(options): State<Arc<Options>>) -> Result<Json<HealthAnswer>, ApiError> {
+async fn health(State(options): State<Arc<Options>>) -> Result<Json<HealthAnswer>, OperationError> {
     options.cluster.linearizable().await?;
     Ok(Json(HealthAnswer { database_connectivity: true }))
 }

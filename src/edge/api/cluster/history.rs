@@ -1,13 +1,13 @@
 //! Lists cluster events.
 
 use crate::Options;
-use crate::rest::formats;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::invalid_param;
 use crate::types::{ClusterEvent as Listed, ClusterEventList};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_config::duration::display_prometheus;
 use quorumscale_state::ClusterEventKind::*;
 use quorumscale_state::{ClockCorrection, ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS, Time, restoration};
@@ -33,7 +33,7 @@ pub(super) struct EventQuery {
 pub(super) async fn list(
     State(options): State<Arc<Options>>,
     Query(EventQuery { limit }): Query<EventQuery>,
-) -> Result<Json<ClusterEventList>, ApiError> {
+) -> Result<Json<ClusterEventList>, OperationError> {
     let limit = match limit.parse() {
         _ if limit.is_empty() => DEFAULT_LIMIT,
         Ok(number @ 1..=MAX_CLUSTER_EVENTS) => number,

@@ -1,14 +1,13 @@
 //! Invitations that let new replicas join the cluster.
 
-use crate::operations::cluster;
 use crate::rest::body::OptionalBody;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::request::{ReadState, id};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, cluster, formats};
 use quorumscale_cluster::invite::InvitationRequest;
 use quorumscale_state::Invitation;
 use schemars::JsonSchema;
@@ -45,7 +44,7 @@ async fn create(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     OptionalBody(body): OptionalBody<CreateInvitation>,
-) -> Result<Json<types::NewInvitation>, ApiError> {
+) -> Result<Json<types::NewInvitation>, OperationError> {
     let replaces = body.replaces.as_deref().filter(|text| !text.is_empty());
     let replaces = replaces.map(|text| id("invalid replica id", text)).transpose()?;
     let request = match (replaces, body.one_more) {
@@ -62,7 +61,7 @@ async fn create(
     }))
 }
 
-async fn list(ReadState(view): ReadState) -> Result<Json<types::InvitationList>, ApiError> {
+async fn list(ReadState(view): ReadState) -> Result<Json<types::InvitationList>, OperationError> {
     Ok(Json(types::InvitationList { invitations: view.invitations().map(|invitation| info(invitation)).collect() }))
 }
 
@@ -70,7 +69,7 @@ async fn revoke(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(invitation): Path<String>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     cluster::revoke_invitation(&options, ctx, id("invalid invitation id", &invitation)?).await?;
     Ok(Json(types::Empty {}))
 }

@@ -8,13 +8,9 @@ mod history;
 pub mod invitations;
 mod network;
 
-use crate::auth::{Permission, Principal};
-use crate::operations::cluster;
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::formats;
 use crate::rest::operation::{Operation, Reach, within};
-use crate::rest::problem::ApiError;
-use crate::rest::request::{AllowStale, ReadState, WriteContext, id};
+use crate::rest::request::{AllowStale, ReadState, id};
 use crate::tailnets::CurrentTailnet;
 use crate::{Options, types};
 use axum::body::Body as Bytes;
@@ -22,6 +18,9 @@ use axum::extract::{Path, State};
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, cluster, formats};
 use quorumscale_cluster::{ClusterStatus, Concern, Rotation, Verification, archive};
 use quorumscale_state::{Replica, ReplicaId, Time};
 use schemars::JsonSchema;
@@ -217,7 +216,7 @@ pub(super) fn own_url(shared: &Uri, replica: &Replica) -> Option<ReplicaUrl> {
     Some(ReplicaUrl { id: replica.id.0, url: format!("{scheme}://{host}{port}") })
 }
 
-async fn verify(State(options): State<Arc<Options>>) -> Result<Json<Verification>, ApiError> {
+async fn verify(State(options): State<Arc<Options>>) -> Result<Json<Verification>, OperationError> {
     Ok(Json(options.cluster.verify().await?))
 }
 
@@ -225,7 +224,7 @@ async fn add(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<AddMember>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     cluster::add_member(&options, ctx, replica(&body.id)?, body.address).await?;
     Ok(Json(types::Empty {}))
 }
@@ -234,7 +233,7 @@ async fn promote(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(member): Path<String>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     cluster::promote_member(&options, ctx, replica(&member)?).await?;
     Ok(Json(types::Empty {}))
 }
@@ -243,7 +242,7 @@ async fn remove(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(member): Path<String>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     cluster::remove_member(&options, ctx, replica(&member)?).await?;
     Ok(Json(types::Empty {}))
 }
@@ -252,12 +251,12 @@ async fn transfer_leadership(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     OptionalBody(body): OptionalBody<TransferLeader>,
-) -> Result<Json<LeaderAnswer>, ApiError> {
+) -> Result<Json<LeaderAnswer>, OperationError> {
     let to = body.id.as_deref().filter(|id| !id.is_empty()).map(replica).transpose()?;
     Ok(Json(LeaderAnswer { leader: cluster::transfer_leadership(&options, ctx, to).await?.0 }))
 }
 
-async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Rotation>, ApiError> {
+async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Rotation>, OperationError> {
     cluster::rotate_secret(&options, ctx).await.map(Json)
 }
 
@@ -266,12 +265,12 @@ async fn backup(
     ctx: WriteContext,
     AllowStale(stale): AllowStale,
     ReadState(view): ReadState,
-) -> Result<Response, ApiError> {
+) -> Result<Response, OperationError> {
     let parts = cluster::take_backup(&options, ctx, view, stale).await?;
     let body = Bytes::from_stream(tokio_stream::wrappers::ReceiverStream::new(parts));
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())
 }
 
-fn replica(text: &str) -> Result<ReplicaId, ApiError> {
+fn replica(text: &str) -> Result<ReplicaId, OperationError> {
     id("invalid replica id", text)
 }

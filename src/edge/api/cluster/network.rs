@@ -3,9 +3,10 @@
 use crate::Options;
 use crate::openapi::{Describe, Draft};
 use crate::rest::request::ReadState;
-use crate::types::{LocalSettings, NetworkSetting, NetworkSettings, RelayRegion, SettingDifference};
+use crate::types::{NetworkSetting, NetworkSettings, RelayRegion, SettingDifference};
 use axum::extract::State;
 use axum::{Extension, Json};
+use quorumscale_admin::LocalSettings;
 use quorumscale_dns::DnsSettings;
 use quorumscale_state::{Relay, Settings, State as View};
 use quorumscale_tailcfg::{DerpNode, DerpRegion};

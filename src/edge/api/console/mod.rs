@@ -7,26 +7,28 @@
 
 mod outage;
 
-use crate::auth::{AuthAttempts, CurrentSession, Permission, Principal, key_in_cookie, now};
+use crate::auth::AuthAttempts;
+use crate::auth::headers::{CurrentSession, key_in_cookie};
 use crate::gateway::TailnetApi;
 use crate::keys::apikeys::{checked_owner, checked_role};
 use crate::openapi::{Describe, Draft};
-use crate::operations::sessions::{self, Link, SignedIn, no_session};
 use crate::people::sign_in::AccountRules;
 use crate::rest::body::{OptionalBody, read_up_to};
-use crate::rest::formats;
 use crate::rest::operation::{Operation, Reach};
 use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext, peer_address};
+use crate::rest::request::{ReadState, peer_address};
 use crate::{Options, types};
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
+use quorumscale_admin::auth::{Permission, Principal, now};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::sessions::{self, Link, SignedIn, no_session};
+use quorumscale_admin::{RequestAuthor, WriteContext, formats};
 pub use quorumscale_operations::session::{COOKIE, SESSION_LIFETIME, SESSION_PREFIX};
-use quorumscale_state::key_parts;
-use quorumscale_state::{ConsoleSession, State as View, Time};
+use quorumscale_state::{ConsoleSession, State as View, Time, key_parts};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -97,7 +99,7 @@ struct OwnSession {
 async fn current(
     State(options): State<Arc<Options>>,
     session: Option<Extension<CurrentSession>>,
-) -> Result<Json<OwnSession>, ApiError> {
+) -> Result<Json<OwnSession>, OperationError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
     let tailnet_id = options.cluster.view().tailnet().map(|tailnet| tailnet.id.to_string());
     Ok(Json(OwnSession { session: render_session(&options, &session), tailnet_id }))
@@ -112,9 +114,9 @@ async fn sign_out(
     session: Option<Extension<CurrentSession>>,
     ctx: WriteContext,
     headers: HeaderMap,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
-    let fallback = options.outage_sessions.of_request(&headers, Time::cluster_now());
+    let fallback = crate::auth::headers::outage_session(&options.outage_sessions, &headers, Time::cluster_now());
     sessions::sign_out(&options, ctx, &session, fallback.as_deref()).await?;
     Ok(Json(types::Empty {}))
 }
@@ -132,7 +134,7 @@ async fn end(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     sessions::end(&options, ctx, id).await?;
     Ok(Json(types::Empty {}))
 }
@@ -154,7 +156,7 @@ async fn link(
     author: RequestAuthor,
     ctx: WriteContext,
     OptionalBody(body): OptionalBody<NewLink>,
-) -> Result<Json<types::ConsoleLink>, ApiError> {
+) -> Result<Json<types::ConsoleLink>, OperationError> {
     let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
     let Link { key, expires, read_only_reason } =
         sessions::create_link(&options, &principal, author, ctx, role, owner).await?;
@@ -222,7 +224,7 @@ async fn sign_in(
     let response = async {
         let body = read_up_to(MAX_SIGN_IN, request).await?;
         let body: SignIn =
-            serde_json::from_slice(&body).map_err(|error| ApiError::bad_request("signing in").because(error))?;
+            serde_json::from_slice(&body).map_err(|error| OperationError::bad_request("signing in").because(error))?;
         let SignedIn { cookie, text, lifetime, session } =
             sessions::sign_in(&api.options, &api.authorizer.authenticator, body.key.trim(), &from).await?;
         let session = Json(render_session(&api.options, &session));

@@ -3,14 +3,12 @@
 use super::sentence;
 use super::types::FunnelCheckState::{self, Missing, Unverified};
 use super::types::{FunnelCheck, FunnelCheckKind};
+use quorumscale_admin::funnel::is_public;
 use quorumscale_dns::Certificates;
 use quorumscale_policy::PolicyView;
 use quorumscale_state::{IngressReport, ReplicaId, State as View};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-
-/// Top-level domains for private networks, in which public CAs don't issue certificates.
-const PRIVATE_DOMAINS: [&str; 7] = ["arpa", "corp", "home", "internal", "lan", "local", "localhost"];
 
 type Finding = (FunnelCheckState, String);
 
@@ -40,10 +38,6 @@ fn domain(view: &View) -> Finding {
         domain if !is_public(domain) => (Missing, format!("{domain} is not a public domain. {FIX}")),
         domain => (FunnelCheckState::Ok, format!("Public names end in {domain}.")),
     }
-}
-
-pub fn is_public(domain: &str) -> bool {
-    domain.rsplit_once('.').is_some_and(|(_, top_level)| !PRIVATE_DOMAINS.contains(&top_level))
 }
 
 /// Reports private ingress addresses, which are the default behind NAT. They may be intended, on an internal network.

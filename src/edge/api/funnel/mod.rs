@@ -13,15 +13,16 @@ mod nodes;
 pub mod types;
 
 use crate::Options;
-use crate::operations::funnel::{self, Setup};
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
-use crate::types::{Empty, LocalSettings};
+use crate::rest::request::ReadState;
+use crate::types::Empty;
 use axum::extract::State;
 use axum::{Extension, Json};
 use checks::LocalDns;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::funnel::{self, Setup};
+use quorumscale_admin::{LocalSettings, RequestAuthor, WriteContext};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -74,7 +75,7 @@ async fn enable(
     author: RequestAuthor,
     ctx: WriteContext,
     OptionalBody(setup): OptionalBody<Setup>,
-) -> Result<Json<EnabledFunnel>, ApiError> {
+) -> Result<Json<EnabledFunnel>, OperationError> {
     let notes = funnel::enable(&options, author, ctx, &setup).await?;
     Ok(Json(EnabledFunnel { status: status(&options, local.as_deref(), &options.cluster.view()), notes }))
 }
@@ -84,7 +85,7 @@ async fn disable(
     local: Option<Extension<LocalSettings>>,
     ctx: WriteContext,
     _: OptionalBody<Empty>,
-) -> Result<Json<FunnelStatus>, ApiError> {
+) -> Result<Json<FunnelStatus>, OperationError> {
     funnel::disable(&options, ctx).await?;
     Ok(Json(status(&options, local.as_deref(), &options.cluster.view())))
 }

@@ -4,12 +4,12 @@ use super::sentence;
 use super::types::{FunnelNode, FunnelNodeList, FunnelNodeState};
 use crate::Options;
 use crate::nodes::listing::Page;
-use crate::rest::formats;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_policy::PolicyView;
 use quorumscale_state::{Node, Owner, State as View};
 use schemars::JsonSchema;
@@ -33,7 +33,7 @@ pub(crate) async fn list(
     State(options): State<Arc<Options>>,
     Query(query): Query<FunnelPage>,
     ReadState(view): ReadState,
-) -> Result<Json<FunnelNodeList>, ApiError> {
+) -> Result<Json<FunnelNodeList>, OperationError> {
     let page = Page::parse(&query.offset, &query.limit, MAX_LIMIT)?;
     let policy = options.policies.in_force(&view);
     let mut all: Vec<_> = view.funnel_nodes().collect();

@@ -9,18 +9,17 @@
 //!
 //! If a node has more than 1,000 rejected routes, the cluster forgets those that it no longer advertises.
 
-use crate::auth::Permission;
-use crate::nodes::{NodeAnswer, node_id, routes};
-use crate::operations::nodes;
+use crate::nodes::{NodeAnswer, node_id};
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::WriteContext;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use ipnet::IpNet;
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::nodes::{self, routes};
+use quorumscale_admin::{WriteContext, formats};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -55,12 +54,12 @@ struct DecidedRoutes {
 }
 
 impl DecidedRoutes {
-    fn parse(&self) -> Result<BTreeSet<IpNet>, ApiError> {
+    fn parse(&self) -> Result<BTreeSet<IpNet>, OperationError> {
         let count = self.routes.len();
         if !(1..=MAX_ROUTES).contains(&count) {
-            return Err(ApiError::bad_request(format!("expected 1 to {MAX_ROUTES} routes, got {count}")));
+            return Err(OperationError::bad_request(format!("expected 1 to {MAX_ROUTES} routes, got {count}")));
         }
-        routes::parse(&self.routes).map_err(|error| ApiError::bad_request("parsing route").because(error))
+        routes::parse(&self.routes).map_err(|error| OperationError::bad_request("parsing route").because(error))
     }
 }
 
@@ -69,7 +68,7 @@ async fn reject_node(
     ctx: WriteContext,
     Path(node): Path<String>,
     _: OptionalBody<types::Empty>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = node_id(&node)?;
     nodes::reject(&options, ctx, id).await?;
     NodeAnswer::of(&options.cluster.view(), id)
@@ -80,7 +79,7 @@ async fn reject_routes(
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<DecidedRoutes>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let (id, routes) = (node_id(&node)?, body.parse()?);
     nodes::reject_routes(&options, ctx, id, routes).await?;
     NodeAnswer::of(&options.cluster.view(), id)
@@ -91,7 +90,7 @@ async fn approve_routes(
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<DecidedRoutes>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let (id, routes) = (node_id(&node)?, body.parse()?);
     nodes::approve_routes(&options, ctx, id, routes).await?;
     NodeAnswer::of(&options.cluster.view(), id)

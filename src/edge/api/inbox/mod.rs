@@ -4,13 +4,13 @@ mod decisions;
 mod requests;
 pub mod types;
 
-use crate::auth::{Permission, Principal};
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::{Query, page_size};
 use crate::rest::request::{ReadState, id, invalid_param};
 use axum::Json;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_state::{State, Unapproved};
 use requests::Requests;
 use schemars::JsonSchema;
@@ -67,7 +67,7 @@ async fn list(
     principal: Principal,
     Query(filter): Query<Filter>,
     ReadState(view): ReadState,
-) -> Result<Json<InboxPage>, ApiError> {
+) -> Result<Json<InboxPage>, OperationError> {
     let is_wanted = |kind: InboxKind| filter.kind.is_empty() || filter.kind == kind.name();
     if !InboxKind::ALL.into_iter().any(is_wanted) {
         return Err(invalid_param("kind", "login, ssh, device, route, exit-node or service-host", &filter.kind));

@@ -1,8 +1,8 @@
 //! Counts and lists the requests that a caller may see.
 
 use super::types::{InboxItem, InboxKind};
-use crate::auth::{Permission, Principal};
 use crate::nodes::pending;
+use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_state::{NodeId, Owner, PendingLogin, SshCheck, State, Time, Unapproved, UserId};
 
 /// The requests with one status, as one caller sees them.

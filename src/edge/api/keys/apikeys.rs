@@ -1,18 +1,18 @@
 //! API keys, which authenticate administrators over the network.
 
-use crate::auth::Principal;
-use crate::operations::api_keys;
-pub use crate::operations::api_keys::{DEFAULT_LIFETIME, KEY_START};
-pub use crate::operations::revoked_everywhere;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, WriteContext, id};
-use crate::rest::{formats, render};
+use crate::rest::render;
+use crate::rest::request::{ReadState, id};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+pub use quorumscale_admin::api_keys::{DEFAULT_LIFETIME, KEY_START};
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+pub use quorumscale_admin::revoked_everywhere;
+use quorumscale_admin::{WriteContext, api_keys, formats};
 use quorumscale_state::{ApiKeyId, Refused, Role, Time, shown_part};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -79,7 +79,7 @@ struct CreateKey {
 const MAX_OWNER: usize = 64;
 
 /// Parses the role of a new API key or sign-in link, which is admin by default.
-pub fn checked_role(text: &str) -> Result<Role, ApiError> {
+pub fn checked_role(text: &str) -> Result<Role, OperationError> {
     const ROLES: &str = "use admin, network-admin or auditor";
     match text.parse() {
         _ if text.is_empty() => Ok(Role::Admin),
@@ -92,7 +92,7 @@ pub fn checked_role(text: &str) -> Result<Role, ApiError> {
 }
 
 /// Validates and trims the owner label of a key or session.
-pub fn checked_owner(owner: &str) -> Result<String, ApiError> {
+pub fn checked_owner(owner: &str) -> Result<String, OperationError> {
     if owner.chars().count() > MAX_OWNER || owner.chars().any(char::is_control) {
         let expected = format!("expected at most {MAX_OWNER} characters on one line");
         return Err(invalid_field("owner", expected, owner));
@@ -100,8 +100,8 @@ pub fn checked_owner(owner: &str) -> Result<String, ApiError> {
     Ok(owner.trim().into())
 }
 
-fn invalid_field(name: &str, reason: impl std::fmt::Display, got: &str) -> ApiError {
-    ApiError::invalid().at(format!("body.{name}"), format!("{name}: {reason}"), got.into())
+fn invalid_field(name: &str, reason: impl std::fmt::Display, got: &str) -> OperationError {
+    OperationError::invalid().at(format!("body.{name}"), format!("{name}: {reason}"), got.into())
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -133,7 +133,7 @@ async fn create(
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<CreateKey>,
-) -> Result<Json<ApiKeyAnswer>, ApiError> {
+) -> Result<Json<ApiKeyAnswer>, OperationError> {
     let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
     let key = api_keys::create(&options, &principal, ctx, role, owner, body.expiration).await?;
     Ok(Json(ApiKeyAnswer { api_key: key.text() }))
@@ -152,7 +152,7 @@ async fn expire(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<KeySelector>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let id = find(&options, &body.id, &body.prefix).await?;
     api_keys::expire(&options, ctx, "getting api key", id).await?;
     Ok(Json(types::Empty {}))
@@ -162,7 +162,7 @@ async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(prefix): Path<String>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let id = find(&options, "", &prefix).await?;
     api_keys::delete(&options, ctx, id).await?;
     Ok(Json(types::Empty {}))
@@ -172,23 +172,23 @@ async fn destroy_by_id(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Query(query): Query<KeyId>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     api_keys::delete(&options, ctx, id("invalid api key id", &query.id)?).await?;
     Ok(Json(types::Empty {}))
 }
 
 /// Finds a key by ID, or by its prefix in any form that the API or the CLI displays.
-async fn find(options: &Options, by_id: &str, prefix: &str) -> Result<ApiKeyId, ApiError> {
+async fn find(options: &Options, by_id: &str, prefix: &str) -> Result<ApiKeyId, OperationError> {
     let number = if by_id.is_empty() { ApiKeyId(0) } else { id("invalid api key id", by_id)? };
     match (number.0 != 0, !prefix.is_empty()) {
-        (true, true) => Err(ApiError::bad_request("provide either id or prefix, not both")),
-        (false, false) => Err(ApiError::bad_request("must provide id or prefix")),
+        (true, true) => Err(OperationError::bad_request("provide either id or prefix, not both")),
+        (false, false) => Err(OperationError::bad_request("must provide id or prefix")),
         (true, false) => Ok(number),
         (false, true) => {
             let bare = shown_part(prefix.strip_prefix(KEY_START).unwrap_or(prefix));
             let view = options.cluster.linearizable().await?;
             let key = view.api_key_by_prefix(bare);
-            key.map(|key| key.id).ok_or_else(|| ApiError::refused("getting api key", &Refused::ApiKeyNotFound))
+            key.map(|key| key.id).ok_or_else(|| OperationError::refused("getting api key", &Refused::ApiKeyNotFound))
         }
     }
 }

@@ -1,12 +1,12 @@
 //! The issuer and signing key of nodes' ID tokens.
 
 use crate::Options;
-use crate::operations::id_tokens;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, id_tokens};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -45,7 +45,7 @@ async fn show(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
     Json(describe(&options, &view))
 }
 
-async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<IdTokenIssuer>, ApiError> {
+async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<IdTokenIssuer>, OperationError> {
     id_tokens::rotate_key(&options, ctx).await?;
     Ok(Json(describe(&options, &options.cluster.view())))
 }

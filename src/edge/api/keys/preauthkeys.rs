@@ -1,19 +1,19 @@
 //! Auth keys, which register nodes without an interactive login.
 
-use crate::auth::{Permission, Principal, members};
-use crate::operations::auth_keys::{self, KeyExpiry, KeyUser, NewAuthKey};
-pub use crate::operations::auth_keys::{DEFAULT_LIFETIME, KEY_START};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::{Query, UserParam};
-use crate::rest::request::{ReadState, WriteContext, id};
-use crate::rest::{formats, render};
+use crate::rest::render;
+use crate::rest::request::{ReadState, id};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
-use quorumscale_state::shown_part;
-use quorumscale_state::{AuthKeyId, KeyNote, Owner, PreAuthKey, State as View, Tag, UserId};
+use quorumscale_admin::auth::{Permission, Principal, members};
+use quorumscale_admin::auth_keys::{self, KeyExpiry, KeyUser, NewAuthKey};
+pub use quorumscale_admin::auth_keys::{DEFAULT_LIFETIME, KEY_START};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, formats};
+use quorumscale_state::{AuthKeyId, KeyNote, Owner, PreAuthKey, State as View, Tag, UserId, shown_part};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -101,7 +101,7 @@ async fn create(
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<CreateKey>,
-) -> Result<Json<PreAuthKeyAnswer>, ApiError> {
+) -> Result<Json<PreAuthKeyAnswer>, OperationError> {
     let CreateKey { user, reusable, ephemeral, preapproved, expiration, acl_tags, description } = body;
     let user = match principal.member() {
         Some(member) => Some(members::require_self(&options.cluster.view(), member, &user)?),
@@ -111,7 +111,7 @@ async fn create(
     let tags = acl_tags.iter().map(|text| text.parse::<Tag>()).collect::<Result<_, _>>();
     let tags = tags.map_err(|error| match principal.member() {
         Some(_) => members::tags_refused(),
-        None => ApiError::bad_request("invalid tag").because(error),
+        None => OperationError::bad_request("invalid tag").because(error),
     })?;
     let (user, expiry) = (KeyUser::Named(user), KeyExpiry::At(expiration));
     let new = NewAuthKey { user, tags, reusable, ephemeral, preapproved, description, expiry };
@@ -126,7 +126,7 @@ async fn list(
     principal: Principal,
     Query(filter): Query<UserParam>,
     ReadState(view): ReadState,
-) -> Result<Json<PreAuthKeysAnswer>, ApiError> {
+) -> Result<Json<PreAuthKeysAnswer>, OperationError> {
     if let Some(member) = principal.member() {
         let owner = Owner::User(members::require_self(&view, member, &filter.user)?);
         let own = view.pre_auth_keys().filter(|key| key.owner == owner);
@@ -147,7 +147,7 @@ async fn expire(
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<KeySelector>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let id = match body.id.as_str() {
         "" => id_of(&*options.cluster.linearizable().await?, &body.key),
         id => key_id(id)?,
@@ -160,7 +160,7 @@ async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Query(query): Query<KeyId>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     auth_keys::delete(&options, ctx, key_id(&query.id)?).await?;
     Ok(Json(types::Empty {}))
 }
@@ -172,6 +172,6 @@ fn id_of(view: &View, key: &str) -> AuthKeyId {
 }
 
 /// Parses a key ID. An empty string becomes 0, which no key has, so it is handled like any other unknown ID.
-fn key_id(text: &str) -> Result<AuthKeyId, ApiError> {
+fn key_id(text: &str) -> Result<AuthKeyId, OperationError> {
     if text.is_empty() { Ok(AuthKeyId(0)) } else { id("invalid pre-auth key id", text) }
 }

@@ -1,14 +1,15 @@
 //! Searches auth keys one page at a time. Automation creates a key for each node, so there can be as many keys as nodes.
 
 use super::preauthkeys::KEY_START;
-use crate::auth::Principal;
 use crate::nodes::listing::sort;
-use crate::rest::problem::ApiError;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
+use crate::rest::render;
 use crate::rest::request::{ReadState, id, invalid_param};
-use crate::rest::{formats, render};
 use crate::types;
 use axum::Json;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_state::{Owner, PreAuthKey, State, Time, shown_part};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -68,7 +69,7 @@ pub(super) async fn search(
     principal: Principal,
     Query(query): Query<KeyQuery>,
     ReadState(view): ReadState,
-) -> Result<Json<AuthKeyList>, ApiError> {
+) -> Result<Json<AuthKeyList>, OperationError> {
     let wants_active = match query.status.as_str() {
         "" => None,
         "active" => Some(true),

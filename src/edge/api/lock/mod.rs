@@ -4,21 +4,20 @@
 mod node;
 mod status;
 
-pub use node::{lock_error, sign_command, signed_by};
+pub use node::{sign_command, signed_by};
 
 use crate::Options;
-use crate::auth::Permission;
 use crate::nodes::listing::scan;
 use crate::nodes::node_id;
-use crate::operations::lock;
 use crate::rest::body::OptionalBody;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::{Empty, LockEnabled, LockStatus};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{RequestAuthor, WriteContext, formats, lock};
 use quorumscale_state::Time;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -49,7 +48,7 @@ struct AllowLockInit {
     node: String,
 }
 
-async fn show(ReadState(view): ReadState) -> Result<Json<LockStatus>, ApiError> {
+async fn show(ReadState(view): ReadState) -> Result<Json<LockStatus>, OperationError> {
     scan(move || Ok(Json(status::render(&view, Time::cluster_now())))).await
 }
 
@@ -62,13 +61,13 @@ async fn allow(
     ctx: WriteContext,
     RequestAuthor(by): RequestAuthor,
     OptionalBody(body): OptionalBody<AllowLockInit>,
-) -> Result<Json<LockStatus>, ApiError> {
+) -> Result<Json<LockStatus>, OperationError> {
     let node = (!body.node.is_empty()).then(|| node_id(&body.node)).transpose()?;
     lock::allow_init(&options, ctx, node, by).await?;
     show(ReadState(options.cluster.view())).await
 }
 
-async fn revoke(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, ApiError> {
+async fn revoke(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, OperationError> {
     lock::revoke_init(&options, ctx).await?;
     Ok(Json(Empty {}))
 }

@@ -27,14 +27,6 @@ pub fn signed_by(view: &View, node: &Node) -> Option<String> {
     view.node_signature(node.id).filter(|_| view.is_signed(node.id)).map(|signature| signature.signer().to_string())
 }
 
-/// Returns the reason that a node is locked out.
-pub fn lock_error(view: &View, node: &Node) -> Option<String> {
-    view.is_locked_out(node.id).then(|| match view.node_signature(node.id) {
-        Some(signature) => format!("the node key was signed by {}, which is no longer trusted", signature.signer()),
-        None => "the node key is not signed".into(),
-    })
-}
-
 /// Returns true if a client cannot renew its signature when it logs in again. While the lock is disabled, this applies
 /// to the signature that `tailscale lock init` would create.
 pub(super) fn lacks_rotation_key(view: &View, node: &Node) -> bool {

@@ -1,16 +1,16 @@
 //! Fixed and reserved addresses.
 
 use crate::nodes::{self, NodeAnswer};
-use crate::operations::addresses;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use ipnet::IpNet;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, addresses};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::net::IpAddr;
@@ -62,21 +62,22 @@ struct ReservationQuery {
 
 async fn assign(
     State(options): State<Arc<Options>>,
-    principal: crate::auth::Principal,
+    principal: quorumscale_admin::auth::Principal,
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<Addresses>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = nodes::node_id(&node)?;
     let _ = NodeAnswer::of(&*options.cluster.linearizable().await?, id)?;
     let mut addresses = Vec::new();
     if !body.ipv4.is_empty() || body.ipv6.is_empty() {
-        let invalid = |_| ApiError::conflict(format!("{:?} is not an IPv4 address, such as 100.64.0.7", body.ipv4));
+        let invalid =
+            |_| OperationError::conflict(format!("{:?} is not an IPv4 address, such as 100.64.0.7", body.ipv4));
         addresses.push(IpAddr::V4(body.ipv4.parse().map_err(invalid)?));
     }
     if !body.ipv6.is_empty() {
         let invalid =
-            |_| ApiError::conflict(format!("{:?} is not an IPv6 address, such as fd7a:115c:a1e0::7", body.ipv6));
+            |_| OperationError::conflict(format!("{:?} is not an IPv6 address, such as fd7a:115c:a1e0::7", body.ipv6));
         addresses.push(IpAddr::V6(body.ipv6.parse().map_err(invalid)?));
     }
     addresses::assign(&options, &principal, ctx, id, addresses).await?;
@@ -96,7 +97,7 @@ async fn reserve(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(NewReservation { prefix, comment }): Body<NewReservation>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     addresses::reserve(&options, ctx, parse(&prefix)?, comment).await?;
     Ok(Json(types::Empty {}))
 }
@@ -105,17 +106,21 @@ async fn release(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Query(query): Query<ReservationQuery>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     addresses::release(&options, ctx, parse(&query.prefix)?).await?;
     Ok(Json(types::Empty {}))
 }
 
-fn parse(text: &str) -> Result<IpNet, ApiError> {
+fn parse(text: &str) -> Result<IpNet, OperationError> {
     match text.parse::<IpNet>().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)) {
         Ok(prefix) if prefix == prefix.trunc() => Ok(prefix),
-        Ok(prefix) => {
-            Err(ApiError::conflict(format!("{text:?} has host bits set: use {} or {}", prefix.trunc(), prefix.addr())))
+        Ok(prefix) => Err(OperationError::conflict(format!(
+            "{text:?} has host bits set: use {} or {}",
+            prefix.trunc(),
+            prefix.addr()
+        ))),
+        Err(_) => {
+            Err(OperationError::conflict(format!("{text:?} is not an IP address or a prefix, such as 100.64.8.0/24")))
         }
-        Err(_) => Err(ApiError::conflict(format!("{text:?} is not an IP address or a prefix, such as 100.64.8.0/24"))),
     }
 }

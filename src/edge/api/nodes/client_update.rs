@@ -2,17 +2,19 @@
 //!
 //! The client chooses the version, and never reports the result. It reconnects with the new version if it succeeds.
 
-use super::health::safe_text;
 use super::node_id;
-use crate::operations::client_update::{
-    ErrorStyle, MAX_VERSION, UpdateError, Updater, check, require_upgraded_cluster, start,
-};
 use crate::rest::body::OptionalBody;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
+use crate::rest::shared::StartUpdate;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::client_update::{
+    ErrorStyle, MAX_VERSION, UpdateError, Updater, check, require_upgraded_cluster, start,
+};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::nodes::health::safe_text;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -43,19 +45,12 @@ pub enum ClientUpdateStatus {
     Unavailable,
 }
 
-#[derive(Default, Deserialize, JsonSchema)]
-#[serde(default)]
-pub struct StartUpdate {
-    /// Updates the client even if Tailscale SSH sessions are open. The update closes them.
-    pub force: bool,
-}
-
 pub(crate) async fn show(
     State(options): State<Arc<Options>>,
     Path(node): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<ClientUpdate>, ApiError> {
-    let node = view.node(node_id(&node)?).ok_or_else(|| ApiError::not_found("node not found"))?;
+) -> Result<Json<ClientUpdate>, OperationError> {
+    let node = view.node(node_id(&node)?).ok_or_else(|| OperationError::not_found("node not found"))?;
     require_upgraded_cluster(&options.cluster, &view, node)?;
     let checked = check(&options.cluster, node).await;
     let status = match &checked {
@@ -77,10 +72,10 @@ pub(crate) async fn create(
     ctx: WriteContext,
     Path(node): Path<String>,
     OptionalBody(request): OptionalBody<StartUpdate>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let id = node_id(&node)?;
     let view = options.cluster.linearizable().await?;
-    let node = view.node(id).ok_or_else(|| ApiError::not_found("node not found"))?;
+    let node = view.node(id).ok_or_else(|| OperationError::not_found("node not found"))?;
     start(&options, ctx, &view, node, request.force, ErrorStyle::Detailed).await?;
     Ok(Json(types::Empty {}))
 }

@@ -1,12 +1,12 @@
 //! Reports a node's connection details.
 
 use crate::Options;
-use crate::relays::region_name;
-use crate::rest::problem::ApiError;
 use crate::rest::request::{self, ReadState};
-use crate::types::LocalSettings;
 use axum::extract::Path;
 use axum::{Extension, Json};
+use quorumscale_admin::LocalSettings;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::relays::region_name;
 use quorumscale_state::{Masquerade, NodeId, State, Time, Wireguard};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -71,9 +71,9 @@ pub(crate) async fn show(
     ReadState(view): ReadState,
     local: Option<Extension<LocalSettings>>,
     Path(id): Path<String>,
-) -> Result<Json<NodeConnection>, ApiError> {
+) -> Result<Json<NodeConnection>, OperationError> {
     let id: NodeId = request::id("invalid node id", &id)?;
-    let node = view.node(id).ok_or_else(|| ApiError::not_found("node not found"))?;
+    let node = view.node(id).ok_or_else(|| OperationError::not_found("node not found"))?;
     let region =
         node.hostinfo.preferred_derp.and_then(|region| u32::try_from(region).ok()).filter(|region| *region > 0);
     let settings = local.as_ref().map(|local| local.messages.get()).unwrap_or_default();

@@ -1,15 +1,14 @@
 //! Undoes an admin's choice of a node's key expiry or name.
 
 use super::{NodeAnswer, node_id};
-use crate::auth::Permission;
-use crate::operations::nodes;
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::WriteContext;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, nodes};
 use std::sync::Arc;
 
 /// Returns the operations that restore a node's defaults.
@@ -42,7 +41,7 @@ async fn enable_expiry(
     ctx: WriteContext,
     Path(node): Path<String>,
     _: OptionalBody<types::Empty>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = node_id(&node)?;
     nodes::enable_expiry(&options, ctx, "enabling key expiry", id).await?;
     NodeAnswer::of(&options.cluster.view(), id)
@@ -53,7 +52,7 @@ async fn reset_name(
     ctx: WriteContext,
     Path(node): Path<String>,
     _: OptionalBody<types::Empty>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = node_id(&node)?;
     nodes::reset_name(&options, ctx, id).await?;
     NodeAnswer::of(&options.cluster.view(), id)

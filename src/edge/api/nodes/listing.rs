@@ -1,9 +1,9 @@
 //! Paging and scheduling for requests that scan all nodes.
 
-use crate::rest::problem::ApiError;
-use crate::rest::request::{invalid_param, read_id};
-use crate::rest::task;
-use axum::http::StatusCode;
+use crate::rest::request::invalid_param;
+use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::formats::read_id;
+use quorumscale_admin::task;
 use quorumscale_inventory::Search;
 use std::ops::Range;
 use std::str::FromStr;
@@ -28,7 +28,7 @@ pub struct Page {
 
 impl Page {
     /// Parses the `offset` and `limit` parameters.
-    pub fn parse(offset: &str, limit: &str, max_limit: usize) -> Result<Self, ApiError> {
+    pub fn parse(offset: &str, limit: &str, max_limit: usize) -> Result<Self, OperationError> {
         let limit = match read_id::<usize>(limit) {
             _ if limit.is_empty() => DEFAULT_LIMIT,
             Ok(number) if number <= max_limit && !limit.starts_with('0') => number,
@@ -44,13 +44,13 @@ impl Page {
 }
 
 /// Parses an optional numeric parameter.
-pub fn number<T: FromStr>(name: &str, text: &str) -> Result<Option<T>, ApiError> {
+pub fn number<T: FromStr>(name: &str, text: &str) -> Result<Option<T>, OperationError> {
     let parse = || read_id(text).map_err(|_| invalid_param(name, "a non-negative integer", text));
     (!text.is_empty()).then(parse).transpose()
 }
 
 /// Checks the length of an optional text parameter.
-pub fn text<'t>(name: &str, text: &'t str) -> Result<Option<&'t str>, ApiError> {
+pub fn text<'t>(name: &str, text: &'t str) -> Result<Option<&'t str>, OperationError> {
     match text.chars().count() {
         0 => Ok(None),
         1..=MAX_TEXT => Ok(Some(text)),
@@ -59,27 +59,26 @@ pub fn text<'t>(name: &str, text: &'t str) -> Result<Option<&'t str>, ApiError> 
 }
 
 /// Parses the `search` parameter.
-pub fn search(words: &str) -> Result<Search, ApiError> {
+pub fn search(words: &str) -> Result<Search, OperationError> {
     Ok(Search::new(text("search", words)?.unwrap_or_default()))
 }
 
 /// Runs a scan on a blocking thread. A scan that is still waiting is dropped with its request.
 pub(crate) async fn scan<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
-) -> Result<T, ApiError> {
+    work: impl FnOnce() -> Result<T, OperationError> + Send + 'static,
+) -> Result<T, OperationError> {
     static ADMITTED: Semaphore = Semaphore::const_new(MAX_ADMITTED);
     static RUNNING: Semaphore = Semaphore::const_new(MAX_RUNNING);
     let admitted = ADMITTED.try_acquire().map_err(|_| {
         let text = format!("this replica is already handling {MAX_ADMITTED} node searches; retry later");
-        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
+        OperationError::new(ErrorKind::Unavailable, text)
     })?;
     let running = RUNNING.acquire().await.expect("the semaphore is never closed");
     let task = task::spawn_blocking(move || {
         let _permits = (admitted, running);
         work()
     });
-    task.await
-        .map_err(|_| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "searching the nodes failed; see the log"))?
+    task.await.map_err(|_| OperationError::new(ErrorKind::Internal, "searching the nodes failed; see the log"))?
 }
 
 /// Sorts a list in either direction, and keeps the order of equal items.

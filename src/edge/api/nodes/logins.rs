@@ -1,17 +1,18 @@
 //! Registers, approves and rejects pending logins.
 
-use super::{NodeAnswer, routes};
-use crate::auth::{Permission, Principal};
-use crate::operations::logins;
+use super::NodeAnswer;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{RequestAuthor, WriteContext, id};
-use crate::rest::{formats, render};
+use crate::rest::render;
+use crate::rest::request::id;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::nodes::routes;
+use quorumscale_admin::{RequestAuthor, WriteContext, formats, logins};
 use quorumscale_state::{AuthId, Refused, UserId};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -83,7 +84,7 @@ async fn auth_register(
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<Register>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let user_id = if body.user_id.is_empty() { None } else { Some(id("invalid user id", &body.user_id)?) };
     register(&options, &principal, ctx, &body.user, user_id, &body.auth_id).await
 }
@@ -94,7 +95,7 @@ async fn node_register(
     principal: Principal,
     ctx: WriteContext,
     Query(login): Query<RegisterByKey>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     register(&options, &principal, ctx, &login.user, None, &login.key).await
 }
 
@@ -105,9 +106,9 @@ async fn register(
     user: &str,
     user_id: Option<UserId>,
     auth_id: &str,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let auth_id =
-        auth_id.parse::<AuthId>().map_err(|error| ApiError::bad_request("registering node").because(error))?;
+        auth_id.parse::<AuthId>().map_err(|error| OperationError::bad_request("registering node").because(error))?;
     let id = logins::register(options, principal, ctx, user, user_id, auth_id).await?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
@@ -118,8 +119,9 @@ async fn decide(
     ctx: WriteContext,
     auth_id: &str,
     approve: bool,
-) -> Result<Json<types::Empty>, ApiError> {
-    let auth_id = auth_id.parse::<AuthId>().map_err(|error| ApiError::bad_request("invalid auth_id").because(error))?;
+) -> Result<Json<types::Empty>, OperationError> {
+    let auth_id =
+        auth_id.parse::<AuthId>().map_err(|error| OperationError::bad_request("invalid auth_id").because(error))?;
     logins::decide(options, author, ctx, auth_id, approve).await?;
     Ok(Json(types::Empty {}))
 }
@@ -129,7 +131,7 @@ async fn approve(
     author: RequestAuthor,
     ctx: WriteContext,
     Body(body): Body<Decide>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     decide(&options, author, ctx, &body.auth_id, true).await
 }
 
@@ -138,7 +140,7 @@ async fn reject(
     author: RequestAuthor,
     ctx: WriteContext,
     Body(body): Body<Decide>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     decide(&options, author, ctx, &body.auth_id, false).await
 }
 
@@ -164,14 +166,15 @@ async fn debug_create(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<DebugCreate>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     const ACTION: &str = "creating debug node";
     let view = options.cluster.linearizable().await?;
-    let user =
-        view.user_by_name(&body.user).ok_or_else(|| ApiError::refused("looking up user", &Refused::UserNotFound))?;
+    let user = view
+        .user_by_name(&body.user)
+        .ok_or_else(|| OperationError::refused("looking up user", &Refused::UserNotFound))?;
     let announced =
-        routes::parse(&body.routes).map_err(|error| ApiError::bad_request("parsing routes").because(error))?;
-    let id: AuthId = body.key.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
+        routes::parse(&body.routes).map_err(|error| OperationError::bad_request("parsing routes").because(error))?;
+    let id: AuthId = body.key.parse().map_err(|error| OperationError::bad_request(ACTION).because(error))?;
     let login = logins::start_fake(&options, ctx, id, body.name, announced).await?;
     let node = types::Node {
         available_routes: login.hostinfo.routable_ips.iter().map(ToString::to_string).collect(),

@@ -5,27 +5,27 @@ pub mod attributes;
 pub mod client_update;
 mod connection;
 pub mod defaults;
-pub mod health;
 pub mod listing;
 pub mod logins;
 pub mod machines;
 mod owner;
 pub(crate) mod peers;
 pub mod pending;
-pub mod routes;
 pub mod wireguard;
 
-use crate::auth::{Permission, Principal, members};
-use crate::operations::nodes;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::{LegacyParams, Query, UserParam};
-use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::{formats, render};
+use crate::rest::render;
+use crate::rest::request::ReadState;
+use crate::rest::shared::SetRoutes;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::nodes::{self, health};
+use quorumscale_admin::{WriteContext, formats};
 use quorumscale_state::{Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,7 @@ pub fn operations() -> Vec<Operation> {
             connection::show,
         )
         .needs(Permission::ReadNodes),
-        Operation::get("/node/{nodeId}/health", "getNodeHealth", "Shows a node's health warnings", health::show)
+        Operation::get("/node/{nodeId}/health", "getNodeHealth", "Shows a node's health warnings", show_health)
             .description(
                 "Asks the node's client. If it does not report its health, `status` and `message` explain why.",
             )
@@ -143,8 +143,8 @@ pub struct NodeAnswer {
 
 impl NodeAnswer {
     /// Returns the response for a node, or 404 if it does not exist.
-    pub fn of(view: &View, id: NodeId) -> Result<Json<Self>, ApiError> {
-        let node = view.node(id).ok_or_else(|| ApiError::not_found("node not found"))?;
+    pub fn of(view: &View, id: NodeId) -> Result<Json<Self>, OperationError> {
+        let node = view.node(id).ok_or_else(|| OperationError::not_found("node not found"))?;
         Ok(Json(Self { node: render::node(view, node).into() }))
     }
 }
@@ -183,14 +183,6 @@ pub struct SetTags {
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
-pub struct SetRoutes {
-    /// The routes that replace the node's currently approved routes.
-    #[schemars(with = "Vec<formats::Prefix>")]
-    pub routes: Vec<String>,
-}
-
-#[derive(Default, Deserialize, JsonSchema)]
-#[serde(default)]
 struct Confirmation {
     /// Must be true.
     #[schemars(extend("const" = true))]
@@ -202,9 +194,9 @@ async fn list(
     principal: Principal,
     Query(filter): Query<UserParam>,
     ReadState(view): ReadState,
-) -> Result<Json<NodesAnswer>, ApiError> {
+) -> Result<Json<NodesAnswer>, OperationError> {
     if let Some(member) = principal.member() {
-        let member = members::require_self(&view, member, &filter.user)?;
+        let member = quorumscale_admin::auth::members::require_self(&view, member, &filter.user)?;
         let nodes = view.nodes_of_user(member).map(|node| render::node(&view, node).into()).collect();
         return Ok(Json(NodesAnswer { nodes }));
     }
@@ -213,7 +205,7 @@ async fn list(
         name if name == quorumscale_state::tagged_devices().name => Some(None),
         name => match view.user_by_name(name) {
             Some(user) => Some(Some(user.id)),
-            None => return Err(ApiError::refused("listing nodes", &Refused::UserNotFound)),
+            None => return Err(OperationError::refused("listing nodes", &Refused::UserNotFound)),
         },
     };
     let wanted = |node: &quorumscale_state::Node| match (&owner, &node.owner) {
@@ -230,7 +222,7 @@ async fn list_unapproved(ReadState(view): ReadState) -> Json<NodesAnswer> {
     Json(NodesAnswer { nodes: waiting.map(|node| render::node(&view, node).into()).collect() })
 }
 
-async fn show(Path(node): Path<String>, ReadState(view): ReadState) -> Result<Json<NodeAnswer>, ApiError> {
+async fn show(Path(node): Path<String>, ReadState(view): ReadState) -> Result<Json<NodeAnswer>, OperationError> {
     NodeAnswer::of(&view, node_id(&node)?)
 }
 
@@ -238,7 +230,7 @@ async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(node): Path<String>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     nodes::delete(&options, ctx, node_id(&node)?).await.map(|()| Json(types::Empty {}))
 }
 
@@ -251,10 +243,10 @@ async fn expire(
     Path(node): Path<String>,
     LegacyParams(Query(query)): LegacyParams<Query<ExpireNode>>,
     OptionalBody(body): OptionalBody<ExpireNode>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = node_id(&node)?;
     let expiry = match (body.disable_expiry || query.disable_expiry, body.expiry.or(query.expiry)) {
-        (true, Some(_)) => return Err(ApiError::bad_request("cannot set both disable_expiry and expiry")),
+        (true, Some(_)) => return Err(OperationError::bad_request("cannot set both disable_expiry and expiry")),
         (true, None) => Expiry::Never,
         (false, Some(time)) => Expiry::At(Time::from_jiff(time)),
         (false, None) => Expiry::Now,
@@ -275,7 +267,7 @@ async fn approve(
     ctx: WriteContext,
     Path(node): Path<String>,
     OptionalBody(body): OptionalBody<Approval>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = node_id(&node)?;
     nodes::set_approval(&options, ctx, "approving node", id, !body.revoke).await?;
     NodeAnswer::of(&options.cluster.view(), id)
@@ -285,7 +277,7 @@ async fn rename(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path((node, given_name)): Path<(String, String)>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = node_id(&node)?;
     nodes::rename(&options, ctx, id, given_name).await?;
     NodeAnswer::of(&options.cluster.view(), id)
@@ -297,10 +289,10 @@ async fn set_tags(
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<SetTags>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = node_id(&node)?;
     let tags = body.tags.iter().map(|text| text.parse::<Tag>()).collect::<Result<_, _>>();
-    let tags = tags.map_err(|error| ApiError::bad_request("setting tags").because(error))?;
+    let tags = tags.map_err(|error| OperationError::bad_request("setting tags").because(error))?;
     nodes::set_tags(&options, &principal, ctx, id, tags).await?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
@@ -310,7 +302,7 @@ async fn approve_routes(
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(mut body): Body<SetRoutes>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     // Unlike Tailscale's API, Headscale's lists both exit routes after a request with one of them.
     if body.routes.iter().any(|route| route.ends_with("/0")) {
         body.routes.extend(["0.0.0.0/0".into(), "::/0".into()]);
@@ -324,14 +316,23 @@ async fn backfill(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Query(Confirmation { confirmed }): Query<Confirmation>,
-) -> Result<Json<BackfillAnswer>, ApiError> {
+) -> Result<Json<BackfillAnswer>, OperationError> {
     if !confirmed {
-        return Err(ApiError::bad_request("backfilling node IPs").because("not confirmed, aborting"));
+        return Err(OperationError::bad_request("backfilling node IPs").because("not confirmed, aborting"));
     }
-    Ok(Json(BackfillAnswer { changes: crate::operations::addresses::backfill(&options, ctx).await? }))
+    Ok(Json(BackfillAnswer { changes: quorumscale_admin::addresses::backfill(&options, ctx).await? }))
 }
 
 /// Parses a node ID from a path.
-pub fn node_id(text: &str) -> Result<NodeId, ApiError> {
+pub fn node_id(text: &str) -> Result<NodeId, OperationError> {
     crate::rest::request::id("invalid node id", text)
+}
+
+async fn show_health(
+    State(options): State<Arc<Options>>,
+    Path(node): Path<String>,
+    ReadState(view): ReadState,
+) -> Result<Json<health::NodeHealth>, OperationError> {
+    let node = view.node(node_id(&node)?).ok_or_else(|| OperationError::not_found("node not found"))?;
+    Ok(Json(health::of_node(&options, node).await))
 }

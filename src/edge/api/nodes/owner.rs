@@ -2,13 +2,12 @@
 
 use super::{NodeAnswer, node_id};
 use crate::Options;
-use crate::operations::nodes;
 use crate::rest::body::Body;
-use crate::rest::formats;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{self, WriteContext};
+use crate::rest::request;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, formats, nodes};
 use quorumscale_state::UserId;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -26,7 +25,7 @@ pub(crate) async fn set(
     ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<SetOwner>,
-) -> Result<Json<NodeAnswer>, ApiError> {
+) -> Result<Json<NodeAnswer>, OperationError> {
     let id = node_id(&node)?;
     let user: UserId = request::id("invalid user id", &body.user)?;
     nodes::set_owner(&options, ctx, id, user).await?;

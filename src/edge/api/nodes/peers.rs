@@ -3,12 +3,12 @@
 use super::listing::{MAX_TEXT, Page, scan, search};
 use super::node_id;
 use crate::Options;
-use crate::rest::formats;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_inventory::Search;
 use quorumscale_state::{NodeId, State as View};
 use schemars::JsonSchema;
@@ -69,8 +69,8 @@ pub(crate) async fn show(
     ReadState(view): ReadState,
     Path(id): Path<String>,
     Query(query): Query<PeerQuery>,
-) -> Result<Json<NodePeers>, ApiError> {
-    let id = view.node(node_id(&id)?).ok_or_else(|| ApiError::not_found("node not found"))?.id;
+) -> Result<Json<NodePeers>, OperationError> {
+    let id = view.node(node_id(&id)?).ok_or_else(|| OperationError::not_found("node not found"))?.id;
     let (page, search) = (Page::parse(&query.offset, &query.limit, MAX_LIMIT)?, search(&query.search)?);
     scan(move || Ok(Json(list(&options, &view, id, search, page)))).await
 }

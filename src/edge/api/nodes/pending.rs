@@ -1,17 +1,16 @@
 //! Lists the logins and SSH sessions that are awaiting approval, and reports the decision about one.
 
 use super::NodeJson;
-use crate::Options;
-use crate::auth::{Permission, Principal};
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::ReadState;
-use crate::types;
+use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_state::joining::superseded;
 use quorumscale_state::{
     AuthId, LoginDecision, Node, NodeId, Owner, PendingLogin, SshCheck, SshVerdict, State as View, Time,
@@ -41,7 +40,7 @@ struct LoginServer {
     url: String,
 }
 
-async fn login_server(State(options): State<Arc<Options>>) -> Result<Json<LoginServer>, ApiError> {
+async fn login_server(State(options): State<Arc<Options>>) -> Result<Json<LoginServer>, OperationError> {
     Ok(Json(LoginServer { url: options.cluster.view().login_server(&options.server_url.get()) }))
 }
 
@@ -57,9 +56,9 @@ async fn list(
     principal: Principal,
     Query(Filter { auth_id }): Query<Filter>,
     ReadState(view): ReadState,
-) -> Result<Json<types::PendingAuthList>, ApiError> {
+) -> Result<Json<types::PendingAuthList>, OperationError> {
     let wanted = auth_id.map(|text| text.parse::<AuthId>()).transpose();
-    let wanted = wanted.map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
+    let wanted = wanted.map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
     // A new node has no owner yet, so a member can see it only by presenting the ID from its login URL.
     let sees_all = principal.member().is_none();
     let is_wanted = |id: &AuthId| wanted.as_ref().map_or(sees_all, |wanted| wanted == id);
@@ -109,8 +108,8 @@ async fn status(
     principal: Principal,
     Query(Selector { auth_id }): Query<Selector>,
     ReadState(view): ReadState,
-) -> Result<Json<AuthStatus>, ApiError> {
-    let id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
+) -> Result<Json<AuthStatus>, OperationError> {
+    let id: AuthId = auth_id.parse().map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
     status_of(&options, &view, &id, principal.member())
 }
 
@@ -120,7 +119,7 @@ pub fn status_of(
     view: &View,
     id: &AuthId,
     member: Option<quorumscale_state::UserId>,
-) -> Result<Json<AuthStatus>, ApiError> {
+) -> Result<Json<AuthStatus>, OperationError> {
     let now = Time::cluster_now().max(view.clock());
     if let Some(check) = view.ssh_check(id).filter(|check| member.is_none() && now < check.deadline) {
         let status = match check.verdict {
@@ -136,7 +135,8 @@ pub fn status_of(
             superseded: false,
         }));
     }
-    let missing = || ApiError::not_found(format!("login {id} has expired or does not exist: log in again on the node"));
+    let missing =
+        || OperationError::not_found(format!("login {id} has expired or does not exist: log in again on the node"));
     let login = view.login(id).cloned().or_else(|| options.cluster.unassigned_login(id));
     let login = &login.filter(|login| now < login.deadline).ok_or_else(missing)?;
     let (status, node) = match login.verdict {

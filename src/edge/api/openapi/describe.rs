@@ -1,16 +1,17 @@
 //! Derives an operation's OpenAPI description from its handler's signature.
 
 use crate::Options;
-use crate::auth::CurrentSession;
-use crate::auth::Principal;
+use crate::auth::headers::CurrentSession;
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::problem::ApiError;
 use crate::rest::query::{LegacyParams, Query};
-use crate::rest::request::{AllowStale, MAX_IDEMPOTENCY_KEY, ReadState, RequestAuthor, WriteContext};
+use crate::rest::request::{AllowStale, MAX_IDEMPOTENCY_KEY, ReadState};
 use crate::rest::schema;
 use axum::Json;
 use axum::extract::{Extension, Path, Request, State};
 use axum::response::Response;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{RequestAuthor, WriteContext};
 use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -144,7 +145,7 @@ impl Describe for Response {
     }
 }
 
-impl<T: Describe> Describe for Result<T, ApiError> {
+impl<T: Describe> Describe for Result<T, OperationError> {
     fn describe(draft: &mut Draft) {
         T::describe(draft);
     }

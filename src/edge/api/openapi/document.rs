@@ -4,14 +4,14 @@ use super::Version;
 use super::describe::{Draft, in_url};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ProblemResponse;
-use crate::rest::{formats, schema};
+use crate::rest::schema;
 use axum::http::StatusCode;
+use quorumscale_admin::formats;
 use quorumscale_state::Role;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
 use schemars::{Schema, SchemaGenerator};
-use serde_json::json;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
 /// Builds the OpenAPI 3.1 document of a version.

@@ -1,19 +1,19 @@
 //! Requests for temporary membership in a group.
 
-use super::session::Myself;
 use crate::Options;
-use crate::auth::{Permission, Principal};
-use crate::operations::access::{self as requests, MAX_REASON, rules};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::request::{ReadState, id};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::access::{MAX_REASON, rules};
+use quorumscale_admin::auth::{Myself, Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, access as requests};
 use quorumscale_config::duration;
-use quorumscale_state::people;
 use quorumscale_state::people::access::{self, RequestStatus};
+use quorumscale_state::people::{self};
 use quorumscale_state::{State as View, User};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -160,7 +160,7 @@ async fn create(
     me: Myself,
     ctx: WriteContext,
     Body(NewRequest { group, reason, duration: text }): Body<NewRequest>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     requests::request(&options, &me, ctx, group, reason, &text).await?;
     Ok(Json(Empty {}))
 }
@@ -170,7 +170,7 @@ async fn approve(
     principal: Principal,
     ctx: WriteContext,
     Path(text): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     requests::approve(&options, &principal, ctx, id("invalid request id", &text)?).await?;
     Ok(Json(Empty {}))
 }
@@ -180,7 +180,7 @@ async fn close(
     principal: Principal,
     ctx: WriteContext,
     Path(text): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     requests::close(&options, &principal, ctx, id("invalid request id", &text)?).await?;
     Ok(Json(Empty {}))
 }
@@ -190,7 +190,7 @@ async fn withdraw(
     me: Myself,
     ctx: WriteContext,
     Path(text): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     requests::withdraw(&options, &me, ctx, id("invalid request id", &text)?).await?;
     Ok(Json(Empty {}))
 }

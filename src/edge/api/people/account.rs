@@ -1,17 +1,18 @@
 //! The signed-in user's own sign-in methods and sessions.
 
-use super::session::Myself;
-use crate::operations::accounts::methods::{MAX_BODY, NewMethods};
-use crate::operations::accounts::proof::Credentials;
-use crate::operations::accounts::{Secrets, add_methods, remove_method};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
-use crate::types::Empty;
-use crate::{Options, console, types};
+use crate::rest::request::ReadState;
+use crate::types::{self, Empty};
+use crate::{Options, console};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::accounts::methods::{MAX_BODY, NewMethods};
+use quorumscale_admin::accounts::proof::Credentials;
+use quorumscale_admin::accounts::{Secrets, add_methods, remove_method};
+use quorumscale_admin::auth::Myself;
+use quorumscale_admin::error::OperationError;
 use quorumscale_state::people::accounts;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -105,7 +106,7 @@ async fn add(
     me: Myself,
     ctx: WriteContext,
     Body(AddMethods { new, current_password }): Body<AddMethods, MAX_BODY>,
-) -> Result<Json<AddedMethods>, ApiError> {
+) -> Result<Json<AddedMethods>, OperationError> {
     let Secrets { recovery_codes, browser } = add_methods(&options, &me, ctx, new, current_password).await?;
     Ok(Json(AddedMethods { recovery_codes, browser }))
 }
@@ -115,7 +116,7 @@ async fn remove(
     me: Myself,
     ctx: WriteContext,
     Path(method): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     remove_method(&options, &me, ctx, method).await?;
     Ok(Json(Empty {}))
 }
@@ -125,8 +126,8 @@ async fn end_session(
     me: Myself,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
-    crate::operations::accounts::end_session(&options, &me, ctx, id).await?;
+) -> Result<Json<Empty>, OperationError> {
+    quorumscale_admin::accounts::end_session(&options, &me, ctx, id).await?;
     Ok(Json(Empty {}))
 }
 
@@ -135,7 +136,7 @@ async fn link(
     me: Myself,
     ctx: WriteContext,
     Body(credentials): Body<Credentials, MAX_BODY>,
-) -> Result<Json<Empty>, ApiError> {
-    crate::operations::accounts::link(&options, &me, ctx, credentials).await?;
+) -> Result<Json<Empty>, OperationError> {
+    quorumscale_admin::accounts::link(&options, &me, ctx, credentials).await?;
     Ok(Json(Empty {}))
 }

@@ -1,16 +1,17 @@
 //! Invitations to create a built-in account.
 
 use crate::Options;
-use crate::auth::Principal;
-pub use crate::operations::invites::UserInvite;
-use crate::operations::invites::{InviteRequest, all, create, revoke};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+pub use quorumscale_admin::invites::UserInvite;
+use quorumscale_admin::invites::{InviteRequest, all, create, revoke};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -40,9 +41,9 @@ async fn invite(
     principal: Principal,
     ctx: WriteContext,
     Body(request): Body<InviteRequest>,
-) -> Result<Json<UserInvite>, ApiError> {
+) -> Result<Json<UserInvite>, OperationError> {
     if request.name.is_empty() {
-        return Err(ApiError::bad_request("specify the name of the user to invite"));
+        return Err(OperationError::bad_request("specify the name of the user to invite"));
     }
     Ok(Json(create(&options, &principal, ctx, &[request]).await?.remove(0)))
 }
@@ -51,7 +52,7 @@ async fn delete(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     revoke(&options, ctx, id).await?;
     Ok(Json(Empty {}))
 }

@@ -1,16 +1,15 @@
 //! Merges and offboards users, and sets their end dates.
 
 use crate::Options;
-use crate::auth::Principal;
-use crate::operations::users;
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::request::{ReadState, id};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, formats, users};
 use quorumscale_state::people::offboarding::{self, Asset, Offboarding};
 use quorumscale_state::{Time, UserId};
 use schemars::JsonSchema;
@@ -81,12 +80,12 @@ struct EndDate {
     end: String,
 }
 
-fn user_id(text: &str) -> Result<UserId, ApiError> {
+fn user_id(text: &str) -> Result<UserId, OperationError> {
     id("invalid user id", text)
 }
 
-async fn assets(Path(user): Path<String>, ReadState(view): ReadState) -> Result<Json<UserAssets>, ApiError> {
-    let user = super::user(&view, user_id(&user)?)?;
+async fn assets(Path(user): Path<String>, ReadState(view): ReadState) -> Result<Json<UserAssets>, OperationError> {
+    let user = users::user(&view, user_id(&user)?)?;
     let render = |assets: Vec<Asset>| -> Vec<_> {
         assets.into_iter().map(|Asset { id, name }| UserAsset { id: id.to_string(), name }).collect()
     };
@@ -103,12 +102,12 @@ async fn offboard(
     ctx: WriteContext,
     Path(user): Path<String>,
     OptionalBody(body): OptionalBody<Choices>,
-) -> Result<Json<Offboarded>, ApiError> {
+) -> Result<Json<Offboarded>, OperationError> {
     let user = user_id(&user)?;
     let transfer = match (body.to.is_empty(), body.transfer.is_empty()) {
         (true, true) => None,
         (false, false) => Some((user_id(&body.to)?, body.transfer.into_iter().collect())),
-        _ => return Err(ApiError::conflict("specify both what to transfer and to whom, or neither")),
+        _ => return Err(OperationError::conflict("specify both what to transfer and to whom, or neither")),
     };
     let offboarding = Offboarding { user, transfer, revoke: body.revoke.into_iter().collect() };
     Ok(Json(Offboarded { results: users::offboard(&options, &principal, ctx, offboarding).await? }))
@@ -119,7 +118,7 @@ async fn merge(
     ctx: WriteContext,
     Path(user): Path<String>,
     Body(body): Body<MergeTarget>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     users::merge(&options, ctx, user_id(&user)?, user_id(&body.into)?).await?;
     Ok(Json(Empty {}))
 }
@@ -130,11 +129,12 @@ async fn set_end_date(
     ctx: WriteContext,
     Path(user): Path<String>,
     Body(EndDate { end }): Body<EndDate>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     let user = user_id(&user)?;
     let time = (end != "never").then(|| end.parse().map(Time::from_jiff)).transpose();
-    let end =
-        time.map_err(|_| ApiError::conflict(format!("{end:?} is not a time such as 2030-01-31T17:00:00Z, or never")))?;
+    let end = time.map_err(|_| {
+        OperationError::conflict(format!("{end:?} is not a time such as 2030-01-31T17:00:00Z, or never"))
+    })?;
     users::set_end_date(&options, &principal, ctx, user, end).await?;
     Ok(Json(Empty {}))
 }

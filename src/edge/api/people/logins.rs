@@ -1,15 +1,15 @@
 //! Lets users with a built-in account approve their own logins and SSH checks, whatever their role.
 
-use super::session::Myself;
 use crate::Options;
 use crate::nodes::pending;
-use crate::operations::logins;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::Myself;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{RequestAuthor, WriteContext, logins};
 use std::sync::Arc;
 
 pub fn operations() -> Vec<Operation> {
@@ -32,7 +32,7 @@ async fn show(
     me: Myself,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<pending::AuthStatus>, ApiError> {
+) -> Result<Json<pending::AuthStatus>, OperationError> {
     let (id, check) = logins::find_own(&view, &me, &id)?;
     pending::status_of(&options, &view, &id, check.is_none().then_some(me.user.id))
 }
@@ -43,7 +43,7 @@ async fn approve(
     author: RequestAuthor,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     logins::approve_own(&options, &me, author, ctx, &id).await?;
     Ok(Json(Empty {}))
 }

@@ -1,14 +1,14 @@
 //! Lists what a user's own nodes can connect to.
 
-use super::session::Myself;
 use crate::Options;
 use crate::nodes::listing::scan;
 use crate::nodes::peers::OpenPorts;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::auth::Myself;
+use quorumscale_admin::error::OperationError;
 use quorumscale_state::{Node, Owner};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -45,7 +45,7 @@ async fn list(
     State(options): State<Arc<Options>>,
     me: Myself,
     ReadState(view): ReadState,
-) -> Result<Json<Reachable>, ApiError> {
+) -> Result<Json<Reachable>, OperationError> {
     scan(move || {
         let (policy, mut found, mut services) = (options.policies.in_force(&view), BTreeMap::new(), BTreeSet::new());
         let has_access = |node: &&Arc<Node>| view.authorize_applied(node).is_ok();

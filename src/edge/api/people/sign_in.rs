@@ -2,12 +2,8 @@
 
 use super::session::client_ip;
 use crate::Options;
-use crate::auth::key_in_cookie;
+use crate::auth::headers::key_in_cookie;
 use crate::console::{COOKIE, SESSION_LIFETIME, with_cookie};
-use crate::operations::accounts::methods::{self, MAX_BODY, NewMethods};
-use crate::operations::accounts::proof::Credentials;
-use crate::operations::accounts::{Browser, Session, SignInOutcome, accept_invitation};
-use crate::operations::invites;
 use crate::rest::body::Body;
 use crate::rest::problem::ApiError;
 use crate::rest::request::peer_address;
@@ -18,12 +14,16 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 use quorumscale_accounts::totp;
+use quorumscale_admin::accounts::methods::{self, MAX_BODY, NewMethods};
+use quorumscale_admin::accounts::proof::Credentials;
+use quorumscale_admin::accounts::{Browser, Session, SignInOutcome, accept_invitation};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::invites;
 use quorumscale_limits::{FailureLimiter, SourceNetwork};
 use quorumscale_state::people::accounts;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::sync::Arc;
 
 pub const ROOT: &str = "/api/v1/console/account/";
@@ -51,7 +51,7 @@ async fn limit(
     next: Next,
 ) -> Result<Response, ApiError> {
     let admitted = limiter.try_spend(SourceNetwork::of(client_ip(&parts)));
-    admitted.map_err(|wait| ApiError::too_many_requests("too many sign-in requests from this address", wait))?;
+    admitted.map_err(|wait| OperationError::too_many_requests("too many sign-in requests from this address", wait))?;
     Ok(next.run(request).await)
 }
 
@@ -128,7 +128,7 @@ async fn sign_in(
     Body(SignIn { credentials, totp_secret }): Body<SignIn, MAX_BODY>,
 ) -> Result<Response, ApiError> {
     let next = |step| Json(json!({"next": step})).into_response();
-    Ok(match crate::operations::accounts::sign_in(&options, &browser(&parts), credentials, totp_secret).await? {
+    Ok(match quorumscale_admin::accounts::sign_in(&options, &browser(&parts), credentials, totp_secret).await? {
         SignInOutcome::Started(session) => signed_in(&options, &parts, session),
         SignInOutcome::NeedsCode => next("code"),
         SignInOutcome::NeedsEnrollment => next("enroll"),

@@ -2,20 +2,19 @@
 //!
 //! These operations are read-only, but use `POST` because the request may include a policy to evaluate.
 
-use super::workers::READS;
-use super::{refused, validate};
-use crate::Options;
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::request::ReadState;
-use crate::types;
+use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
+use quorumscale_admin::policy::validation::{preview, refused, text, validate};
+use quorumscale_admin::policy::workers::READS;
 use quorumscale_policy::comparison::{self, AccessChange};
 use quorumscale_policy::explain::{
-    self, ExplainError, Explanation, PreviewMatch, PreviewSubject, Question, Trials, explain_within, trials_within,
+    ExplainError, Explanation, PreviewMatch, PreviewSubject, Question, Trials, explain_within, trials_within,
 };
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
@@ -84,7 +83,7 @@ async fn test(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     OptionalBody(body): OptionalBody<Test>,
-) -> Result<Json<Trials>, ApiError> {
+) -> Result<Json<Trials>, OperationError> {
     let results =
         READS.run(&options, view, |view, budget| trials_within(&text(view, body.policy), view, budget)).await?;
     Ok(Json(results.map_err(|error| refused("testing policy", &error))?))
@@ -101,7 +100,7 @@ async fn compare(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<Proposed>,
-) -> Result<Json<types::PolicyComparison>, ApiError> {
+) -> Result<Json<types::PolicyComparison>, OperationError> {
     let compared = READS.run(&options, view, move |view, budget| {
         validate(view, &body.policy, budget)?;
         comparison::compare_within(&text(view, None), &body.policy, view, budget)
@@ -143,7 +142,7 @@ async fn access(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<Access>,
-) -> Result<Json<Explanation>, ApiError> {
+) -> Result<Json<Explanation>, OperationError> {
     let Access { source, destination, protocol, policy } = body;
     respond(&options, view, policy, Question::Access { source, destination, protocol }).await
 }
@@ -163,7 +162,7 @@ async fn ssh(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<Ssh>,
-) -> Result<Json<Explanation>, ApiError> {
+) -> Result<Json<Explanation>, OperationError> {
     let Ssh { source, destination, policy } = body;
     respond(&options, view, policy, Question::Ssh { source, destination }).await
 }
@@ -183,7 +182,7 @@ async fn route(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<Route>,
-) -> Result<Json<Explanation>, ApiError> {
+) -> Result<Json<Explanation>, OperationError> {
     let Route { prefix, node, policy } = body;
     respond(&options, view, policy, Question::Route { prefix, node }).await
 }
@@ -203,7 +202,7 @@ async fn service(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<ServiceQuestion>,
-) -> Result<Json<Explanation>, ApiError> {
+) -> Result<Json<Explanation>, OperationError> {
     let ServiceQuestion { service, node, policy } = body;
     respond(&options, view, policy, Question::Service { service, node }).await
 }
@@ -224,7 +223,7 @@ async fn tag(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<Tag>,
-) -> Result<Json<Explanation>, ApiError> {
+) -> Result<Json<Explanation>, OperationError> {
     let Tag { tag, user, policy } = body;
     respond(&options, view, policy, Question::Tag { tag, user }).await
 }
@@ -247,26 +246,15 @@ async fn rules(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<Preview>,
-) -> Result<Json<PreviewedRules>, ApiError> {
+) -> Result<Json<PreviewedRules>, OperationError> {
     const ACTION: &str = "previewing policy";
     let subject = PreviewSubject::destination(&body.subject).unwrap_or(PreviewSubject::User(body.subject));
     let matches = preview(&options, view, body.policy, subject).await?.map_err(|error| match error {
         ExplainError::Policy(error) => refused(ACTION, &error),
-        ExplainError::Question(_) => {
-            ApiError::not_found(ACTION).because(format!("{error}. For a destination, use IP:PORT or svc:NAME:PORT"))
-        }
+        ExplainError::Question(_) => OperationError::not_found(ACTION)
+            .because(format!("{error}. For a destination, use IP:PORT or svc:NAME:PORT")),
     })?;
     Ok(Json(PreviewedRules { matches }))
-}
-
-/// Lists the rules of the given policy, or else the active one, that apply to a subject.
-pub(crate) async fn preview(
-    options: &Options,
-    view: Arc<View>,
-    policy: Option<String>,
-    subject: PreviewSubject,
-) -> Result<Result<Vec<PreviewMatch>, ExplainError>, ApiError> {
-    READS.run(options, view, move |view, budget| explain::preview(&text(view, policy), view, &subject, budget)).await
 }
 
 async fn respond(
@@ -274,7 +262,7 @@ async fn respond(
     view: Arc<View>,
     policy: Option<String>,
     question: Question,
-) -> Result<Json<Explanation>, ApiError> {
+) -> Result<Json<Explanation>, OperationError> {
     const ACTION: &str = "explaining policy";
     match READS
         .run(options, view, move |view, budget| explain_within(&text(view, policy), view, &question, budget))
@@ -283,11 +271,6 @@ async fn respond(
         Ok(explanation) => Ok(Json(explanation)),
         Err(ExplainError::Policy(error)) => Err(refused(ACTION, &error)),
         // The request refers to something that does not exist.
-        Err(error @ ExplainError::Question(_)) => Err(ApiError::not_found(ACTION).because(error)),
+        Err(error @ ExplainError::Question(_)) => Err(OperationError::not_found(ACTION).because(error)),
     }
-}
-
-/// Returns the given policy, or else the active one. A missing policy is treated as empty, which allows all traffic.
-fn text(view: &View, given: Option<String>) -> String {
-    given.unwrap_or_else(|| view.policy().map_or_else(String::new, |policy| policy.text.clone()))
 }

@@ -1,16 +1,16 @@
 //! Lists, compares and restores policy versions.
 
-use super::workers::READS;
-use crate::operations::policy;
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext, id};
+use crate::rest::request::{ReadState, id};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::policy::workers::READS;
+use quorumscale_admin::policy::{self, find};
+use quorumscale_admin::{RequestAuthor, WriteContext, formats};
 use quorumscale_state::{PolicyText, State as View};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -47,7 +47,7 @@ struct Versions {
 async fn history(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
-) -> Result<Json<types::PolicyHistory>, ApiError> {
+) -> Result<Json<types::PolicyHistory>, OperationError> {
     // Use a worker, because computing the summaries reads every stored version.
     READS.run(&options, view, |view, _| versions(view)).await.map(Json)
 }
@@ -69,7 +69,7 @@ fn versions(view: &View) -> types::PolicyHistory {
 async fn show(
     ReadState(view): ReadState,
     Path(version): Path<String>,
-) -> Result<Json<types::PolicyOfVersion>, ApiError> {
+) -> Result<Json<types::PolicyOfVersion>, OperationError> {
     Ok(Json(with_text(find(&view, number(&version)?)?)))
 }
 
@@ -77,7 +77,7 @@ async fn diff(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Query(versions): Query<Versions>,
-) -> Result<Json<types::PolicyDiff>, ApiError> {
+) -> Result<Json<types::PolicyDiff>, OperationError> {
     let named = |text: &str| if text.is_empty() { Ok(None) } else { number(text).map(Some) };
     let newest = view.policy_version();
     let to = named(&versions.to)?.unwrap_or(newest);
@@ -99,26 +99,13 @@ async fn rollback(
     author: RequestAuthor,
     ctx: WriteContext,
     Body(body): Body<Rollback>,
-) -> Result<Json<types::PolicyOfVersion>, ApiError> {
+) -> Result<Json<types::PolicyOfVersion>, OperationError> {
     let new = policy::roll_back(&options, author, ctx, number(&body.version)?).await?;
     Ok(Json(with_text(find(&options.cluster.view(), new)?)))
 }
 
-fn number(text: &str) -> Result<u64, ApiError> {
+fn number(text: &str) -> Result<u64, OperationError> {
     id("invalid policy version", text)
-}
-
-pub fn find(view: &View, version: u64) -> Result<&Arc<PolicyText>, ApiError> {
-    view.policy_of_version(version).ok_or_else(|| {
-        let available = match (view.policy_versions().last(), view.policy()) {
-            (Some(oldest), Some(newest)) if oldest.version < newest.version => {
-                format!("versions {} to {} are available", oldest.version, newest.version)
-            }
-            (_, Some(newest)) => format!("only version {} is available", newest.version),
-            _ => "no policy has been set".into(),
-        };
-        ApiError::not_found(format!("policy version {version} not found: {available}"))
-    })
 }
 
 fn with_text(policy: &Arc<PolicyText>) -> types::PolicyOfVersion {

@@ -3,25 +3,22 @@
 pub mod explain;
 pub mod history;
 pub mod recording;
-mod workers;
 
 use crate::Options;
-use crate::auth::Permission;
-use crate::operations::policy;
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
+use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::State;
-use quorumscale_policy::{Budget, Diagnosis, Diagnostic, Policy, PolicyError};
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::policy::validation::{diagnose, refused};
+use quorumscale_admin::{RequestAuthor, WriteContext, formats, policy};
+use quorumscale_policy::{Diagnosis, Diagnostic, PolicyError};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-pub use workers::READS;
-use workers::WRITES;
 
 /// Returns the operations on the policy.
 pub fn operations() -> Vec<Operation> {
@@ -52,10 +49,10 @@ struct PolicyCheck {
 }
 
 impl PolicyAnswer {
-    fn of(view: &View, warnings: Vec<Diagnostic>) -> Result<Json<Self>, ApiError> {
+    fn of(view: &View, warnings: Vec<Diagnostic>) -> Result<Json<Self>, OperationError> {
         let policy = view.policy().ok_or_else(|| {
             // Clients match on Headscale's message, so keep it. Headscale itself returns it with status 500.
-            ApiError::not_found("loading ACL from database").because("acl policy not found")
+            OperationError::not_found("loading ACL from database").because("acl policy not found")
         })?;
         Ok(Json(Self { policy: policy.text.clone(), updated_at: policy.updated.to_string(), warnings }))
     }
@@ -70,7 +67,7 @@ struct PolicyBody {
 }
 
 /// Returns the active policy, even if it was loaded from a file.
-async fn show(ReadState(view): ReadState) -> Result<Json<PolicyAnswer>, ApiError> {
+async fn show(ReadState(view): ReadState) -> Result<Json<PolicyAnswer>, OperationError> {
     PolicyAnswer::of(&view, Vec::new())
 }
 
@@ -79,7 +76,7 @@ async fn set(
     author: RequestAuthor,
     ctx: WriteContext,
     Body(body): Body<PolicyBody>,
-) -> Result<Json<PolicyAnswer>, ApiError> {
+) -> Result<Json<PolicyAnswer>, OperationError> {
     let validated = policy::set(&options, author, ctx, body.policy, None).await?;
     let warnings = validated.map_err(|error| refused("setting policy", &parse_error_text(error)))?;
     PolicyAnswer::of(&options.cluster.view(), warnings)
@@ -90,19 +87,13 @@ async fn check(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Body(body): Body<PolicyBody>,
-) -> Result<Json<PolicyCheck>, ApiError> {
+) -> Result<Json<PolicyCheck>, OperationError> {
     let Diagnosis { policy, warnings, .. } = diagnose(&options, view, body.policy).await?;
     match policy {
         Ok(_) => Ok(Json(PolicyCheck { warnings })),
         // Headscale repeats the error in both the detail and the cause.
         Err(error) => Err(refused(error.to_string(), &error)),
     }
-}
-
-/// Returns the error for a rejected policy. The request itself is well-formed, so the status is 409. Headscale returns
-/// 500 up to 0.29, and 400 in later versions.
-pub fn refused(action: impl Into<String>, error: &PolicyError) -> ApiError {
-    ApiError::conflict(action).because(error)
 }
 
 /// Adds Headscale's prefix to the error for valid JSON that is not a valid policy. Headplane looks for this prefix, or
@@ -113,34 +104,4 @@ fn parse_error_text(error: PolicyError) -> PolicyError {
         Some(reason) => PolicyError(format!("parsing policy from bytes: {reason}")),
         None => error,
     }
-}
-
-/// Validates a policy against the current state. Rejects an empty policy, which would open the whole tailnet and
-/// usually comes from a failed script.
-fn diagnosis(view: &View, text: &str, budget: &Budget) -> Diagnosis {
-    let diagnosis = Policy::diagnose(text, view, budget);
-    match diagnosis.policy.is_ok().then(|| Policy::refuse_empty(text)) {
-        Some(Err(error)) => Diagnosis::rejected(error),
-        _ => diagnosis,
-    }
-}
-
-/// Returns all errors and warnings of a policy, without applying it.
-pub(crate) async fn diagnose(options: &Options, view: Arc<View>, text: String) -> Result<Diagnosis, ApiError> {
-    READS.run(options, view, move |view, budget| diagnosis(view, &text, budget)).await
-}
-
-/// Validates a policy against the current state, and returns its warnings.
-pub fn validate(view: &View, text: &str, budget: &Budget) -> Result<Vec<Diagnostic>, PolicyError> {
-    let Diagnosis { policy, warnings, .. } = diagnosis(view, text, budget);
-    policy.map(|_| warnings)
-}
-
-/// Runs [`validate`] for a text that is about to be written.
-pub(crate) async fn validate_for_write(
-    options: &Options,
-    view: Arc<View>,
-    text: String,
-) -> Result<Result<Vec<Diagnostic>, PolicyError>, ApiError> {
-    WRITES.run(options, view, move |view, budget| validate(view, &text, budget)).await
 }

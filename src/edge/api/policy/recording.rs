@@ -3,15 +3,15 @@
 mod playback;
 mod storage;
 
-use super::READS;
 use crate::Options;
 use crate::audit::render_record;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::request::ReadState;
 use crate::types::AuditRecord;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::policy::workers::READS;
 use quorumscale_policy::explain::SshRuleText;
 use quorumscale_policy::{PolicyView, RuleRecording};
 use quorumscale_state::{Node, NodeAccess, Owner, State as View, Tag};
@@ -84,7 +84,7 @@ pub struct RecordingRule {
 async fn show(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
-) -> Result<Json<RecordingStatus>, ApiError> {
+) -> Result<Json<RecordingStatus>, OperationError> {
     let policies = options.policies.clone();
     READS.run(&options, view, move |view, _| Json(status(view, &policies.in_force(view)))).await
 }

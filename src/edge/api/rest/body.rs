@@ -5,15 +5,15 @@
 //! type, which reports the first invalid fields with their values and counts the rest. That pass also drops nulls and
 //! accepts `snake_case` names.
 
-use super::error_text::{MAX_EXAMPLES, scrub_value};
-use super::problem::ApiError;
 use super::request::{RFC_3339, camel_case, parse_timestamp};
 use super::schema;
 use crate::Options;
 use crate::auth::request_limits;
+use crate::rest::problem::ApiError;
 use axum::extract::{FromRequest, Request};
-use axum::http::StatusCode;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::error_text::{MAX_EXAMPLES, scrub_value};
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -39,8 +39,8 @@ impl<T: DeserializeOwned + JsonSchema, const LIMIT: usize, S: Send + Sync> FromR
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
         match &*read(&schema::of::<T>(), LIMIT, request).await? {
-            [] => Err(ApiError::bad_request("request body is required")),
-            bytes => parse(bytes).map(Self),
+            [] => Err(OperationError::bad_request("request body is required").into()),
+            bytes => Ok(Self(parse(bytes)?)),
         }
     }
 }
@@ -53,12 +53,12 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
         let bytes = read(&schema::of::<T>(), MAX_BODY, request).await?;
-        parse(if bytes.is_empty() { b"{}" } else { &bytes[..] }).map(Self)
+        Ok(Self(parse(if bytes.is_empty() { b"{}" } else { &bytes[..] })?))
     }
 }
 
 /// Reads a raw body of at most `limit` bytes.
-pub(crate) async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, ApiError> {
+pub(crate) async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, OperationError> {
     let cluster = request.extensions().get::<Arc<Options>>().map(|options| &options.cluster);
     let tailnet = cluster.filter(|cluster| !cluster.is_operator()).map(|cluster| cluster.tailnet());
     let mut body = request.into_body();
@@ -71,14 +71,14 @@ pub(crate) async fn read_up_to(limit: usize, request: Request) -> Result<bytes::
             // A timeout is harmless: the client sees a closed connection instead of the error.
             let _ = tokio::time::timeout(DISCARD_TIMEOUT, discard(body)).await;
             let text = format!("request body is too large (the limit is {limit} bytes)");
-            Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
+            Err(OperationError::new(ErrorKind::TooLarge, text))
         }
-        Err(error) => Err(ApiError::bad_request("reading request body").because(error)),
+        Err(error) => Err(OperationError::bad_request("reading request body").because(error)),
     }
 }
 
 /// Reads the body of a request, which may exceed `limit` if its schema has a policy.
-async fn read(schema: &Value, limit: usize, request: Request) -> Result<bytes::Bytes, ApiError> {
+async fn read(schema: &Value, limit: usize, request: Request) -> Result<bytes::Bytes, OperationError> {
     let has_policy = schema["properties"].get("policy").is_some();
     match has_policy {
         true => read_up_to(limit.max(MAX_POLICY_BODY), request).await.map_err(with_policy_size_hint),
@@ -87,10 +87,10 @@ async fn read(schema: &Value, limit: usize, request: Request) -> Result<bytes::B
 }
 
 /// Adds advice on shrinking the policy to a 413 error. Returns other errors unchanged.
-pub fn with_policy_size_hint(error: ApiError) -> ApiError {
+pub fn with_policy_size_hint(error: OperationError) -> OperationError {
     const HINT: &str = "shorten the policy by removing comments and whitespace, or by replacing repeated entries \
                         with groups and tags";
-    if error.status() == StatusCode::PAYLOAD_TOO_LARGE { error.because(HINT) } else { error }
+    if error.kind() == ErrorKind::TooLarge { error.because(HINT) } else { error }
 }
 
 /// Drains a body. A client that is still sending when the connection closes would lose the response.
@@ -102,18 +102,19 @@ async fn discard(mut body: axum::body::Body) {
     }
 }
 
-fn parse<T: DeserializeOwned + JsonSchema>(bytes: &[u8]) -> Result<T, ApiError> {
-    serde_json::from_value(validate(&schema::of::<T>(), bytes)?).map_err(|error| ApiError::invalid().because(error))
+fn parse<T: DeserializeOwned + JsonSchema>(bytes: &[u8]) -> Result<T, OperationError> {
+    serde_json::from_value(validate(&schema::of::<T>(), bytes)?)
+        .map_err(|error| OperationError::invalid().because(error))
 }
 
 /// Returns the body in the form that serde reads. It is not generic, so that it is compiled only once.
-fn validate(schema: &Value, bytes: &[u8]) -> Result<Value, ApiError> {
+fn validate(schema: &Value, bytes: &[u8]) -> Result<Value, OperationError> {
     // Strip the byte order mark that some Windows programs write.
     let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
     let value = serde_json::from_slice(text)
-        .map_err(|error| ApiError::bad_request("request body is not valid JSON").because(error))?;
+        .map_err(|error| OperationError::bad_request("request body is not valid JSON").because(error))?;
     let Value::Object(object) = value else {
-        return Err(ApiError::invalid().at(
+        return Err(OperationError::invalid().at(
             "body",
             format!("body: expected an object, got {}", preview("", &value)),
             value,
@@ -148,7 +149,7 @@ impl FieldErrors {
     }
 }
 
-impl From<FieldErrors> for ApiError {
+impl From<FieldErrors> for OperationError {
     fn from(FieldErrors { listed, omitted, expected }: FieldErrors) -> Self {
         let error =
             listed.into_iter().fold(Self::invalid(), |error, (at, message, value)| error.at(at, message, value));
@@ -273,7 +274,7 @@ mod tests {
     fn last_day_of_year_9999_is_clamped() {
         #[derive(serde::Deserialize, JsonSchema)]
         struct Key {
-            #[schemars(with = "crate::rest::formats::Time")]
+            #[schemars(with = "quorumscale_admin::formats::Time")]
             expiration: Option<jiff::Timestamp>,
         }
         let read = |text: &str| parse::<Key>(format!(r#"{{"expiration": "{text}"}}"#).as_bytes());

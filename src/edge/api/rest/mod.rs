@@ -1,12 +1,10 @@
 //! The building blocks of every operation: its declaration, request extractors, responses and errors.
 
 pub mod body;
-pub mod error_text;
-pub mod formats;
 pub mod operation;
 pub mod problem;
 pub mod query;
 pub mod render;
 pub mod request;
 pub mod schema;
-pub mod task;
+pub mod shared;

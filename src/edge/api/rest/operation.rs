@@ -5,7 +5,7 @@
 //! [`group`], which supplies permissions, produces the [`Permitted`] list that a router accepts.
 
 use crate::Options;
-use crate::auth::{Permission, request_limits};
+use crate::auth::request_limits;
 use crate::openapi::{Describe, Draft};
 use crate::rest::problem::ApiError;
 use axum::extract::{Extension, FromRequest, FromRequestParts, Request};
@@ -14,6 +14,8 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use futures::future::BoxFuture;
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
 use quorumscale_limits::RequestLimits;
 use quorumscale_operations::audit::Audit;
 use std::sync::Arc;
@@ -92,7 +94,7 @@ impl std::ops::Deref for Permitted {
 /// A step of a request, which may end it with an error response.
 type Fallible<'a, T> = BoxFuture<'a, Result<T, Response>>;
 
-type ErasedHandler = Arc<dyn Fn(Request, Arc<Options>) -> Fallible<'static, Response> + Send + Sync>;
+type ErasedHandler = Arc<dyn Fn(Request, Tailnet) -> Fallible<'static, Response> + Send + Sync>;
 
 /// The tailnets in which an operation is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,12 +113,12 @@ impl Reach {
         "this applies to the whole cluster, so only a cluster operator can do it, in the default tailnet",
     );
 
-    fn check(self, options: &Options) -> Result<(), ApiError> {
+    fn check(self, options: &Options) -> Result<(), OperationError> {
         match self {
             _ if options.cluster.tailnet().is_default() => Ok(()),
-            Self::Default(reason) => Err(ApiError::forbidden(reason)),
+            Self::Default(reason) => Err(OperationError::forbidden(reason)),
             Self::Operator if !options.cluster.is_operator() => {
-                Err(ApiError::forbidden("only a cluster operator can do this: ask one"))
+                Err(OperationError::forbidden("only a cluster operator can do this: ask one"))
             }
             Self::Any | Self::Operator | Self::Session => Ok(()),
         }
@@ -189,8 +191,8 @@ impl Operation {
         let Self { reach, method_filter, handler, .. } = self;
         on(method_filter, move |Extension(options): Extension<Arc<Options>>, request: Request| {
             match reach.check(&options) {
-                Ok(()) => handler(request, options),
-                Err(error) => Box::pin(std::future::ready(Err(error.into_response()))),
+                Ok(()) => handler(request, Tailnet(options)),
+                Err(error) => Box::pin(std::future::ready(Err(ApiError(error).into_response()))),
             }
         })
     }
@@ -222,19 +224,45 @@ pub fn within(reach: Reach, operations: Vec<Operation>) -> Vec<Operation> {
     operations.into_iter().map(|operation| operation.reach(reach)).collect()
 }
 
+/// The state that extractors get.
+pub struct Tailnet(pub Arc<Options>);
+
+impl axum::extract::FromRef<Tailnet> for Arc<Options> {
+    fn from_ref(tailnet: &Tailnet) -> Self {
+        tailnet.0.clone()
+    }
+}
+
+/// The result of a handler.
+pub trait Reply: Describe {
+    fn into_response(self) -> Response;
+}
+
+impl<T: Describe + IntoResponse> Reply for Result<T, OperationError> {
+    fn into_response(self) -> Response {
+        self.map_err(ApiError).into_response()
+    }
+}
+
+impl<T: schemars::JsonSchema + serde::Serialize> Reply for axum::Json<T> {
+    fn into_response(self) -> Response {
+        IntoResponse::into_response(self)
+    }
+}
+
 /// A handler whose request and response types can be described in OpenAPI.
 pub trait Endpoint<Arguments>: Clone + Send + Sync + 'static {
     /// Adds the handler's request and response types to the draft.
     fn describe(draft: &mut Draft);
     /// Extracts the arguments and runs the handler. axum's `Handler` would compile the extractors into each handler.
-    fn call(self, request: Request, options: Arc<Options>) -> Fallible<'static, Response>;
+    fn call(self, request: Request, options: Tailnet) -> Fallible<'static, Response>;
 }
 
-fn extract<'a, T: FromRequestParts<Arc<Options>>>(parts: &'a mut Parts, options: &'a Arc<Options>) -> Fallible<'a, T> {
+fn extract<'a, T: FromRequestParts<Tailnet>>(parts: &'a mut Parts, options: &'a Tailnet) -> Fallible<'a, T> {
     Box::pin(async move { T::from_request_parts(parts, options).await.map_err(IntoResponse::into_response) })
 }
 
-fn extract_last<T: FromRequest<Arc<Options>, M>, M>(request: Request, options: Arc<Options>) -> Fallible<'static, T> {
+fn extract_last<T: FromRequest<Tailnet, M>, M>(request: Request, options: Tailnet) -> Fallible<'static, T> {
     Box::pin(async move { T::from_request(request, &options).await.map_err(IntoResponse::into_response) })
 }
 
@@ -245,9 +273,9 @@ macro_rules! endpoints {
             where
                 F: Fn($($part,)* Last) -> Future + Clone + Send + Sync + 'static,
                 Future: std::future::Future<Output = Res> + Send,
-                Res: Describe + IntoResponse,
-                Last: Describe + FromRequest<Arc<Options>, M> + Send,
-                $($part: Describe + FromRequestParts<Arc<Options>> + Send,)*
+                Res: Reply,
+                Last: Describe + FromRequest<Tailnet, M> + Send,
+                $($part: Describe + FromRequestParts<Tailnet> + Send,)*
             {
                 fn describe(draft: &mut Draft) {
                     $($part::describe(draft);)*
@@ -256,7 +284,7 @@ macro_rules! endpoints {
                 }
 
                 #[allow(non_snake_case, unused_mut)]
-                fn call(self, request: Request, options: Arc<Options>) -> Fallible<'static, Response> {
+                fn call(self, request: Request, options: Tailnet) -> Fallible<'static, Response> {
                     Box::pin(async move {
                         let (mut parts, body) = request.into_parts();
                         $(let $part = extract(&mut parts, &options).await?;)*

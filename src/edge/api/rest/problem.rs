@@ -1,158 +1,14 @@
-//! API errors, and the mapping from rejected commands to HTTP statuses.
+//! Turns the errors of operations into HTTP responses.
 
-use super::error_text::{scrub, scrub_value};
-use crate::types::{Problem, ProblemDetail};
+use crate::types::Problem;
 use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use quorumscale_cluster::{MembershipError, Unavailable, WriteError};
-use quorumscale_state::{NodeId, Refused, ServiceConflict, tagged_devices};
+use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_util::request_id::TraceId;
 use schemars::JsonSchema;
 use serde::Serialize;
-use std::fmt::Display;
-
-/// How long a client should wait after a 503, which is roughly the duration of an election.
-const RETRY_AFTER_SECONDS: u64 = 2;
-
-/// The maximum number of causes in one error. The rest are counted.
-const MAX_CAUSES: usize = 25;
-/// The maximum size of a rejected value that an error returns, in bytes of JSON.
-const MAX_VALUE: usize = 256;
-
-/// An error that converts to an HTTP response. Its texts are short and free of secrets.
-#[derive(Debug)]
-pub struct ApiError {
-    status: StatusCode,
-    /// The action that failed, or the complete message if there are no causes.
-    detail: String,
-    causes: Vec<ProblemDetail>,
-    /// The number of causes beyond the limit.
-    omitted: usize,
-    /// The value of the `Retry-After` header, in seconds.
-    retry_after: Option<u64>,
-}
-
-impl ApiError {
-    /// Creates an error without a cause.
-    pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
-        let retry_after = (status == StatusCode::SERVICE_UNAVAILABLE).then_some(RETRY_AFTER_SECONDS);
-        Self { status, detail: scrub(&detail.into()), causes: Vec::new(), omitted: 0, retry_after }
-    }
-
-    /// Creates a 400 error.
-    pub fn bad_request(detail: impl Into<String>) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, detail)
-    }
-
-    /// Creates a 403 error.
-    pub fn forbidden(detail: impl Into<String>) -> Self {
-        Self::new(StatusCode::FORBIDDEN, detail)
-    }
-
-    /// Creates a 404 error.
-    pub fn not_found(detail: impl Into<String>) -> Self {
-        Self::new(StatusCode::NOT_FOUND, detail)
-    }
-
-    /// Creates a 409 error, for a well-formed request that conflicts with the current state.
-    pub fn conflict(detail: impl Into<String>) -> Self {
-        Self::new(StatusCode::CONFLICT, detail)
-    }
-
-    /// Creates a 422 error. The caller adds the invalid fields as causes.
-    pub fn invalid() -> Self {
-        Self::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed")
-    }
-
-    /// Creates a 429 error for a request that can be retried after `wait`.
-    pub fn too_many_requests(limit: &str, wait: std::time::Duration) -> Self {
-        let seconds = wait.as_secs() + 1;
-        let error = Self::new(StatusCode::TOO_MANY_REQUESTS, format!("{limit}: try again in {seconds} seconds"));
-        Self { retry_after: Some(seconds), ..error }
-    }
-
-    /// Adds a cause, which appears in `errors` as it does in Headscale.
-    pub fn because(self, cause: impl Display) -> Self {
-        self.at("", cause.to_string(), serde_json::Value::Null)
-    }
-
-    /// Adds a cause that refers to a specific field of the request.
-    pub fn at(mut self, location: impl Into<String>, message: impl Into<String>, value: serde_json::Value) -> Self {
-        if self.causes.len() >= MAX_CAUSES {
-            self.omitted += 1;
-            if let Some(last) = self.causes.last_mut() {
-                *last = ProblemDetail { message: format!("and {} more", self.omitted + 1), ..ProblemDetail::default() };
-            }
-            return self;
-        }
-        let location = location.into();
-        let value =
-            if value.to_string().len() <= MAX_VALUE { scrub_value(&location, value) } else { serde_json::Value::Null };
-        self.causes.push(ProblemDetail { message: scrub(&message.into()), location: scrub(&location), value });
-        self
-    }
-
-    /// Converts a rejected command to an error about `action`, with a status based on Headscale's mapping.
-    pub fn refused(action: &str, refused: &Refused) -> Self {
-        match refused {
-            // Headscale reports these without the action.
-            Refused::UserExists | Refused::NoTags => Self::new(status_of(refused), refused.to_string()),
-            // Strip the principal that was appended to the stored key, because the caller did not send it.
-            Refused::IdempotencyKeyReused(stored) => {
-                let key = stored.split(' ').next().unwrap_or_default();
-                Self::conflict(action).because(Refused::IdempotencyKeyReused(key.into()))
-            }
-            _ => Self::new(status_of(refused), action).because(refused),
-        }
-    }
-
-    /// Converts a failed write to an error about `action`.
-    pub fn write(action: &str, error: WriteError) -> Self {
-        match error {
-            WriteError::Refused(refused) => Self::refused(action, &refused),
-            WriteError::Unavailable(unavailable) => unavailable.into(),
-        }
-    }
-
-    /// Works like [`ApiError::write`], but includes the ID of a missing node.
-    pub fn write_node(action: &str, id: NodeId, error: WriteError) -> Self {
-        match error {
-            WriteError::Refused(Refused::NodeNotFound) => {
-                Self::not_found(action).because(format!("node not found: no node has ID {id}"))
-            }
-            other => Self::write(action, other),
-        }
-    }
-
-    /// Returns the HTTP status.
-    pub fn status(&self) -> StatusCode {
-        self.status
-    }
-
-    /// Returns the response body.
-    fn problem(&self) -> Problem {
-        let message = self.to_string();
-        Problem {
-            title: self.status.canonical_reason().unwrap_or("Error").into(),
-            status: self.status.as_u16(),
-            detail: self.detail.clone(),
-            errors: self.causes.clone(),
-            code: grpc_code(self.status),
-            message,
-        }
-    }
-}
-
-/// Formats the action and its causes on one line.
-impl Display for ApiError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.detail)?;
-        let mut causes = self.causes.iter().filter(|cause| cause.message != self.detail);
-        causes.try_for_each(|cause| write!(f, ": {}", cause.message))
-    }
-}
 
 /// Middleware that adapts error responses to specific clients.
 ///
@@ -179,26 +35,12 @@ pub(crate) async fn adapt_for_client(request: Request, next: Next) -> Response {
 }
 
 const JSON: &str = "application/json";
+
 const PROBLEM: &str = "application/problem+json";
 
 /// Strips the parameters from a media type.
 fn media_type(text: &str) -> &str {
     text.split(';').next().unwrap_or_default().trim()
-}
-
-impl From<Unavailable> for ApiError {
-    fn from(error: Unavailable) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
-    }
-}
-
-impl From<MembershipError> for ApiError {
-    fn from(error: MembershipError) -> Self {
-        match error {
-            MembershipError::Unavailable(unavailable) => unavailable.into(),
-            MembershipError::Refused(reason) => Self::conflict(reason),
-        }
-    }
 }
 
 /// An RFC 9457 error (`application/problem+json`). Clients of Headscale 0.29 and earlier read `code` and `message`.
@@ -215,74 +57,55 @@ pub struct ProblemResponse {
     request_id: Option<String>,
 }
 
-impl IntoResponse for ApiError {
-    fn into_response(self) -> Response {
-        let body = ProblemResponse { problem: self.problem(), request_id: TraceId::current().map(|id| id.to_string()) };
-        let mut response = (self.status, axum::Json(body)).into_response();
-        let headers = response.headers_mut();
-        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM));
-        if let Some(seconds) = self.retry_after {
-            headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
-        }
-        if self.status == StatusCode::UNAUTHORIZED {
-            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"quorumscale\""));
-        }
-        response
+/// An error as a response. Handlers return the inner type.
+#[derive(Debug)]
+pub struct ApiError(pub OperationError);
+
+impl<E: Into<OperationError>> From<E> for ApiError {
+    fn from(error: E) -> Self {
+        Self(error.into())
     }
 }
 
-/// Maps a refusal to a status, following Headscale's `errors.go` and adding the cluster's own errors.
-fn status_of(refused: &Refused) -> StatusCode {
-    match refused {
-        // The name is well-formed but reserved.
-        Refused::InvalidUserName { name, .. } if *name == tagged_devices().name => StatusCode::CONFLICT,
-        Refused::UserNotFound
-        | Refused::AuthKeyNotFound
-        | Refused::ApiKeyNotFound
-        | Refused::OauthClientNotFound
-        | Refused::ConsoleSessionNotFound
-        | Refused::NodeNotFound
-        | Refused::NodeKeyUnknown
-        | Refused::LoginNotFound
-        | Refused::SshCheckNotFound
-        | Refused::Missing(_)
-        | Refused::InvitationNotFound => StatusCode::NOT_FOUND,
-        Refused::SignInLinkInvalid | Refused::CredentialRevoked => StatusCode::UNAUTHORIZED,
-        Refused::InvalidUserName { .. }
-        | Refused::InvalidName(_)
-        | Refused::NoTags
-        | Refused::AuthKeyInvalid
-        | Refused::AuthKeyExpired
-        | Refused::AuthKeyRevoked
-        | Refused::AuthKeyUsed
-        | Refused::ExtendingKey
-        | Refused::MachineMismatch => StatusCode::BAD_REQUEST,
-        // Headscale returns 400 for the first three.
-        Refused::UserNotEmpty
-        | Refused::NameTaken(_)
-        | Refused::TagsNotPermitted(_)
-        | Refused::UserExists
-        | Refused::NodeKeyInUse
-        | Refused::NodeKeyOfOtherOwner
-        | Refused::KeyPrefixTaken
-        | Refused::IdempotencyKeyReused(_)
-        | Refused::AmbiguousOwnership
-        | Refused::LoginDecided
-        | Refused::SshCheckDecided
-        | Refused::Stale
-        | Refused::Bootstrapped
-        | Refused::Conflict(_)
-        | Refused::Lock(_)
-        | Refused::ImportInvalid(_)
-        | Refused::ImportNeedsEmpty { .. }
-        | Refused::ImportedBefore { .. }
-        | Refused::InvitationExpired(_)
-        | Refused::InvitationSpent { .. }
-        | Refused::TooManyInvitations(_) => StatusCode::CONFLICT,
-        Refused::Service(conflict) => service_status(conflict),
-        Refused::TooManyLogins(_) | Refused::TooManySshChecks(_) => StatusCode::TOO_MANY_REQUESTS,
-        refused if refused.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
-        _ => StatusCode::INTERNAL_SERVER_ERROR,
+pub fn status(kind: ErrorKind) -> StatusCode {
+    match kind {
+        ErrorKind::InvalidInput => StatusCode::BAD_REQUEST,
+        ErrorKind::InvalidFields => StatusCode::UNPROCESSABLE_ENTITY,
+        ErrorKind::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+        ErrorKind::Unauthenticated => StatusCode::UNAUTHORIZED,
+        ErrorKind::Forbidden => StatusCode::FORBIDDEN,
+        ErrorKind::NotFound => StatusCode::NOT_FOUND,
+        ErrorKind::NotApplicable => StatusCode::METHOD_NOT_ALLOWED,
+        ErrorKind::NotImplemented => StatusCode::NOT_IMPLEMENTED,
+        ErrorKind::Conflict => StatusCode::CONFLICT,
+        ErrorKind::PreconditionFailed => StatusCode::PRECONDITION_FAILED,
+        ErrorKind::RateLimited => StatusCode::TOO_MANY_REQUESTS,
+        ErrorKind::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
+        ErrorKind::NodeFailed => StatusCode::FAILED_DEPENDENCY,
+        ErrorKind::UpstreamFailed => StatusCode::BAD_GATEWAY,
+        ErrorKind::UpstreamTimedOut => StatusCode::GATEWAY_TIMEOUT,
+        ErrorKind::Internal => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Response {
+        let (status, message) = (status(self.0.kind()), self.0.to_string());
+        let OperationError { detail, causes, retry_after, .. } = self.0;
+        let title = status.canonical_reason().unwrap_or("Error").into();
+        let problem =
+            Problem { title, status: status.as_u16(), detail, errors: causes, code: grpc_code(status), message };
+        let body = ProblemResponse { problem, request_id: TraceId::current().map(|id| id.to_string()) };
+        let mut response = (status, axum::Json(body)).into_response();
+        let headers = response.headers_mut();
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM));
+        if let Some(seconds) = retry_after {
+            headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
+        }
+        if status == StatusCode::UNAUTHORIZED {
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"quorumscale\""));
+        }
+        response
     }
 }
 
@@ -298,20 +121,5 @@ fn grpc_code(status: StatusCode) -> u16 {
         501 => 12,
         503 => 14,
         _ => 13,
-    }
-}
-
-/// Logs an outcome that the command should never produce, and returns a 500 error. This indicates a bug.
-pub fn unexpected(action: &str, done: &quorumscale_state::Done) -> ApiError {
-    tracing::error!(action, ?done, "command returned an unexpected result");
-    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, action).because("internal error; see the server log for details")
-}
-
-/// Returns the status for a rejected change of a service.
-fn service_status(conflict: &ServiceConflict) -> StatusCode {
-    match conflict {
-        ServiceConflict::NotFound(_) => StatusCode::NOT_FOUND,
-        ServiceConflict::Invalid(_) | ServiceConflict::SameFamily(..) => StatusCode::BAD_REQUEST,
-        _ => StatusCode::CONFLICT,
     }
 }

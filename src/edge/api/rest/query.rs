@@ -1,10 +1,11 @@
 //! Parses query parameters.
 
-use super::problem::ApiError;
 use super::request::{Params, RFC_3339, invalid_param};
 use super::schema;
+use crate::rest::problem::ApiError;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use quorumscale_admin::error::OperationError;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -44,15 +45,19 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequestParts<S> for Q
             let value = match (params.text(&name), schema["examples"][0].as_str()) {
                 (None, _) => continue,
                 _ if schema::type_of(&schema) == "boolean" => params.flag(&name)?.into(),
-                (Some(""), _) if schema["format"] == "date-time" => return Err(invalid_param(&name, RFC_3339, "")),
+                (Some(""), _) if schema["format"] == "date-time" => {
+                    return Err(invalid_param(&name, RFC_3339, "").into());
+                }
                 (Some(""), Some(example)) => {
-                    return Err(invalid_param(&name, &format!("a string such as {example}"), ""));
+                    return Err(invalid_param(&name, &format!("a string such as {example}"), "").into());
                 }
                 (Some(text), _) => text.into(),
             };
             known.insert(name, super::body::clamped_time(&schema, &value).unwrap_or(value));
         }
-        serde_json::from_value(Value::Object(known)).map(Self).map_err(|error| ApiError::invalid().because(error))
+        serde_json::from_value(Value::Object(known))
+            .map(Self)
+            .map_err(|error| OperationError::invalid().because(error).into())
     }
 }
 
@@ -60,7 +65,7 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequestParts<S> for Q
 pub const MAX_SEARCH: usize = 254;
 
 /// Validates the `q` parameter and returns it in lowercase.
-pub fn search_text(text: &str) -> Result<String, ApiError> {
+pub fn search_text(text: &str) -> Result<String, OperationError> {
     if text.chars().count() > MAX_SEARCH {
         return Err(invalid_param("q", &format!("at most {MAX_SEARCH} characters"), text));
     }
@@ -68,7 +73,7 @@ pub fn search_text(text: &str) -> Result<String, ApiError> {
 }
 
 /// Parses the `limit` parameter. The largest page amounts to a few hundred kilobytes.
-pub fn page_size(text: &str) -> Result<usize, ApiError> {
+pub fn page_size(text: &str) -> Result<usize, OperationError> {
     match text.parse() {
         Ok(limit @ 1..=1000) => Ok(limit),
         _ if text.is_empty() => Ok(100),

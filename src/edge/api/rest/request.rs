@@ -1,11 +1,14 @@
 //! Extractors for the parts of a request other than its body.
 
-use super::formats::MAX_ID_DIGITS;
-use super::problem::ApiError;
-use crate::Options;
+use crate::rest::operation::Tailnet;
+use crate::rest::problem::ApiError;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::Extensions;
 use axum::http::request::Parts;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::formats::read_id;
+use quorumscale_admin::{RequestAuthor, WriteContext};
 use quorumscale_cluster::RequestContext;
 use quorumscale_state::{Origin, State};
 use std::collections::HashMap;
@@ -13,10 +16,6 @@ use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::str::FromStr;
 use std::sync::Arc;
-
-/// The caller's name in the audit log.
-#[derive(Clone, Debug)]
-pub struct RequestAuthor(pub String);
 
 /// The UID of the process connected to the Unix socket. Added as an extension to each request on the socket.
 #[derive(Clone, Copy, Debug)]
@@ -60,14 +59,10 @@ pub fn parse_timestamp(text: &str) -> Option<jiff::Timestamp> {
 /// The header that requests a stale read, as `?stale=true` does.
 const STALE_HEADER: &str = "x-quorumscale-stale";
 
-/// The context of a write: the caller and the request's `Idempotency-Key`, if any.
-#[derive(Clone, Debug, Default)]
-pub struct WriteContext(pub RequestContext);
-
-impl<S: Send + Sync> FromRequestParts<S> for WriteContext {
+impl FromRequestParts<Tailnet> for WriteContext {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
+    async fn from_request_parts(parts: &mut Parts, _state: &Tailnet) -> Result<Self, ApiError> {
         let mut values = parts.headers.get_all("idempotency-key").iter();
         let origin = parts.extensions.get::<Origin>().cloned();
         let Some(value) = values.next() else { return Ok(Self(RequestContext { idempotency_key: None, origin })) };
@@ -76,10 +71,11 @@ impl<S: Send + Sync> FromRequestParts<S> for WriteContext {
             && (1..=MAX_IDEMPOTENCY_KEY).contains(&bytes.len())
             && bytes.iter().all(u8::is_ascii_graphic);
         if !is_valid {
-            return Err(ApiError::bad_request(format!(
+            return Err(OperationError::bad_request(format!(
                 "the Idempotency-Key header must appear only once and contain 1 to {MAX_IDEMPOTENCY_KEY} visible \
                  ASCII characters"
-            )));
+            ))
+            .into());
         }
         let text = value.to_str().unwrap_or_default();
         // Scope keys to the principal, so that one caller cannot replay or block another caller's request.
@@ -88,7 +84,7 @@ impl<S: Send + Sync> FromRequestParts<S> for WriteContext {
             None => text.to_owned(),
         };
         // The jobs of one federated identity don't trust each other either.
-        let key = match parts.extensions.get::<crate::auth::token::Workload>() {
+        let key = match parts.extensions.get::<quorumscale_admin::auth::token::Workload>() {
             Some(workload) => format!("{key} as {}, job {:x}", workload.subject, workload.job),
             None => key,
         };
@@ -113,10 +109,10 @@ impl<S: Send + Sync> FromRequestParts<S> for AllowStale {
 /// The state to serve a read from. It is linearizable unless the request allows a stale read of the local state.
 pub struct ReadState(pub Arc<State>);
 
-impl FromRequestParts<Arc<Options>> for ReadState {
+impl FromRequestParts<Tailnet> for ReadState {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, options: &Arc<Options>) -> Result<Self, ApiError> {
+    async fn from_request_parts(parts: &mut Parts, Tailnet(options): &Tailnet) -> Result<Self, ApiError> {
         let AllowStale(stale) = AllowStale::from_request_parts(parts, options).await?;
         let view = if stale { options.cluster.view() } else { options.cluster.linearizable().await? };
         Ok(Self(view))
@@ -129,9 +125,9 @@ pub struct Params(HashMap<String, String>);
 
 impl Params {
     /// Parses a request's query string.
-    pub fn of(parts: &Parts) -> Result<Self, ApiError> {
+    pub fn of(parts: &Parts) -> Result<Self, OperationError> {
         let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(&parts.uri)
-            .map_err(|error| ApiError::bad_request("reading the query").because(error))?;
+            .map_err(|error| OperationError::bad_request("reading the query").because(error))?;
         Ok(Self(pairs.0.into_iter().map(|(name, value)| (camel_case(&name), value)).collect()))
     }
 
@@ -141,7 +137,7 @@ impl Params {
     }
 
     /// Parses a boolean parameter as Go's `ParseBool` does. A missing parameter is false.
-    pub fn flag(&self, name: &str) -> Result<bool, ApiError> {
+    pub fn flag(&self, name: &str) -> Result<bool, OperationError> {
         match self.text(name) {
             None | Some("false" | "False" | "FALSE" | "f" | "F" | "0") => Ok(false),
             Some("true" | "True" | "TRUE" | "t" | "T" | "1") => Ok(true),
@@ -150,10 +146,10 @@ impl Params {
     }
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for RequestAuthor {
+impl FromRequestParts<Tailnet> for RequestAuthor {
     type Rejection = Infallible;
 
-    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, _state: &Tailnet) -> Result<Self, Infallible> {
         Ok(parts.extensions.get::<RequestAuthor>().cloned().unwrap_or(RequestAuthor("unknown".into())))
     }
 }
@@ -173,28 +169,24 @@ pub fn camel_case(name: &str) -> String {
 }
 
 /// Returns the error for an invalid query parameter.
-pub fn invalid_param(name: &str, expected: &str, got: &str) -> ApiError {
-    ApiError::invalid().at(format!("query.{name}"), format!("{name}: expected {expected}, got {got:?}"), got.into())
+pub fn invalid_param(name: &str, expected: &str, got: &str) -> OperationError {
+    OperationError::invalid().at(
+        format!("query.{name}"),
+        format!("{name}: expected {expected}, got {got:?}"),
+        got.into(),
+    )
 }
 
 /// Parses an ID from a path, query or body. `message` is the error message for an invalid one.
-pub fn id<T: FromStr>(message: &str, text: &str) -> Result<T, ApiError> {
-    read_id(text).map_err(|reason| ApiError::bad_request(message).because(reason))
+pub fn id<T: FromStr>(message: &str, text: &str) -> Result<T, OperationError> {
+    read_id(text).map_err(|reason| OperationError::bad_request(message).because(reason))
 }
 
-/// An invalid ID.
-#[derive(Debug, thiserror::Error)]
-pub enum IdError {
-    #[error("expected a number, got {0:?}")]
-    Syntax(String),
-    #[error("{0:?} is out of range")]
-    Range(String),
-}
+impl FromRequestParts<Tailnet> for Principal {
+    type Rejection = ApiError;
 
-/// Parses a decimal ID.
-pub fn read_id<T: FromStr>(text: &str) -> Result<T, IdError> {
-    if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(IdError::Syntax(text.into()));
+    async fn from_request_parts(parts: &mut Parts, _state: &Tailnet) -> Result<Self, ApiError> {
+        let principal = parts.extensions.get::<Self>().cloned();
+        principal.ok_or_else(|| OperationError::new(ErrorKind::Unauthenticated, "Unauthorized").into())
     }
-    text.parse().ok().filter(|_| text.len() <= MAX_ID_DIGITS).ok_or_else(|| IdError::Range(text.into()))
 }

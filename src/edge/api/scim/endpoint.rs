@@ -2,17 +2,17 @@
 
 use super::resources::{Resources, select};
 use crate::Options;
-use crate::auth::presented;
+use crate::auth::headers::presented;
 use crate::gateway::TailnetApi;
 use crate::nodes::listing::scan;
-use crate::operations::scim;
 use crate::rest::body::read_up_to;
-use crate::rest::problem::ApiError;
 use crate::rest::request::peer_address;
 use axum::Router;
 use axum::extract::{Extension, Path, Request};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::scim;
 use quorumscale_scim::schema::{self, Kind};
 use quorumscale_scim::{Error, patch};
 use quorumscale_state::people::directory::{self, Provision};
@@ -38,12 +38,6 @@ pub fn router() -> Router {
 
 pub(super) fn base_url(options: &Options) -> String {
     format!("{}{ROOT}", options.server_url.get().trim_end_matches('/'))
-}
-
-impl From<ApiError> for Error {
-    fn from(error: ApiError) -> Self {
-        Self::new(error.status().as_u16(), error.to_string())
-    }
 }
 
 async fn serve(
@@ -112,7 +106,7 @@ async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Res
 }
 
 async fn read(request: Request) -> Result<Value, Error> {
-    let body = serde_json::from_slice(&read_up_to(MAX_BODY, request).await?);
+    let body = serde_json::from_slice(&read_up_to(MAX_BODY, request).await.map_err(failed)?);
     body.map_err(|error| Error::invalid("invalidSyntax", format!("the body is not valid JSON: {error}")))
 }
 
@@ -120,14 +114,14 @@ type Decide = Arc<dyn Fn(&Resources) -> Result<Provision, Error> + Send + Sync>;
 
 impl Call {
     async fn resources(&self) -> Result<Resources, Error> {
-        let view = self.endpoint.options.cluster.linearizable().await.map_err(ApiError::from)?;
+        let view = self.endpoint.options.cluster.linearizable().await.map_err(failed)?;
         let domain = directory::authenticate(&view, self.token).ok_or_else(unauthorized)?.into();
         Ok(Resources { view, domain, base_url: base_url(&self.endpoint.options) })
     }
 
     async fn search(&self, kinds: Vec<Kind>, query: Value) -> Result<(u16, Value), Error> {
         let resources = self.resources().await?;
-        Ok((200, scan(move || Ok(resources.search(&kinds, &query))).await??))
+        Ok((200, scan(move || Ok(resources.search(&kinds, &query))).await.map_err(failed)??))
     }
 
     /// Writes a change that depends on the current resources, and returns the ID of the changed one.
@@ -136,11 +130,18 @@ impl Call {
         for _ in 0..ATTEMPTS {
             let (resources, decide) = (self.resources().await?, decide.clone());
             let origin = Origin::new(format!("SCIM client {}", resources.domain), self.from.clone());
-            let change = scan(move || Ok(decide(&resources))).await??;
-            if let Some(id) = scim::provision(&self.endpoint.options, origin, self.token, change).await? {
+            let change = scan(move || Ok(decide(&resources))).await.map_err(failed)??;
+            if let Some(id) =
+                scim::provision(&self.endpoint.options, origin, self.token, change).await.map_err(failed)?
+            {
                 return Ok(id);
             }
         }
         Err(Error::new(503, "this resource is being changed by other requests: try again"))
     }
+}
+
+fn failed(error: impl Into<OperationError>) -> Error {
+    let error = error.into();
+    Error::new(crate::rest::problem::status(error.kind()).as_u16(), error.to_string())
 }

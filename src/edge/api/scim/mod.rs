@@ -14,15 +14,16 @@ pub(crate) mod endpoint;
 mod resources;
 
 use crate::Options;
-use crate::auth::Principal;
-use crate::operations::scim::{self, NewConnection};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::scim::{self, NewConnection};
 use quorumscale_config::key;
 use quorumscale_state::people::directory;
 use schemars::JsonSchema;
@@ -87,7 +88,7 @@ async fn connect(
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<NewConnection>,
-) -> Result<Json<ScimToken>, ApiError> {
+) -> Result<Json<ScimToken>, OperationError> {
     let (token, issuer) = scim::connect(&options, &principal, ctx, body).await?;
     Ok(Json(ScimToken { url: endpoint::base_url(&options), token, warning: issuer_warning(&options, &issuer), issuer }))
 }
@@ -109,7 +110,7 @@ async fn disconnect(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(domain): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     scim::disconnect(&options, ctx, &domain).await?;
     Ok(Json(Empty {}))
 }

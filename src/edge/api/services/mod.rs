@@ -11,23 +11,22 @@ mod setup;
 pub mod types;
 
 use crate::Options;
-use crate::auth::Principal;
 use crate::nodes::node_id;
-use crate::operations::services::{self, Definition, Mode};
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use quorumscale_state::{HostDecision, ServiceError, ServiceName, ServicePorts, ServiceSpec, Tag};
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::services::{self, Definition, Mode, invalid, parse_tags};
+use quorumscale_admin::{WriteContext, formats};
+use quorumscale_state::{HostDecision, ServiceName, ServicePorts, ServiceSpec};
 use render::Renderer;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use types::{Service, ServiceList};
@@ -100,7 +99,7 @@ struct NewService {
 
 impl Fields {
     /// Returns the definition that results from applying these fields to `spec`.
-    fn applied_to(&self, mut spec: ServiceSpec) -> Result<Definition, ApiError> {
+    fn applied_to(&self, mut spec: ServiceSpec) -> Result<Definition, OperationError> {
         if let Some(ports) = &self.ports {
             spec.ports = parse_ports(ports)?;
         }
@@ -110,7 +109,8 @@ impl Fields {
         spec.comment = self.comment.clone().unwrap_or(spec.comment);
         spec.display_name = self.display_name.clone().unwrap_or(spec.display_name);
         let parse_address = |text: &String| {
-            let invalid = |_| ApiError::bad_request(format!("{text:?} is not an IPv4 address, such as 100.64.0.7"));
+            let invalid =
+                |_| OperationError::bad_request(format!("{text:?} is not an IPv4 address, such as 100.64.0.7"));
             text.parse().map(IpAddr::V4).map_err(invalid)
         };
         let addresses = self.ipv4.iter().map(parse_address).collect::<Result<_, _>>()?;
@@ -119,14 +119,14 @@ impl Fields {
 }
 
 /// Parses a service's name. The prefix is optional.
-fn parse_name(text: &str) -> Result<ServiceName, ApiError> {
+fn parse_name(text: &str) -> Result<ServiceName, OperationError> {
     let prefix = if text.starts_with(ServiceName::PREFIX) { "" } else { ServiceName::PREFIX };
     format!("{prefix}{text}").parse().map_err(invalid)
 }
 
 /// Parses ports. A number without a protocol would require UDP as well, which `tailscale serve` cannot provide for a
 /// single port, so it is read as a TCP port.
-fn parse_ports(texts: &[String]) -> Result<ServicePorts, ApiError> {
+fn parse_ports(texts: &[String]) -> Result<ServicePorts, OperationError> {
     let with_protocol = |text: &String| {
         if text.starts_with(|c: char| c.is_ascii_digit()) { format!("tcp:{text}") } else { text.clone() }
     };
@@ -145,7 +145,7 @@ async fn show(
     renderer: Renderer,
     Path(name): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<Service>, ApiError> {
+) -> Result<Json<Service>, OperationError> {
     Ok(Json(renderer.one(&view, services::find(&view, &parse_name(&name)?)?)))
 }
 
@@ -155,7 +155,7 @@ async fn create(
     ctx: WriteContext,
     principal: Principal,
     Body(NewService { fields }): Body<NewService>,
-) -> Result<Json<Service>, ApiError> {
+) -> Result<Json<Service>, OperationError> {
     let name = parse_name(fields.name.as_deref().unwrap_or_default())?;
     let record =
         services::put(&options, ctx, &principal, &name, Mode::Create, &|_| fields.applied_to(ServiceSpec::default()))
@@ -170,7 +170,7 @@ async fn update(
     principal: Principal,
     Path(name): Path<String>,
     Body(fields): Body<Fields>,
-) -> Result<Json<Service>, ApiError> {
+) -> Result<Json<Service>, OperationError> {
     let name = parse_name(&name)?;
     let record =
         services::put(&options, ctx, &principal, &name, Mode::Update, &|spec| fields.applied_to(spec.clone())).await?;
@@ -181,7 +181,7 @@ async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(name): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     services::delete(&options, ctx, parse_name(&name)?).await?;
     Ok(Json(Empty {}))
 }
@@ -192,7 +192,7 @@ async fn rebalance(
     ctx: WriteContext,
     Path(name): Path<String>,
     _: OptionalBody<Empty>,
-) -> Result<Json<Service>, ApiError> {
+) -> Result<Json<Service>, OperationError> {
     let name = parse_name(&name)?;
     services::rebalance(&options, ctx, name.clone()).await?;
     show_after_write(&options, &renderer, &name)
@@ -207,7 +207,7 @@ macro_rules! decisions {
             ctx: WriteContext,
             Path((name, node)): Path<(String, String)>,
             _: OptionalBody<Empty>,
-        ) -> Result<Json<Service>, ApiError> {
+        ) -> Result<Json<Service>, OperationError> {
             let name = parse_name(&name)?;
             services::decide_host(&options, ctx, name.clone(), node_id(&node)?, HostDecision::$decision).await?;
             show_after_write(&options, &renderer, &name)
@@ -221,18 +221,11 @@ decisions! {
     reset Reset
 }
 
-fn show_after_write(options: &Options, renderer: &Renderer, name: &ServiceName) -> Result<Json<Service>, ApiError> {
+fn show_after_write(
+    options: &Options,
+    renderer: &Renderer,
+    name: &ServiceName,
+) -> Result<Json<Service>, OperationError> {
     let view = options.cluster.view();
     Ok(Json(renderer.one(&view, services::find(&view, name)?)))
-}
-
-/// Parses tags, keeping their order and dropping duplicates.
-pub fn parse_tags(texts: &[String]) -> Result<Vec<Tag>, ApiError> {
-    let mut seen = BTreeSet::new();
-    texts.iter().filter(|text| seen.insert(*text)).map(|text| crate::v2::tag(text)).collect()
-}
-
-/// Converts an invalid value to an error.
-pub fn invalid(error: ServiceError) -> ApiError {
-    ApiError::bad_request(error.to_string())
 }

@@ -2,14 +2,15 @@
 
 use super::setup;
 use super::types::{HostApproval, HostState, Service, ServiceHost, ServiceList, UndefinedService};
-use crate::Options;
 use crate::openapi::{Describe, Draft};
-use crate::types::LocalSettings;
+use crate::rest::operation::Tailnet;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use quorumscale_admin::LocalSettings;
 use quorumscale_dns::Certificates;
 use quorumscale_policy::CompiledPolicies;
-use quorumscale_state::{self as state, HostHealth, NodeId, ServiceName, ServicePort, State as View};
+use quorumscale_state as state;
+use quorumscale_state::{HostHealth, NodeId, ServiceName, ServicePort, State as View};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -31,10 +32,10 @@ pub struct Renderer {
     publishes_challenges: bool,
 }
 
-impl FromRequestParts<Arc<Options>> for Renderer {
+impl FromRequestParts<Tailnet> for Renderer {
     type Rejection = Infallible;
 
-    async fn from_request_parts(parts: &mut Parts, options: &Arc<Options>) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, Tailnet(options): &Tailnet) -> Result<Self, Infallible> {
         let local = parts.extensions.get::<LocalSettings>();
         let publishes_challenges = local.is_some_and(|local| local.dns.borrow().certificates != Certificates::Nowhere);
         Ok(Self { policies: options.policies.clone(), publishes_challenges })

@@ -1,16 +1,15 @@
 //! DNS records, name servers and the base domain.
 
-use crate::auth::Principal;
-use crate::operations::dns;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, WriteContext};
-use crate::types::LocalSettings;
+use crate::rest::request::ReadState;
 use crate::{Options, types};
 use axum::extract::State;
 use axum::{Extension, Json};
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{LocalSettings, WriteContext, dns};
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_state::{DnsName, DnsRecord, Nameserver, RecordData, State as View};
 use schemars::JsonSchema;
@@ -94,7 +93,7 @@ struct NewDomain {
 }
 
 type Local = Option<Extension<LocalSettings>>;
-type Changed = Result<Json<types::Empty>, ApiError>;
+type Changed = Result<Json<types::Empty>, OperationError>;
 
 fn configured(local: Local) -> Arc<DnsSettings> {
     local.map(|local| local.dns.borrow().clone()).unwrap_or_default()
@@ -159,11 +158,11 @@ async fn add_record(
     ctx: WriteContext,
     local: Local,
     Body(body): Body<NewRecord>,
-) -> Result<Json<types::DnsRecord>, ApiError> {
+) -> Result<Json<types::DnsRecord>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let (name, zone) = (record_name(&view, &body.name)?, view.base_domain());
     let data = RecordData::parse(&body.kind, &body.value).and_then(|data| data.qualified(zone));
-    let data = data.map_err(ApiError::conflict)?;
+    let data = data.map_err(OperationError::conflict)?;
     let record = DnsRecord { name, data, public: body.public };
     let record = dns::add_record(&options, ctx, zone, record, body.any_domain).await?;
     Ok(Json(render_record(&view, &configured(local).with_managed(&view), &record)))
@@ -205,17 +204,17 @@ async fn set_domain(
     ctx: WriteContext,
     Body(body): Body<NewDomain>,
 ) -> Changed {
-    let domain: DnsName = body.domain.parse().map_err(ApiError::conflict)?;
+    let domain: DnsName = body.domain.parse().map_err(OperationError::conflict)?;
     dns::set_domain(&options, &principal, ctx, domain).await?;
     Ok(Json(types::Empty {}))
 }
 
-fn record_name(view: &View, text: &str) -> Result<DnsName, ApiError> {
-    text.parse::<DnsName>().and_then(|name| name.qualified(view.base_domain())).map_err(ApiError::conflict)
+fn record_name(view: &View, text: &str) -> Result<DnsName, OperationError> {
+    text.parse::<DnsName>().and_then(|name| name.qualified(view.base_domain())).map_err(OperationError::conflict)
 }
 
-fn split_domain(text: String) -> Result<Option<DnsName>, ApiError> {
-    non_empty(text).map(|text| text.parse()).transpose().map_err(ApiError::conflict)
+fn split_domain(text: String) -> Result<Option<DnsName>, OperationError> {
+    non_empty(text).map(|text| text.parse()).transpose().map_err(OperationError::conflict)
 }
 
 fn non_empty(text: String) -> Option<String> {

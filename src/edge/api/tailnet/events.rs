@@ -1,14 +1,15 @@
 //! Streams change notifications, so that clients such as the console do not have to poll.
 
-use crate::auth::Principal;
 use crate::gateway::TailnetApi;
 use crate::rest::problem::ApiError;
-use crate::rest::task;
 use crate::types::ChangeEvent;
 use axum::body::{Body, Bytes};
 use axum::extract::Extension;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::task;
 use quorumscale_cluster::{Cluster, FeedEvent, Subscription};
 use quorumscale_state::{Actor, Batch, Change, NodeId, Origin, Owner, State as View, UserId};
 use std::collections::BTreeSet;
@@ -44,17 +45,17 @@ type OpenStream = (Option<Actor>, Weak<()>);
 
 impl Streams {
     /// Returns a permit for a new stream. Members are counted separately, so that they cannot lock out admins.
-    fn acquire(&self, actor: Option<Actor>) -> Result<Arc<()>, ApiError> {
+    fn acquire(&self, actor: Option<Actor>) -> Result<Arc<()>, OperationError> {
         let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         open.retain(|(_, permit)| permit.strong_count() > 0);
         if open.iter().filter(|(other, _)| *other == actor).count() >= MAX_STREAMS_PER_ACTOR {
             let limit = format!("you have {MAX_STREAMS_PER_ACTOR} event streams open on this replica");
-            return Err(ApiError::too_many_requests(&limit, KEEP_ALIVE));
+            return Err(OperationError::too_many_requests(&limit, KEEP_ALIVE));
         }
         let is_member = |actor: &Option<Actor>| matches!(actor, Some(Actor::Member(_)));
         if open.iter().filter(|(other, _)| is_member(other) == is_member(&actor)).count() >= MAX_STREAMS {
-            return Err(ApiError::new(
-                axum::http::StatusCode::SERVICE_UNAVAILABLE,
+            return Err(OperationError::new(
+                ErrorKind::Unavailable,
                 format!(
                     "{MAX_STREAMS} event streams are open on this replica: use another replica, or try again later"
                 ),
@@ -70,7 +71,7 @@ impl Streams {
 pub(crate) async fn watch(
     Extension(api): Extension<Arc<TailnetApi>>,
     Extension(origin): Extension<Origin>,
-    principal: Principal,
+    Extension(principal): Extension<Principal>,
 ) -> Result<Response, ApiError> {
     let (permit, options) = (api.streams.acquire(origin.actor)?, api.options.clone());
     let changes = options.cluster.changes();

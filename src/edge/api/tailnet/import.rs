@@ -1,15 +1,14 @@
 //! Imports the complete state of another server.
 
 use crate::Options;
-use crate::operations::import;
-pub use crate::operations::import::{POLICY_STAYS, TIMEOUT, at_startup};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{RequestAuthor, WriteContext};
-use crate::types::{ImportAnswer, ImportRequest};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::import::{self, ImportAnswer, ImportRequest};
+pub use quorumscale_admin::import::{POLICY_STAYS, TIMEOUT, at_startup};
+use quorumscale_admin::{RequestAuthor, WriteContext};
 use std::sync::Arc;
 
 // Names from release 0.1.0.
@@ -33,6 +32,6 @@ async fn import(
     author: RequestAuthor,
     ctx: WriteContext,
     Body(request): Body<ImportRequest, MAX_IMPORT>,
-) -> Result<Json<ImportAnswer>, ApiError> {
+) -> Result<Json<ImportAnswer>, OperationError> {
     import::apply(&options, author, ctx, request).await.map(Json)
 }

@@ -3,5 +3,4 @@
 pub mod dns;
 pub mod events;
 pub mod import;
-pub mod nameservers;
 pub mod settings;

@@ -1,15 +1,16 @@
 //! Tailnet-wide settings.
 
-use super::nameservers;
 use crate::Options;
-use crate::auth::{Permission, Principal};
-use crate::operations::settings::{self, refusal};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::{Operation, Reach};
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::dns::nameservers;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::settings::{self, refusal};
 use quorumscale_config::settings::{DefaultValue, Kind, SECTIONS, Setting, ValueSource};
 use quorumscale_settings::{Changes, CurrentValue};
 use quorumscale_state::State as View;
@@ -112,7 +113,7 @@ async fn change(
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<NewValues>,
-) -> Result<Json<SettingList>, ApiError> {
+) -> Result<Json<SettingList>, OperationError> {
     let changes = Changes::parse(body.values).map_err(refusal)?;
     let warnings = settings::change(&options, &principal, ctx, &changes).await?.map_err(refusal)?;
     Ok(Json(describe_all(&options, &principal, &options.cluster.view(), warnings)))
@@ -122,7 +123,7 @@ async fn import(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     OptionalBody(body): OptionalBody<ImportOptions>,
-) -> Result<Json<SettingsImport>, ApiError> {
+) -> Result<Json<SettingsImport>, OperationError> {
     let imported = settings::import(&options, ctx, body.dry_run).await?;
     let owned = |keys: Vec<&str>| keys.into_iter().map(str::to_owned).collect();
     Ok(Json(SettingsImport {

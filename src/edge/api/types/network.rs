@@ -1,12 +1,7 @@
 //! DNS, relays and reserved addresses.
 
-use quorumscale_dns::DnsSettings;
-use quorumscale_state::Time;
-use quorumscale_tailcfg::DerpMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
-use tokio::sync::watch;
 
 /// The DNS and relay settings that clients receive, with the source of each value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -52,18 +47,6 @@ pub struct RelayRegion {
 pub struct SettingDifference {
     pub replica: u64,
     pub text: String,
-}
-
-/// The replica-local state that `GET /network` and `GET /cluster` report. Passed as a request extension.
-#[derive(Clone)]
-pub struct LocalSettings {
-    pub dns: watch::Receiver<Arc<DnsSettings>>,
-    pub derp_map: watch::Receiver<Arc<DerpMap>>,
-    /// Returns the expiry of the main listener's current certificate.
-    pub certificate_end: Arc<dyn Fn() -> Option<Time> + Send + Sync>,
-    pub messages: quorumscale_util::live::Live<quorumscale_policy::client_messages::MessageSettings>,
-    /// The reason, if any, that certificate authorities cannot find this replica's name server.
-    pub delegation_problem: watch::Receiver<Option<String>>,
 }
 
 /// The DNS settings from the cluster and from the responding replica's configuration file.

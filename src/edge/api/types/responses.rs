@@ -1,5 +1,6 @@
 //! The responses that all topics share.
 
+use quorumscale_admin::error::ProblemDetail;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -14,18 +15,6 @@ pub struct Problem {
     pub errors: Vec<ProblemDetail>,
     pub code: u16,
     pub message: String,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(default)]
-pub struct ProblemDetail {
-    pub message: String,
-    /// The location in the request, such as `body.name` or `query.limit`.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub location: String,
-    /// The invalid value.
-    #[serde(skip_serializing_if = "serde_json::Value::is_null")]
-    pub value: serde_json::Value,
 }
 
 /// An empty response: `{}`.

@@ -3,17 +3,18 @@
 pub mod roles;
 mod search;
 
-use crate::auth::{Permission, Principal};
-use crate::operations::users::{self, NewUser};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, WriteContext, id};
-use crate::rest::{formats, render};
+use crate::rest::render;
+use crate::rest::request::{ReadState, id};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::users::{self, NewUser};
+use quorumscale_admin::{WriteContext, formats};
 use quorumscale_state::{User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -101,7 +102,7 @@ async fn create(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<CreateUser>,
-) -> Result<Json<UserAnswer>, ApiError> {
+) -> Result<Json<UserAnswer>, OperationError> {
     let CreateUser { name, display_name, email, picture_url: profile_pic_url } = body;
     users::create(&options, ctx, NewUser { name, display_name, email, profile_pic_url }).await.map(UserAnswer::of)
 }
@@ -110,7 +111,7 @@ async fn rename(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path((user, name)): Path<(String, String)>,
-) -> Result<Json<UserAnswer>, ApiError> {
+) -> Result<Json<UserAnswer>, OperationError> {
     let user: UserId = id("invalid user id", &user)?;
     users::rename(&options, ctx, user, name).await.map(UserAnswer::of)
 }
@@ -120,7 +121,7 @@ async fn disable(
     principal: Principal,
     ctx: WriteContext,
     Path(user): Path<String>,
-) -> Result<Json<UserAnswer>, ApiError> {
+) -> Result<Json<UserAnswer>, OperationError> {
     let user: UserId = id("invalid user id", &user)?;
     users::disable(&options, &principal, ctx, ("disable", "disabling user"), user).await.map(UserAnswer::of)
 }
@@ -129,7 +130,7 @@ async fn enable(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(user): Path<String>,
-) -> Result<Json<UserAnswer>, ApiError> {
+) -> Result<Json<UserAnswer>, OperationError> {
     let user: UserId = id("invalid user id", &user)?;
     users::enable(&options, ctx, "enabling user", user).await.map(UserAnswer::of)
 }
@@ -140,7 +141,7 @@ async fn destroy(
     ctx: WriteContext,
     Path(user): Path<String>,
     Query(query): Query<DeleteOptions>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     users::delete(&options, &principal, ctx, id("invalid user id", &user)?, query.with_nodes).await?;
     Ok(Json(types::Empty {}))
 }
@@ -150,7 +151,7 @@ async fn list(
     principal: Principal,
     Query(filter): Query<Filter>,
     ReadState(view): ReadState,
-) -> Result<Json<UsersAnswer>, ApiError> {
+) -> Result<Json<UsersAnswer>, OperationError> {
     let (name, email) = (filter.name.as_str(), filter.email.as_str());
     let by_id = match filter.id.as_str() {
         "" => None,

@@ -1,14 +1,14 @@
 //! The roles and groups of users.
 
-use crate::auth::Permission;
-use crate::operations::users;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{self, ReadState, WriteContext};
+use crate::rest::request::{self, ReadState};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, users};
 use quorumscale_state::people::directory;
 use quorumscale_state::{Refused, RoleError, User};
 use schemars::JsonSchema;
@@ -57,12 +57,12 @@ async fn set(
     ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<NewRole>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let user = view
         .user(request::id("invalid user id", &id)?)
-        .ok_or_else(|| ApiError::refused(ACTION, &Refused::UserNotFound))?;
-    let role = body.role.parse().map_err(|error: RoleError| ApiError::conflict(error.to_string()))?;
+        .ok_or_else(|| OperationError::refused(ACTION, &Refused::UserNotFound))?;
+    let role = body.role.parse().map_err(|error: RoleError| OperationError::conflict(error.to_string()))?;
     users::set_role(&options, ctx, user, role).await?;
     Ok(Json(types::Empty {}))
 }

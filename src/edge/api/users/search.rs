@@ -2,15 +2,15 @@
 
 use super::roles;
 use crate::nodes::listing::sort;
-use crate::rest::problem::ApiError;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
+use crate::rest::render;
 use crate::rest::request::{ReadState, id, invalid_param};
-use crate::rest::{formats, render};
 use crate::types;
 use axum::Json;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_policy::PolicyView;
-use quorumscale_state::people;
-use quorumscale_state::{Role, State, User, UserId};
+use quorumscale_state::{Role, State, User, UserId, people};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -71,7 +71,7 @@ pub(super) async fn search(
     options: axum::extract::State<std::sync::Arc<crate::Options>>,
     ReadState(view): ReadState,
     Query(query): Query<UserQuery>,
-) -> Result<Json<UserPage>, ApiError> {
+) -> Result<Json<UserPage>, OperationError> {
     let filter = Filter::of(&query)?;
     let limit = page_size(&query.limit)?;
     let offset: usize = if query.offset.is_empty() { 0 } else { id("invalid offset", &query.offset)? };
@@ -114,7 +114,7 @@ struct Filter {
 }
 
 impl Filter {
-    fn of(query: &UserQuery) -> Result<Self, ApiError> {
+    fn of(query: &UserQuery) -> Result<Self, OperationError> {
         let role = Role::ALL.into_iter().find(|role| role.name() == query.role);
         if role.is_none() && !query.role.is_empty() {
             return Err(invalid_param("role", "admin, network-admin, auditor or member", &query.role));

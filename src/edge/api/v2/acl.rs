@@ -3,26 +3,26 @@
 use super::hujson;
 use crate::Options;
 use crate::openapi::{Describe, Draft};
-use crate::operations::policy;
-use crate::policy::diagnose;
 use crate::rest::body::{read_up_to, with_policy_size_hint};
-use crate::rest::error_text::scrub;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
+use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::error_text::scrub;
+use quorumscale_admin::policy::validation::diagnose;
+use quorumscale_admin::{RequestAuthor, WriteContext, policy};
 use quorumscale_policy::Diagnostic;
 use quorumscale_state::State as View;
 use quorumscale_util::text_file;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -80,7 +80,7 @@ async fn show(
     Query(query): Query<ShowOptions>,
     ReadState(view): ReadState,
     request: Request,
-) -> Result<PolicyResponse, ApiError> {
+) -> Result<PolicyResponse, OperationError> {
     let text = current(&view);
     if !query.details {
         return Ok(file(&options, text, request.headers()));
@@ -100,7 +100,7 @@ async fn set(
     author: RequestAuthor,
     ctx: WriteContext,
     request: Request,
-) -> Result<PolicyResponse, ApiError> {
+) -> Result<PolicyResponse, OperationError> {
     let headers = request.headers().clone();
     let text = read_text(request).await?.unwrap_or_else(|| DEFAULT.to_owned());
     let expected = headers.get(header::IF_MATCH).map(|tag| tag.to_str().unwrap_or_default().trim());
@@ -117,10 +117,10 @@ async fn set(
 }
 
 /// Reads a request body as text. Returns `None` if it is empty.
-pub(super) async fn read_text(request: Request) -> Result<Option<String>, ApiError> {
+pub(super) async fn read_text(request: Request) -> Result<Option<String>, OperationError> {
     let body = read_up_to(quorumscale_policy::MAX_TEXT, request).await.map_err(with_policy_size_hint)?;
     let text = (!body.is_empty()).then(|| text_file::decode(body.to_vec())).transpose();
-    text.map_err(|error| ApiError::bad_request("reading the policy").because(error))
+    text.map_err(|error| OperationError::bad_request("reading the policy").because(error))
 }
 
 /// The errors that concern one source of a test. `user` is empty for all other errors.
@@ -140,9 +140,9 @@ pub(super) fn by_user(errors: &[Diagnostic]) -> Vec<UserErrors> {
 
 /// Returns a 400 error whose `message` has the first error, and whose `data` has all of them, grouped by user.
 async fn rejection(errors: Vec<Diagnostic>) -> PolicyResponse {
-    let error = errors.iter().take(1).map(located).fold(ApiError::bad_request(ACTION), ApiError::because);
+    let error = errors.iter().take(1).map(located).fold(OperationError::bad_request(ACTION), OperationError::because);
     // Extend the usual error body, which has no `data` in any other operation.
-    let (parts, body) = error.into_response().into_parts();
+    let (parts, body) = ApiError(error).into_response().into_parts();
     let bytes = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
     let mut problem: Map<String, Value> = serde_json::from_slice(&bytes).unwrap_or_default();
     problem.insert("data".into(), json!(by_user(&errors)));

@@ -4,15 +4,16 @@ use super::acl::{UserErrors, by_user, current, located, read_text};
 use super::hujson;
 use crate::Options;
 use crate::openapi::{Describe, Draft};
-use crate::policy::{READS, diagnose, explain, refused};
-use crate::rest::error_text::scrub;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, invalid_param};
 use axum::Json;
-use axum::extract::State;
-use axum::extract::{FromRequest, Request};
+use axum::extract::{FromRequest, Request, State};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::error_text::scrub;
+use quorumscale_admin::policy::validation::{diagnose, refused};
+use quorumscale_admin::policy::workers::READS;
 use quorumscale_policy::explain::{PreviewMatch, PreviewSubject, run_separate_tests};
 use quorumscale_policy::{Diagnostic, PolicyError};
 use schemars::JsonSchema;
@@ -52,7 +53,7 @@ impl<S: Send + Sync> FromRequest<S> for HujsonBody {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        read_text(request).await.map(Self)
+        Ok(Self(read_text(request).await?))
     }
 }
 
@@ -91,7 +92,7 @@ async fn validate(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     HujsonBody(body): HujsonBody,
-) -> Result<Json<Validation>, ApiError> {
+) -> Result<Json<Validation>, OperationError> {
     // Tailscale's message for failed tests.
     const FAILED: &str = "test(s) failed: ";
     let validation = match body {
@@ -136,7 +137,7 @@ async fn preview(
     Query(PreviewQuery { r#type, preview_for }): Query<PreviewQuery>,
     ReadState(view): ReadState,
     HujsonBody(body): HujsonBody,
-) -> Result<Json<Preview>, ApiError> {
+) -> Result<Json<Preview>, OperationError> {
     let invalid = |expected| invalid_param("previewFor", expected, &preview_for);
     let subject = match r#type.as_str() {
         "user" if preview_for.is_empty() => return Err(invalid("a user's name, email address or ID")),
@@ -146,7 +147,7 @@ async fn preview(
         other => return Err(invalid_param("type", "user or ipport", other)),
     };
     let policy = body.unwrap_or_else(|| current(&view).to_owned());
-    let matches = explain::preview(&options, view, Some(policy), subject).await?;
-    let matches = matches.map_err(|error| ApiError::bad_request("previewing the policy").because(error))?;
+    let matches = quorumscale_admin::policy::validation::preview(&options, view, Some(policy), subject).await?;
+    let matches = matches.map_err(|error| OperationError::bad_request("previewing the policy").because(error))?;
     Ok(Json(Preview { matches, r#type, preview_for }))
 }

@@ -1,18 +1,19 @@
 //! The operations on posture attributes.
 
-use crate::nodes::attributes::{self, NodeAttributes, SetAttribute};
-use crate::operations::attributes::change;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext, read_id};
-use crate::rest::{formats, schema};
+use crate::rest::request::ReadState;
+use crate::rest::schema;
+use crate::rest::shared::SetAttribute;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::attributes::{self, NodeAttributes, change};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::{self, read_id};
 use quorumscale_state::{NodeId, PostureSetting, PostureUpdate, PostureValue};
-use schemars::json_schema;
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -71,7 +72,7 @@ async fn list(
     State(options): State<Arc<Options>>,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<DevicePostureAttributes>, ApiError> {
+) -> Result<Json<DevicePostureAttributes>, OperationError> {
     Ok(Json(NodeAttributes::of(&options, &view, device_id(&id)?)?.into()))
 }
 
@@ -80,7 +81,7 @@ async fn set(
     ctx: WriteContext,
     Path((id, key)): Path<(String, String)>,
     Body(SetAttribute { value, expiry, comment }): Body<SetAttribute>,
-) -> Result<Json<DevicePostureAttributes>, ApiError> {
+) -> Result<Json<DevicePostureAttributes>, OperationError> {
     let id = device_id(&id)?;
     let update = [(attributes::name(&key)?, Some(attributes::setting(value, expiry)))].into();
     change(&options, ctx, [(id, update)].into(), comment).await?;
@@ -91,7 +92,7 @@ async fn delete(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path((id, key)): Path<(String, String)>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let nodes = [(device_id(&id)?, [(attributes::name(&key)?, None)].into())].into();
     change(&options, ctx, nodes, String::new()).await?;
     Ok(Json(types::Empty {}))
@@ -141,23 +142,23 @@ async fn update_many(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(batch): Body<Batch>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let count: usize = batch.nodes.values().map(|changes| changes.len().max(1)).sum();
     if count > MAX_CHANGES {
         let text = format!("the request has {count} changes, but the limit is {MAX_CHANGES}: send several requests");
-        return Err(ApiError::bad_request(text));
+        return Err(OperationError::bad_request(text));
     }
     let mut nodes = BTreeMap::new();
     for (id, changes) in batch.nodes {
         let mut update = PostureUpdate::new();
         for (key, change) in changes {
             let name = attributes::name(&key)?;
-            let invalid = |error| ApiError::invalid().because(format!("{name} of device {id:?}: {error}"));
+            let invalid = |error| OperationError::invalid().because(format!("{name} of device {id:?}: {error}"));
             let setting = read_change(change).map_err(invalid)?;
             update.insert(name, setting);
         }
         if nodes.insert(device_id(&id)?, update).is_some() {
-            return Err(ApiError::bad_request(format!("device {id:?} is listed twice: merge its changes")));
+            return Err(OperationError::bad_request(format!("device {id:?} is listed twice: merge its changes")));
         }
     }
     change(&options, ctx, nodes, batch.comment).await?;
@@ -174,6 +175,7 @@ fn read_change(change: Value) -> Result<Option<PostureSetting>, serde_json::Erro
     Ok(Some(attributes::setting(value, expiry)))
 }
 
-fn device_id(text: &str) -> Result<NodeId, ApiError> {
-    read_id(text).map_err(|_| ApiError::not_found("device not found").because(format!("no device has the ID {text:?}")))
+fn device_id(text: &str) -> Result<NodeId, OperationError> {
+    read_id(text)
+        .map_err(|_| OperationError::not_found("device not found").because(format!("no device has the ID {text:?}")))
 }

@@ -3,7 +3,7 @@
 use super::timestamp;
 use crate::Options;
 use crate::rest::render;
-use crate::types::LocalSettings;
+use quorumscale_admin::LocalSettings;
 use quorumscale_config::key;
 use quorumscale_state::{Node, State as View};
 use quorumscale_tailcfg::{ClientRelease, DerpMap};
@@ -167,7 +167,7 @@ impl<'v> Renderer<'v> {
             client_version: node.hostinfo.ipn_version.clone(),
             update_available: version.zip(self.latest_version).is_some_and(|(own, latest)| own < latest),
             tailnet_lock_key: self.view.lock_key(node.id).map(|key| key.to_string()).unwrap_or_default(),
-            tailnet_lock_error: crate::lock::lock_error(self.view, node).unwrap_or_default(),
+            tailnet_lock_error: quorumscale_admin::lock::lock_error(self.view, node).unwrap_or_default(),
             details: with_details.then(|| self.details(node, &host)),
         }
     }

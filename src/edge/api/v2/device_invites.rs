@@ -2,16 +2,17 @@
 
 use super::list_body::ListBody;
 use super::timestamp;
-use crate::auth::Principal;
-use crate::operations::shares::{finish, invite, redeem, send};
+use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
-use crate::{Options, shares};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::shares::{self, finish, invite, redeem, send};
 use quorumscale_state::sharing::{Share, Terms, login_name};
 use quorumscale_state::{NodeId, State as View, UserId};
 use schemars::JsonSchema;
@@ -142,12 +143,12 @@ impl From<(UserId, String)> for ShareParty {
     }
 }
 
-fn device(view: &View, text: &str) -> Result<NodeId, ApiError> {
+fn device(view: &View, text: &str) -> Result<NodeId, OperationError> {
     let node = text.parse().ok().and_then(|id| view.node(id));
-    node.map(|node| node.id).ok_or_else(|| ApiError::not_found(format!("no device has the ID {text:?}")))
+    node.map(|node| node.id).ok_or_else(|| OperationError::not_found(format!("no device has the ID {text:?}")))
 }
 
-fn find<'v>(view: &'v View, text: &str) -> Result<&'v Share, ApiError> {
+fn find<'v>(view: &'v View, text: &str) -> Result<&'v Share, OperationError> {
     text.parse().ok().and_then(|id| view.share(id)).ok_or_else(|| shares::not_found(text))
 }
 
@@ -156,7 +157,7 @@ async fn list(
     principal: Principal,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<Vec<DeviceInvite>>, ApiError> {
+) -> Result<Json<Vec<DeviceInvite>>, OperationError> {
     let node = device(&view, &id)?;
     let own = view.shares().filter(|share| share.terms.node == node);
     Ok(Json(own.map(|share| DeviceInvite::of(&options, &principal, &view, share)).collect()))
@@ -168,7 +169,7 @@ async fn create(
     ctx: WriteContext,
     Path(id): Path<String>,
     ListBody(all): ListBody<NewDeviceInvite>,
-) -> Result<Json<Vec<DeviceInvite>>, ApiError> {
+) -> Result<Json<Vec<DeviceInvite>>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let (node, sharer) = (device(&view, &id)?, principal.user(&view));
     let terms = |NewDeviceInvite { multi_use, allow_exit_node, email }| Terms {
@@ -190,7 +191,7 @@ async fn show(
     principal: Principal,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<DeviceInvite>, ApiError> {
+) -> Result<Json<DeviceInvite>, OperationError> {
     Ok(Json(DeviceInvite::of(&options, &principal, &view, find(&view, &id)?)))
 }
 
@@ -198,7 +199,7 @@ async fn delete(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     finish(&options, ctx, &id).await.map(|()| Json(Empty {}))
 }
 
@@ -206,7 +207,7 @@ async fn resend(
     State(options): State<Arc<Options>>,
     principal: Principal,
     Path(id): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
     send(&options, &principal, &view, find(&view, &id)?).await.map(|()| Json(Empty {}))
 }
@@ -216,10 +217,12 @@ async fn accept(
     principal: Principal,
     ctx: WriteContext,
     Body(InviteCode { invite }): Body<InviteCode>,
-) -> Result<Json<AcceptedInvite>, ApiError> {
+) -> Result<Json<AcceptedInvite>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let user = principal.user(&view).and_then(|id| view.user(id)).ok_or_else(|| {
-        ApiError::conflict("this credential belongs to no user: use an API key with an owner, or /api/v1/shares/accept")
+        OperationError::conflict(
+            "this credential belongs to no user: use an API key with an owner, or /api/v1/shares/accept",
+        )
     })?;
     let mut applied = options.cluster.applied();
     let offer = redeem(&options, ctx, &invite, user.id).await?;

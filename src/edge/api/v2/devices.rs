@@ -3,21 +3,19 @@
 use super::device::{Device, Renderer, Routes};
 use super::device_filter::DeviceFilter;
 use super::tags;
-use crate::auth::{self, Permission, Principal};
-use crate::nodes::SetRoutes;
-use crate::nodes::client_update::StartUpdate;
-use crate::operations::client_update::{self, ErrorStyle};
-use crate::operations::{addresses, nodes};
 use crate::rest::body::{Body, OptionalBody};
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, WriteContext, invalid_param, read_id};
-use crate::types::LocalSettings;
+use crate::rest::request::{ReadState, invalid_param};
+use crate::rest::shared::{SetRoutes, StartUpdate};
 use crate::{Options, types};
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::client_update::{self, ErrorStyle};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::{self, read_id};
+use quorumscale_admin::{LocalSettings, WriteContext, addresses, nodes};
 use quorumscale_state::{Expiry, Node, NodeId, State as View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -94,7 +92,7 @@ struct Fields {
 }
 
 impl Fields {
-    fn has_details(&self) -> Result<bool, ApiError> {
+    fn has_details(&self) -> Result<bool, OperationError> {
         match self.fields.as_str() {
             "" | "default" => Ok(false),
             "all" => Ok(true),
@@ -109,7 +107,7 @@ async fn list(
     Query(query): Query<Fields>,
     filter: DeviceFilter,
     ReadState(view): ReadState,
-) -> Result<Json<DeviceList>, ApiError> {
+) -> Result<Json<DeviceList>, OperationError> {
     let (renderer, has_details) = (Renderer::new(&options, &view, local.as_deref()), query.has_details()?);
     // A filter can name a field that the response omits.
     let devices = view.nodes().map(|node| renderer.device(node, has_details || !filter.is_empty()));
@@ -124,7 +122,7 @@ async fn show(
     Path(id): Path<String>,
     Query(query): Query<Fields>,
     ReadState(view): ReadState,
-) -> Result<Json<Device>, ApiError> {
+) -> Result<Json<Device>, OperationError> {
     Ok(Json(Renderer::new(&options, &view, local.as_deref()).device(device(&view, &id)?, query.has_details()?)))
 }
 
@@ -132,7 +130,7 @@ async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
     nodes::delete(&options, ctx, id).await.map(|()| Json(types::Empty {}))
 }
@@ -149,7 +147,7 @@ async fn authorize(
     Path(id): Path<String>,
     ReadState(view): ReadState,
     Body(body): Body<Authorized>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let node = device(&view, &id)?;
     // Rejecting a node that has never been approved also prevents a pre-approved key from approving it later.
     if node.awaits_approval == body.authorized || node.never_approved {
@@ -169,7 +167,7 @@ async fn set_name(
     ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<Name>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let node = device(&view, &id)?;
     match body.name.as_str() {
@@ -204,7 +202,7 @@ async fn set_tags(
     principal: Principal,
     Path(id): Path<String>,
     Body(body): Body<Tags>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
     if !body.tags.is_empty() {
         nodes::set_tags(&options, &principal, ctx, id, tags(&body.tags)?).await?;
@@ -225,7 +223,7 @@ async fn set_key(
     ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<Key>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let node = device(&view, &id)?;
     const ACTION: &str = "setting device key expiry";
@@ -244,7 +242,7 @@ async fn expire(
     ctx: WriteContext,
     Path(id): Path<String>,
     _: OptionalBody<types::Empty>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
     nodes::set_expiry(&options, &principal, ctx, "expiring the device's key", id, Expiry::Now).await?;
     Ok(Json(types::Empty {}))
@@ -263,9 +261,9 @@ async fn set_ip(
     Path(id): Path<String>,
     principal: Principal,
     Body(Address { ipv4 }): Body<Address>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
-    let invalid = |_| ApiError::bad_request(format!("{ipv4:?} is not an IPv4 address, such as 100.64.0.7"));
+    let invalid = |_| OperationError::bad_request(format!("{ipv4:?} is not an IPv4 address, such as 100.64.0.7"));
     let addresses = vec![IpAddr::V4(ipv4.parse().map_err(invalid)?)];
     addresses::assign(&options, &principal, ctx, id, addresses).await.map(|()| Json(types::Empty {}))
 }
@@ -275,7 +273,7 @@ async fn update_client(
     ctx: WriteContext,
     Path(id): Path<String>,
     OptionalBody(request): OptionalBody<StartUpdate>,
-) -> Result<Json<types::Empty>, ApiError> {
+) -> Result<Json<types::Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
     client_update::start(&options, ctx, &view, device(&view, &id)?, request.force, ErrorStyle::NotFound).await?;
     Ok(Json(types::Empty {}))
@@ -292,12 +290,13 @@ async fn update_status(
     State(options): State<Arc<Options>>,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<DeviceUpdateStatus>, ApiError> {
-    let is_updating = view.is_updating_client(device(&view, &id)?, auth::now(&options.cluster, &view));
+) -> Result<Json<DeviceUpdateStatus>, OperationError> {
+    let is_updating =
+        view.is_updating_client(device(&view, &id)?, quorumscale_admin::auth::now(&options.cluster, &view));
     Ok(Json(DeviceUpdateStatus { status: if is_updating { "updating" } else { "not-updating" } }))
 }
 
-async fn show_routes(Path(id): Path<String>, ReadState(view): ReadState) -> Result<Json<Routes>, ApiError> {
+async fn show_routes(Path(id): Path<String>, ReadState(view): ReadState) -> Result<Json<Routes>, OperationError> {
     Ok(Json(Routes::of(&view, device(&view, &id)?)))
 }
 
@@ -306,14 +305,14 @@ async fn set_routes(
     ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<SetRoutes>,
-) -> Result<Json<Routes>, ApiError> {
+) -> Result<Json<Routes>, OperationError> {
     let node = device(&*options.cluster.linearizable().await?, &id)?.id;
     nodes::set_routes(&options, ctx, node, &body.routes).await?;
     let view = options.cluster.view();
     Ok(Json(Routes::of(&view, device(&view, &id)?)))
 }
 
-fn device<'v>(view: &'v View, id: &str) -> Result<&'v Arc<Node>, ApiError> {
+fn device<'v>(view: &'v View, id: &str) -> Result<&'v Arc<Node>, OperationError> {
     let node = read_id::<NodeId>(id).ok().and_then(|id| view.node(id));
-    node.ok_or_else(|| ApiError::not_found(format!("device not found: no device has the ID {id:?}")))
+    node.ok_or_else(|| OperationError::not_found(format!("device not found: no device has the ID {id:?}")))
 }

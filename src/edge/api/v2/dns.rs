@@ -3,16 +3,17 @@
 use super::settings::refusal;
 use crate::Options;
 use crate::openapi::{Describe, Draft};
-use crate::operations::dns;
 use crate::rest::body::{Body, MAX_BODY, read_up_to};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::rest::schema;
-use crate::tailnet::nameservers::configuration::{DnsConfiguration, DnsFlags, DnsResolver};
-use crate::tailnet::nameservers::update::{NewResolver, Update};
 use axum::Json;
 use axum::extract::{FromRequest, Request, State};
+use quorumscale_admin::dns::nameservers::configuration::{DnsConfiguration, DnsFlags, DnsResolver};
+use quorumscale_admin::dns::nameservers::update::{NewResolver, Update};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, dns};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -49,7 +50,7 @@ pub fn operations() -> Vec<Operation> {
 }
 
 /// Applies an update, and returns the resulting configuration.
-async fn apply(options: &Options, ctx: WriteContext, update: Update) -> Result<DnsConfiguration, ApiError> {
+async fn apply(options: &Options, ctx: WriteContext, update: Update) -> Result<DnsConfiguration, OperationError> {
     dns::update(options, ctx, &update).await?.map_err(refusal)?;
     Ok(DnsConfiguration::of(&options.settings, &options.cluster.view()))
 }
@@ -81,7 +82,7 @@ async fn set_nameservers(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<Nameservers>,
-) -> Result<Json<UpdatedNameservers>, ApiError> {
+) -> Result<Json<UpdatedNameservers>, OperationError> {
     let update = Update { global: Some(NewResolver::list(body.dns)), ..Update::default() };
     let now = apply(&options, ctx, update).await?;
     Ok(Json(UpdatedNameservers { dns: addresses(now.nameservers), magic_dns: now.preferences.magic_dns }))
@@ -102,7 +103,7 @@ async fn set_preferences(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<Preferences>,
-) -> Result<Json<Preferences>, ApiError> {
+) -> Result<Json<Preferences>, OperationError> {
     let now = apply(&options, ctx, Update { magic_dns: Some(body.magic_dns), ..Update::default() }).await?;
     Ok(Json(Preferences { magic_dns: now.preferences.magic_dns }))
 }
@@ -122,7 +123,7 @@ async fn set_search_paths(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<SearchPaths>,
-) -> Result<Json<SearchPaths>, ApiError> {
+) -> Result<Json<SearchPaths>, OperationError> {
     let now = apply(&options, ctx, Update { search_paths: Some(body.search_paths), ..Update::default() }).await?;
     Ok(Json(SearchPaths { search_paths: now.search_paths }))
 }
@@ -140,7 +141,7 @@ impl<S: Send + Sync> FromRequest<S> for SplitBody {
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
         const EXPECTED: &str = r#"the request body must be a JSON object such as {"corp.example.com": ["10.0.0.53"]}"#;
         let domains: NewSplitDns = serde_json::from_slice(&read_up_to(MAX_BODY, request).await?)
-            .map_err(|error| ApiError::bad_request(EXPECTED).because(error))?;
+            .map_err(|error| OperationError::bad_request(EXPECTED).because(error))?;
         let entry = |(domain, list): (String, Option<_>)| (domain, NewResolver::list(list.unwrap_or_default()));
         Ok(Self(domains.into_iter().map(entry).collect()))
     }
@@ -165,7 +166,7 @@ async fn set_split(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     SplitBody(split): SplitBody,
-) -> Result<Json<SplitDns>, ApiError> {
+) -> Result<Json<SplitDns>, OperationError> {
     apply(&options, ctx, Update { split, removes_other_domains: true, ..Update::default() }).await.map(split_addresses)
 }
 
@@ -173,7 +174,7 @@ async fn update_split(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     SplitBody(split): SplitBody,
-) -> Result<Json<SplitDns>, ApiError> {
+) -> Result<Json<SplitDns>, OperationError> {
     apply(&options, ctx, Update { split, ..Update::default() }).await.map(split_addresses)
 }
 
@@ -198,7 +199,7 @@ async fn set_configuration(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(body): Body<NewConfiguration>,
-) -> Result<Json<DnsConfiguration>, ApiError> {
+) -> Result<Json<DnsConfiguration>, OperationError> {
     let list = |resolvers: Vec<DnsResolver>| resolvers.into_iter().map(NewResolver::from).collect::<Vec<_>>();
     let update = Update {
         global: Some(list(body.nameservers)),

@@ -4,11 +4,10 @@ use super::key::{FEDERATED, Key};
 use super::key_request::KeyRequest;
 use super::oauth_settings::{settings, trust};
 use crate::Options;
-use crate::auth::Permission::ManageFederation;
-use crate::auth::Principal;
-use crate::operations::oauth_clients;
-use crate::rest::problem::ApiError;
-use crate::rest::request::WriteContext;
+use quorumscale_admin::auth::Permission::ManageFederation;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, oauth_clients};
 use quorumscale_state::FederatedIdentity;
 
 /// Returns true if `id` has the form of a federated identity's ID.
@@ -21,7 +20,7 @@ pub(crate) async fn create(
     ctx: WriteContext,
     principal: &Principal,
     request: &KeyRequest,
-) -> Result<Key, ApiError> {
+) -> Result<Key, OperationError> {
     principal.require(&[ManageFederation])?;
     request.check_fields(FEDERATED)?;
     let created = oauth_clients::create_identity(options, principal, ctx, trust(request), settings(request)?).await?;
@@ -34,7 +33,7 @@ pub(crate) async fn update(
     principal: &Principal,
     id: String,
     request: &KeyRequest,
-) -> Result<Key, ApiError> {
+) -> Result<Key, OperationError> {
     principal.require(&[ManageFederation])?;
     oauth_clients::find_identity(&*options.cluster.linearizable().await?, &id)?;
     request.check_update(FEDERATED)?;

@@ -4,9 +4,10 @@ use super::VERSION;
 use crate::Options;
 use crate::rest::problem::ApiError;
 use axum::extract::{Extension, MatchedPath, RawPathParams, Request};
-use axum::http::{Method, StatusCode, Uri};
+use axum::http::{Method, Uri};
 use axum::middleware::Next;
 use axum::response::Response;
+use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_state::State as View;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -20,7 +21,7 @@ pub(crate) async fn check(
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    let segments = segments.map_err(|error| ApiError::bad_request("reading the path").because(error))?;
+    let segments = segments.map_err(|error| OperationError::bad_request("reading the path").because(error))?;
     let method = if request.method() == Method::HEAD { "get".into() } else { request.method().as_str().to_lowercase() };
     // For other methods, the router responds with 405.
     if let Some(parameters) = VERSION.document()["paths"][path.as_str()][method]["parameters"].as_array() {
@@ -32,18 +33,18 @@ pub(crate) async fn check(
     Ok(next.run(request).await)
 }
 
-async fn check_tailnet(options: &Options, tailnet: &str) -> Result<(), ApiError> {
+async fn check_tailnet(options: &Options, tailnet: &str) -> Result<(), OperationError> {
     let is_ours = |view: &View| tailnet == "-" || view.is_named(tailnet);
     // This replica may not have applied a change of the base domain yet.
     if is_ours(&options.cluster.view()) || is_ours(&*options.cluster.linearizable().await?) {
         return Ok(());
     }
-    Err(ApiError::not_found("tailnet not found")
+    Err(OperationError::not_found("tailnet not found")
         .because(format!("{tailnet:?} is not this tailnet's base domain or ID: use \"-\"")))
 }
 
 /// Compares a query with the operation's parameters in the OpenAPI document.
-fn check_query(parameters: &[Value], query: &str) -> Result<(), ApiError> {
+fn check_query(parameters: &[Value], query: &str) -> Result<(), OperationError> {
     let known = || parameters.iter().filter(|parameter| parameter["in"] == "query");
     let mut seen = BTreeSet::new();
     for (name, _) in form_urlencoded::parse(query.as_bytes()) {
@@ -51,23 +52,25 @@ fn check_query(parameters: &[Value], query: &str) -> Result<(), ApiError> {
             let names: Vec<_> = known().filter_map(|parameter| parameter["name"].as_str()).collect();
             let fix =
                 if names.is_empty() { "this operation has none".into() } else { format!("use {}", names.join(", ")) };
-            return Err(ApiError::bad_request(format!("unknown query parameter {name:?}: {fix}")));
+            return Err(OperationError::bad_request(format!("unknown query parameter {name:?}: {fix}")));
         };
         if parameter["schema"]["type"] != "array" && !seen.insert(name.clone()) {
-            return Err(ApiError::bad_request(format!("the query parameter {name:?} is repeated: send it only once")));
+            return Err(OperationError::bad_request(format!(
+                "the query parameter {name:?} is repeated: send it only once"
+            )));
         }
     }
     Ok(())
 }
 
 /// Responds to an unknown path. Tailscale's clients would read 404 as "this resource was deleted".
-pub fn not_implemented(method: &Method, uri: &Uri) -> ApiError {
+pub fn not_implemented(method: &Method, uri: &Uri) -> OperationError {
     let root = VERSION.root;
     let path = uri.path().strip_prefix(root).unwrap_or(uri.path());
     // The Kubernetes operator sends this for a proxy that never registered, and retries until it gets 404.
     if method == Method::DELETE && path == "/device" {
-        return ApiError::not_found(format!("the device ID is missing: use {root}/device/ID"));
+        return OperationError::not_found(format!("the device ID is missing: use {root}/device/ID"));
     }
     let text = format!("{method} {root}{path} is not implemented: see {root}/docs for the supported operations");
-    ApiError::new(StatusCode::NOT_IMPLEMENTED, text)
+    OperationError::new(ErrorKind::NotImplemented, text)
 }

@@ -1,7 +1,7 @@
 //! The body of a request to create or update a key. Its type determines which fields apply.
 
 use super::key::{AUTH, CLIENT, FEDERATED};
-use crate::rest::problem::ApiError;
+use quorumscale_admin::error::OperationError;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -69,16 +69,16 @@ impl KeyRequest {
     }
 
     /// Checks that this request is a valid update for a key of this type.
-    pub fn check_update(&self, key_type: &str) -> Result<(), ApiError> {
+    pub fn check_update(&self, key_type: &str) -> Result<(), OperationError> {
         if !["", key_type].contains(&self.key_type.as_str()) {
             let text = format!("cannot change keyType from {key_type:?} to {:?}: create a new key", self.key_type);
-            return Err(ApiError::bad_request(text));
+            return Err(OperationError::bad_request(text));
         }
         self.check_fields(key_type)
     }
 
     /// Rejects the fields of other key types. Empty values are allowed, because Go clients send them for unset fields.
-    pub fn check_fields(&self, key_type: &str) -> Result<(), ApiError> {
+    pub fn check_fields(&self, key_type: &str) -> Result<(), OperationError> {
         let devices = self.devices();
         let has_flags = devices.ephemeral || devices.preauthorized || devices.reusable;
         let oauth = if key_type == FEDERATED { FEDERATED } else { CLIENT };
@@ -96,6 +96,6 @@ impl KeyRequest {
             return Ok(());
         };
         let fix = if name == "tags" { "use capabilities.devices.create.tags" } else { "remove it" };
-        Err(ApiError::bad_request(format!("{name} applies to keyType {owner:?}, not {key_type:?}: {fix}")))
+        Err(OperationError::bad_request(format!("{name} applies to keyType {owner:?}, not {key_type:?}: {fix}")))
     }
 }

@@ -1,25 +1,25 @@
 //! Auth keys, API keys, OAuth clients and federated identities, which share endpoints in Tailscale's API.
 
-use super::key::client;
-use super::key::{AUTH, CLIENT, FEDERATED, Key, api_key, auth_key};
+use super::key::{AUTH, CLIENT, FEDERATED, Key, api_key, auth_key, client};
 use super::key_request::{KeyRequest, NewDevices};
 use super::{federated, oauth_settings, tags};
 use crate::Options;
-use crate::auth::Permission::{
-    Administer, ManageAuthKeys, ManageFederation, ManageOauthClients, ReadAuthKeys, ReadFederation, ReadOauthClients,
-    ReadTailnet,
-};
-use crate::auth::Principal;
-use crate::operations::auth_keys::{self, KeyExpiry, KeyUser, NewAuthKey};
-use crate::operations::{api_keys, oauth_clients};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, WriteContext, read_id};
+use crate::rest::request::ReadState;
 use crate::types::{Empty, TailnetKey};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::Permission::{
+    Administer, ManageAuthKeys, ManageFederation, ManageOauthClients, ReadAuthKeys, ReadFederation, ReadOauthClients,
+    ReadTailnet,
+};
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::auth_keys::{self, KeyExpiry, KeyUser, NewAuthKey};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::read_id;
+use quorumscale_admin::{WriteContext, api_keys, oauth_clients};
 use quorumscale_state::{ApiKey, AuthKeyId, State as View, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -73,14 +73,14 @@ async fn create(
     ctx: WriteContext,
     principal: Principal,
     Body(params): Body<KeyRequest>,
-) -> Result<Json<Key>, ApiError> {
+) -> Result<Json<Key>, OperationError> {
     Ok(Json(match params.key_type.as_str() {
         "" | AUTH => create_auth_key(&options, ctx, &principal, params).await?.into(),
         CLIENT => create_client(&options, ctx, &principal, params).await?.into(),
         FEDERATED => federated::create(&options, ctx, &principal, &params).await?,
         other => {
             let text = format!("cannot create keyType {other:?}: use {AUTH}, {CLIENT} or {FEDERATED}");
-            return Err(ApiError::bad_request(text));
+            return Err(OperationError::bad_request(text));
         }
     }))
 }
@@ -90,7 +90,7 @@ async fn create_auth_key(
     ctx: WriteContext,
     principal: &Principal,
     params: KeyRequest,
-) -> Result<TailnetKey, ApiError> {
+) -> Result<TailnetKey, OperationError> {
     principal.require(&[ManageAuthKeys])?;
     params.check_fields(AUTH)?;
     let NewDevices { ephemeral, reusable, preauthorized, .. } = *params.devices();
@@ -110,7 +110,7 @@ async fn create_client(
     ctx: WriteContext,
     principal: &Principal,
     params: KeyRequest,
-) -> Result<TailnetKey, ApiError> {
+) -> Result<TailnetKey, OperationError> {
     principal.require(&[ManageOauthClients])?;
     params.check_fields(CLIENT)?;
     let (key, created) = oauth_clients::create(options, principal, ctx, oauth_settings::settings(&params)?).await?;
@@ -146,7 +146,7 @@ async fn show(
     principal: Principal,
     Path((_, id)): Path<(String, String)>,
     ReadState(view): ReadState,
-) -> Result<Json<Key>, ApiError> {
+) -> Result<Json<Key>, OperationError> {
     let now = Time::cluster_now().max(view.clock());
     if federated::is_id(&id) {
         principal.require(&[ReadFederation])?;
@@ -173,7 +173,7 @@ async fn update(
     principal: Principal,
     Path((_, id)): Path<(String, String)>,
     Body(params): Body<KeyRequest>,
-) -> Result<Json<Key>, ApiError> {
+) -> Result<Json<Key>, OperationError> {
     if federated::is_id(&id) {
         return federated::update(&options, ctx, &principal, id, &params).await.map(Json);
     }
@@ -184,9 +184,9 @@ async fn update(
             principal.has(ReadAuthKeys) && auth_key_id(&id).is_ok_and(|id| view.pre_auth_key(id).is_some());
         if is_auth_key || visible_api_key(&view, &principal, &id).is_some() {
             let text = "auth keys and API keys cannot be updated: create a new key, then delete the old one";
-            return Err(ApiError::bad_request(text));
+            return Err(OperationError::bad_request(text));
         }
-        return Err(ApiError::not_found("oauth client not found"));
+        return Err(OperationError::not_found("oauth client not found"));
     }
     params.check_update(CLIENT)?;
     let updated = oauth_clients::update(&options, &principal, ctx, id, oauth_settings::settings(&params)?).await?;
@@ -199,7 +199,7 @@ async fn destroy(
     ctx: WriteContext,
     principal: Principal,
     Path((_, id)): Path<(String, String)>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     if federated::is_id(&id) {
         principal.require(&[ManageFederation])?;
         oauth_clients::delete_identity(&options, &principal, ctx, id).await?;
@@ -220,10 +220,10 @@ fn visible_api_key<'v>(view: &'v View, principal: &Principal, id: &str) -> Optio
     view.api_key_by_prefix(id).filter(|_| principal.has(ReadTailnet))
 }
 
-fn auth_key_id(text: &str) -> Result<AuthKeyId, ApiError> {
+fn auth_key_id(text: &str) -> Result<AuthKeyId, OperationError> {
     read_id(text).map_err(|_| not_found())
 }
 
-fn not_found() -> ApiError {
-    ApiError::not_found("auth key not found")
+fn not_found() -> OperationError {
+    OperationError::not_found("auth key not found")
 }

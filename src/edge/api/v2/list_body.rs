@@ -4,6 +4,7 @@ use crate::openapi::{Describe, Draft};
 use crate::rest::body::{Body, read_up_to};
 use crate::rest::problem::ApiError;
 use axum::extract::{FromRequest, Request};
+use quorumscale_admin::error::OperationError;
 use serde::de::DeserializeOwned;
 
 const MAX_ITEMS: usize = 100;
@@ -15,12 +16,12 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for ListBody<T> {
 
     async fn from_request(request: Request, _: &S) -> Result<Self, ApiError> {
         let invalid =
-            || ApiError::bad_request(format!("expected a list of 1 to {MAX_ITEMS} objects, one per invitation"));
+            || OperationError::bad_request(format!("expected a list of 1 to {MAX_ITEMS} objects, one per invitation"));
         // Serde would also read a struct from an array.
         let objects = serde_json::from_slice::<Vec<serde_json::Map<_, _>>>(&read_up_to(64 << 10, request).await?);
         let all: Vec<_> =
             objects.and_then(|all| serde_json::from_value(all.into())).map_err(|error| invalid().because(error))?;
-        (1..=MAX_ITEMS).contains(&all.len()).then_some(Self(all)).ok_or_else(invalid)
+        (1..=MAX_ITEMS).contains(&all.len()).then_some(Self(all)).ok_or_else(|| invalid().into())
     }
 }
 

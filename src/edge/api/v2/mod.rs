@@ -34,10 +34,11 @@ mod users;
 pub mod webhook;
 mod webhooks;
 
-use crate::auth::Permission;
 use crate::openapi::Version;
 use crate::rest::operation::{Permitted, group};
-use crate::rest::problem::ApiError;
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::tag;
 use quorumscale_state::{Tag, Time};
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -81,13 +82,8 @@ pub fn operations() -> Permitted {
 }
 
 /// Parses a list of tags.
-fn tags(texts: &[String]) -> Result<BTreeSet<Tag>, ApiError> {
+fn tags(texts: &[String]) -> Result<BTreeSet<Tag>, OperationError> {
     texts.iter().map(|text| tag(text)).collect()
-}
-
-/// Parses a tag.
-pub fn tag(text: &str) -> Result<Tag, ApiError> {
-    text.parse().map_err(|error| ApiError::bad_request("invalid tag").because(format!("{error}, got {text:?}")))
 }
 
 /// Formats a time in whole seconds, as Tailscale does. Tools such as `jq` cannot parse fractions.

@@ -1,16 +1,18 @@
 //! The OAuth token endpoint. It implements the client credentials grant (RFC 6749, section 4.4), and uses that
 //! specification's request and error formats, which `token_exchange` shares.
 
-use crate::auth::token::{LIFETIME, Token, Workload};
-use crate::auth::{AuthAttempts, Authenticator, ClientSecret, basic};
+use crate::auth::AuthAttempts;
+use crate::auth::headers::basic;
 use crate::gateway::TailnetApi;
 use crate::rest::body::read_up_to;
-use crate::rest::problem::ApiError;
 use axum::extract::{Extension, Request};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
+use quorumscale_admin::auth::token::{LIFETIME, Token, Workload};
+use quorumscale_admin::auth::{Authenticator, ClientSecret};
+use quorumscale_admin::error::OperationError;
 use quorumscale_cluster::Cluster;
 #[allow(clippy::disallowed_types, reason = "an operator's token can name a tailnet")]
 use quorumscale_state::tailnets::AcrossTailnets;
@@ -61,8 +63,8 @@ impl TokenError {
     }
 
     /// Converts an error from the [`Authenticator`]. `invalid` is the message for an invalid credential.
-    pub fn of_lookup(error: &ApiError, invalid: &str) -> Self {
-        match error.status() {
+    pub fn of_lookup(error: &OperationError, invalid: &str) -> Self {
+        match crate::rest::problem::status(error.kind()) {
             StatusCode::UNAUTHORIZED => Self::invalid_client(invalid),
             status => Self::unavailable(status, error),
         }
@@ -187,7 +189,7 @@ impl TokenRequest {
             tailnet: self.tailnet(cluster, scopes)?,
         };
         let scope = token.scopes.as_ref().unwrap_or(scopes).iter().map(Scope::as_str).collect::<Vec<_>>().join(" ");
-        let text = crate::auth::token::write(&token, cluster);
+        let text = quorumscale_admin::auth::token::write(&token, cluster);
         let body =
             json!({"access_token": *text, "token_type": "Bearer", "expires_in": LIFETIME.as_secs(), "scope": scope});
         Ok((NO_STORE, Json(body)).into_response())
@@ -205,7 +207,8 @@ impl TokenRequest {
         if !is_unlimited {
             return Err(TokenError::bad_request("invalid_scope", "a token for another tailnet needs the scope all"));
         }
-        let unknown = || TokenError::bad_request("invalid_target", crate::tailnets::not_found(name).to_string());
+        let unknown =
+            || TokenError::bad_request("invalid_target", quorumscale_admin::tailnets::not_found(name).to_string());
         view.find_tailnet(name).ok_or_else(unknown).map(Some)
     }
 

@@ -1,17 +1,17 @@
 //! The operations on services. Tailscale documents them under `services`, but its clients use `vip-services`.
 
 use crate::Options;
-use crate::auth::{Permission, Principal};
-use crate::operations::services::{self, Definition, Mode};
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext, read_id};
-use crate::services::{invalid, parse_tags};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::{self, read_id};
+use quorumscale_admin::services::{self, Definition, Mode, invalid, parse_tags};
 use quorumscale_state::{HostApproval, HostDecision, NodeId, Service, ServiceName, ServiceSpec, State as View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -112,13 +112,13 @@ struct ServiceRequest {
 }
 
 impl TryFrom<ServiceRequest> for Definition {
-    type Error = ApiError;
+    type Error = OperationError;
 
-    fn try_from(request: ServiceRequest) -> Result<Self, ApiError> {
+    fn try_from(request: ServiceRequest) -> Result<Self, OperationError> {
         let ServiceRequest { name, display_name, addrs, comment, annotations, ports, tags } = request;
         let parse_address = |text: &String| {
             text.parse()
-                .map_err(|_| ApiError::bad_request(format!("{text:?} is not an IP address, such as 100.64.0.7")))
+                .map_err(|_| OperationError::bad_request(format!("{text:?} is not an IP address, such as 100.64.0.7")))
         };
         let ports = ports.try_into().map_err(invalid)?;
         let tags = parse_tags(&tags)?;
@@ -137,7 +137,7 @@ async fn list(ReadState(view): ReadState) -> Json<VipServiceList> {
 async fn show(
     Path((_, name)): Path<(String, String)>,
     ReadState(view): ReadState,
-) -> Result<Json<VipService>, ApiError> {
+) -> Result<Json<VipService>, OperationError> {
     Ok(Json(VipService::of(services::find(&view, &existing_name(&name)?)?)))
 }
 
@@ -147,7 +147,7 @@ async fn put(
     principal: Principal,
     Path((_, name)): Path<(String, String)>,
     Body(request): Body<ServiceRequest>,
-) -> Result<Json<VipService>, ApiError> {
+) -> Result<Json<VipService>, OperationError> {
     let name: ServiceName = name.parse().map_err(invalid)?;
     let definition = Definition::try_from(request)?;
     let service =
@@ -159,7 +159,7 @@ async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path((_, name)): Path<(String, String)>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     services::delete(&options, ctx, existing_name(&name)?).await?;
     Ok(Json(Empty {}))
 }
@@ -186,7 +186,7 @@ async fn hosts(
     principal: Principal,
     Path((_, name)): Path<(String, String)>,
     ReadState(view): ReadState,
-) -> Result<Json<ServiceHostList>, ApiError> {
+) -> Result<Json<ServiceHostList>, OperationError> {
     require_device_scope(&principal, Permission::ReadNodes)?;
     let service = services::find(&view, &existing_name(&name)?)?;
     let hosts = view.service_host_statuses(service).into_iter().map(|host| ServiceHostInfo {
@@ -225,7 +225,7 @@ async fn approval(
     principal: Principal,
     Path((_, name, id)): Path<(String, String, String)>,
     ReadState(view): ReadState,
-) -> Result<Json<VipServiceApproval>, ApiError> {
+) -> Result<Json<VipServiceApproval>, OperationError> {
     require_device_scope(&principal, Permission::ReadNodes)?;
     let service = services::find(&view, &existing_name(&name)?)?;
     let approval = view.host_approval(&service.name, existing_device(&view, &id)?);
@@ -241,7 +241,7 @@ async fn decide(
     principal: Principal,
     Path((_, name, id)): Path<(String, String, String)>,
     Body(Decision { approved }): Body<Decision>,
-) -> Result<Json<VipServiceApproval>, ApiError> {
+) -> Result<Json<VipServiceApproval>, OperationError> {
     require_device_scope(&principal, Permission::ManageNodes)?;
     let node = read_id(&id).map_err(|_| device_not_found(&id))?;
     let decision = if approved { HostDecision::Approve } else { HostDecision::Reject };
@@ -250,7 +250,7 @@ async fn decide(
 }
 
 /// Checks that a token has a `devices:core` scope as well, as Tailscale does. Roles need only the operation's permission.
-fn require_device_scope(principal: &Principal, permission: Permission) -> Result<(), ApiError> {
+fn require_device_scope(principal: &Principal, permission: Permission) -> Result<(), OperationError> {
     match principal {
         Principal::OauthClient(_) => principal.require(&[permission]),
         Principal::Operator(_) | Principal::Member(_) => Ok(()),
@@ -259,14 +259,14 @@ fn require_device_scope(principal: &Principal, permission: Permission) -> Result
 
 /// Parses the name of a service that must exist. An invalid name is 404, because with any other status the Kubernetes
 /// operator could never delete the resource that has the name.
-fn existing_name(text: &str) -> Result<ServiceName, ApiError> {
-    text.parse::<ServiceName>().map_err(|error| ApiError::not_found("service not found").because(error))
+fn existing_name(text: &str) -> Result<ServiceName, OperationError> {
+    text.parse::<ServiceName>().map_err(|error| OperationError::not_found("service not found").because(error))
 }
 
-fn existing_device(view: &View, id: &str) -> Result<NodeId, ApiError> {
+fn existing_device(view: &View, id: &str) -> Result<NodeId, OperationError> {
     read_id(id).ok().filter(|id| view.node(*id).is_some()).ok_or_else(|| device_not_found(id))
 }
 
-fn device_not_found(id: &str) -> ApiError {
-    ApiError::not_found(format!("device not found: no device has the ID {id:?}"))
+fn device_not_found(id: &str) -> OperationError {
+    OperationError::not_found(format!("device not found: no device has the ID {id:?}"))
 }

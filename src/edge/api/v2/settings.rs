@@ -1,23 +1,21 @@
 //! The tailnet's settings in Tailscale's format.
 
-use crate::auth::Principal;
-use crate::operations::settings;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
-use crate::types::LocalSettings;
+use crate::rest::request::ReadState;
 use crate::{Options, PolicyMode};
 use axum::extract::State;
 use axum::{Extension, Json};
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{LocalSettings, WriteContext, settings};
 use quorumscale_config::key;
 use quorumscale_dns::Certificates;
 use quorumscale_settings::{ChangeError, Changes};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -134,7 +132,7 @@ const FIXED: [(&str, &str); 4] = [
 
 impl NewSettings {
     /// Rejects new values for the fields that cannot be changed.
-    fn check_fixed(&self, current: &Settings, policy_mode: PolicyMode) -> Result<(), ApiError> {
+    fn check_fixed(&self, current: &Settings, policy_mode: PolicyMode) -> Result<(), OperationError> {
         let (wanted, current) = (json!(self), json!(current));
         let in_file_mode = ("aclsExternallyManagedOn", "policy.mode is \"file\" on this replica");
         let fixed = FIXED.into_iter().chain((policy_mode == PolicyMode::File).then_some(in_file_mode));
@@ -142,18 +140,18 @@ impl NewSettings {
         if changed.peek().is_none() {
             return Ok(());
         }
-        Err(changed.fold(ApiError::conflict("changing settings"), |error, (name, reason)| {
+        Err(changed.fold(OperationError::conflict("changing settings"), |error, (name, reason)| {
             let message = format!("{name} must be {} or absent, not {} ({reason})", current[name], wanted[name]);
             error.at(format!("body.{name}"), message, wanted[name].clone())
         }))
     }
 
     /// Returns the new value of regional routing. A caller that writes back what it read changes only one of the fields.
-    fn regional_routing(&self, current: &Settings) -> Result<Option<bool>, ApiError> {
+    fn regional_routing(&self, current: &Settings) -> Result<Option<bool>, OperationError> {
         let [off, on] = ROUTE_SELECTIONS;
         if let Some(other) = self.route_selection.as_deref().filter(|value| ![off, on].contains(value)) {
             let message = format!("routeSelection must be {off:?} or {on:?}, not {other:?}");
-            return Err(ApiError::conflict("changing settings").at("body.routeSelection", message, other.into()));
+            return Err(OperationError::conflict("changing settings").at("body.routeSelection", message, other.into()));
         }
         let wanted = [self.regional_routing_on, self.route_selection.as_ref().map(|value| value == on)];
         Ok(wanted.into_iter().flatten().find(|wanted| *wanted != current.regional_routing_on))
@@ -179,7 +177,7 @@ async fn change(
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<NewSettings>,
-) -> Result<Json<Settings>, ApiError> {
+) -> Result<Json<Settings>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let current = Settings::of(&options, local.as_deref(), &view);
     body.check_fixed(&current, options.policy_mode)?;
@@ -190,9 +188,9 @@ async fn change(
 }
 
 /// Converts the error of a change. As in Tailscale's API, an invalid value is a bad request.
-pub(super) fn refusal(error: ChangeError) -> ApiError {
+pub(super) fn refusal(error: ChangeError) -> OperationError {
     match error {
-        ChangeError::Write(error) => ApiError::write("changing settings", error),
-        ChangeError::Invalid(_) | ChangeError::File(_) => ApiError::bad_request(error.to_string()),
+        ChangeError::Write(error) => OperationError::write("changing settings", error),
+        ChangeError::Invalid(_) | ChangeError::File(_) => OperationError::bad_request(error.to_string()),
     }
 }

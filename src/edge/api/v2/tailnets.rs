@@ -2,19 +2,17 @@
 
 use super::timestamp;
 use crate::Options;
-use crate::auth::Permission;
-use crate::operations::tailnets::{self, Draft};
 use crate::rest::body::Body;
-use crate::rest::formats;
 use crate::rest::operation::{Operation, Reach};
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, RequestAuthor, WriteContext, invalid_param};
-use crate::tailnets::not_found;
+use crate::rest::request::{ReadState, invalid_param};
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::tailnets::{self, Draft, not_found};
+use quorumscale_admin::{RequestAuthor, WriteContext, formats};
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{State as View, Time};
@@ -106,8 +104,8 @@ impl OrganizationTailnet {
     }
 }
 
-fn check_organization(name: &str) -> Result<(), ApiError> {
-    let unknown = || ApiError::not_found(format!("organization {name:?} not found: use \"-\""));
+fn check_organization(name: &str) -> Result<(), OperationError> {
+    let unknown = || OperationError::not_found(format!("organization {name:?} not found: use \"-\""));
     ["-", ORGANIZATION].contains(&name).then_some(()).ok_or_else(unknown)
 }
 
@@ -115,7 +113,7 @@ async fn list(
     Path(organization): Path<String>,
     ReadState(root): ReadState,
     Query(page): Query<TailnetPage>,
-) -> Result<Json<OrganizationTailnets>, ApiError> {
+) -> Result<Json<OrganizationTailnets>, OperationError> {
     check_organization(&organization)?;
     let number = |name, text: &str, default| match text {
         "" => Ok(default),
@@ -135,21 +133,21 @@ async fn create(
     Path(organization): Path<String>,
     ctx: WriteContext,
     Body(TailnetName { display_name }): Body<TailnetName>,
-) -> Result<Json<CreatedTailnet>, ApiError> {
+) -> Result<Json<CreatedTailnet>, OperationError> {
     check_organization(&organization)?;
     let words: Vec<_> = display_name.split([' ', '-']).map(|word| word.replace('\'', "").to_lowercase()).collect();
     let name = words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
     if name.is_empty() || display_name.len() > MAX_NAME || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
     {
-        return Err(ApiError::bad_request(format!(
+        return Err(OperationError::bad_request(format!(
             "invalid displayName {display_name:.80?}: use up to {MAX_NAME} letters, digits, spaces, apostrophes and hyphens"
         )));
     }
     // A number would be read as an ID.
     let name = if name.starts_with(|first: char| first.is_ascii_digit()) { format!("t{name}") } else { name };
     let draft = Draft { name, display_name, domain: None, quotas: Default::default(), has_client: true };
-    let (id, client) = tailnets::add(&options, ctx, draft).await.map_err(|error| match error.status() {
-        StatusCode::CONFLICT => ApiError::bad_request(error.to_string()),
+    let (id, client) = tailnets::add(&options, ctx, draft).await.map_err(|error| match error.kind() {
+        ErrorKind::Conflict => OperationError::bad_request(error.to_string()),
         _ => error,
     })?;
     let tailnet = options.cluster.view().hosted(id).map(|state| OrganizationTailnet::of(state));
@@ -161,7 +159,7 @@ async fn delete(
     State(options): State<Arc<Options>>,
     RequestAuthor(by): RequestAuthor,
     ctx: WriteContext,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     tailnets::delete_own(&options, ctx, by).await?;
     Ok(Json(Empty {}))
 }

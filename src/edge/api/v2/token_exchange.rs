@@ -4,14 +4,15 @@
 //! an empty name and password.
 
 use super::oauth::{TokenError, TokenRequest, respond};
-use crate::auth::token::Workload;
-use crate::auth::{AuthAttempts, Authenticator, WorkloadError, WorkloadVerifier};
+use crate::auth::{AuthAttempts, WorkloadError, WorkloadVerifier};
 use crate::gateway::TailnetApi;
 use axum::Router;
 use axum::extract::{Extension, Request};
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::post;
+use quorumscale_admin::auth::Authenticator;
+use quorumscale_admin::auth::token::Workload;
 use quorumscale_state::FederatedIdentity;
 use std::sync::Arc;
 

@@ -2,14 +2,15 @@
 
 use super::list_body::ListBody;
 use crate::Options;
-use crate::auth::Principal;
-use crate::operations::invites::{self, InviteRequest};
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::invites::{self, InviteRequest};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -76,7 +77,7 @@ async fn create(
     principal: Principal,
     ctx: WriteContext,
     ListBody(all): ListBody<Invitee>,
-) -> Result<Json<Vec<UserInvite>>, ApiError> {
+) -> Result<Json<Vec<UserInvite>>, OperationError> {
     let request = |Invitee { role, email }| InviteRequest { name: email.clone(), email, role, reset: false };
     let requests: Vec<_> = all.into_iter().map(request).collect();
     Ok(Json(
@@ -92,7 +93,7 @@ async fn show(
     State(options): State<Arc<Options>>,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<UserInvite>, ApiError> {
+) -> Result<Json<UserInvite>, OperationError> {
     Ok(Json(UserInvite::new(&options, invites::get(&options, &view, &id)?)))
 }
 
@@ -100,12 +101,12 @@ async fn delete(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     invites::revoke(&options, ctx, id).await?;
     Ok(Json(Empty {}))
 }
 
-async fn resend(State(options): State<Arc<Options>>, Path(id): Path<String>) -> Result<Json<Empty>, ApiError> {
+async fn resend(State(options): State<Arc<Options>>, Path(id): Path<String>) -> Result<Json<Empty>, OperationError> {
     let invite = invites::get(&options, &*options.cluster.linearizable().await?, &id)?;
     invites::email(&options, &invite).await.map(|()| Json(Empty {}))
 }

@@ -2,16 +2,17 @@
 
 use super::timestamp;
 use crate::Options;
-use crate::auth::Principal;
-use crate::operations::users;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, WriteContext, invalid_param, read_id};
+use crate::rest::request::{ReadState, invalid_param};
 use crate::types::{Empty, ZERO_TIME};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::read_id;
+use quorumscale_admin::{WriteContext, users};
 use quorumscale_state::people::person;
 use quorumscale_state::{RoleError, State as View, Time, User, UserId};
 use schemars::JsonSchema;
@@ -120,7 +121,7 @@ async fn list(
     State(options): State<Arc<Options>>,
     Query(filter): Query<Filter>,
     ReadState(view): ReadState,
-) -> Result<Json<Accounts>, ApiError> {
+) -> Result<Json<Accounts>, OperationError> {
     for (name, wanted, known) in [("type", &filter.r#type, &TYPES[..]), ("role", &filter.role, &ROLES[..])] {
         if !known.contains(&wanted.as_str()) {
             return Err(invalid_param(name, &format!("one of {}", known[1..].join(", ")), wanted));
@@ -136,7 +137,7 @@ async fn show(
     State(options): State<Arc<Options>>,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<Account>, ApiError> {
+) -> Result<Json<Account>, OperationError> {
     Ok(Json(Account::of(&view, user(&view, &id)?, options.cluster.now())))
 }
 
@@ -152,10 +153,10 @@ async fn set_role(
     ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<NewRole>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let user = user(&view, &id)?;
-    let role = body.role.parse().map_err(|error: RoleError| ApiError::bad_request(error.to_string()))?;
+    let role = body.role.parse().map_err(|error: RoleError| OperationError::bad_request(error.to_string()))?;
     users::set_role(&options, ctx, user, role).await?;
     Ok(Json(Empty {}))
 }
@@ -165,7 +166,7 @@ async fn approve(
     ctx: WriteContext,
     Path(id): Path<String>,
     _: OptionalBody<Empty>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
     users::approve(&options, ctx, &view, user(&view, &id)?.id).await?;
     Ok(Json(Empty {}))
@@ -177,7 +178,7 @@ async fn suspend(
     ctx: WriteContext,
     Path(id): Path<String>,
     _: OptionalBody<Empty>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     users::disable(&options, &principal, ctx, ("suspend", "suspending user"), user_id(&id)?).await?;
     Ok(Json(Empty {}))
 }
@@ -187,7 +188,7 @@ async fn restore(
     ctx: WriteContext,
     Path(id): Path<String>,
     _: OptionalBody<Empty>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     users::enable(&options, ctx, "restoring user", user_id(&id)?).await?;
     Ok(Json(Empty {}))
 }
@@ -198,19 +199,19 @@ async fn destroy(
     ctx: WriteContext,
     Path(id): Path<String>,
     _: OptionalBody<Empty>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     users::delete(&options, &principal, ctx, user_id(&id)?, true).await?;
     Ok(Json(Empty {}))
 }
 
-fn user<'v>(view: &'v View, id: &str) -> Result<&'v Arc<User>, ApiError> {
+fn user<'v>(view: &'v View, id: &str) -> Result<&'v Arc<User>, OperationError> {
     view.user(user_id(id)?).ok_or_else(not_found)
 }
 
-fn user_id(text: &str) -> Result<UserId, ApiError> {
+fn user_id(text: &str) -> Result<UserId, OperationError> {
     read_id(text).map_err(|_| not_found())
 }
 
-fn not_found() -> ApiError {
-    ApiError::not_found("user not found")
+fn not_found() -> OperationError {
+    OperationError::not_found("user not found")
 }

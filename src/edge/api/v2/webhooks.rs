@@ -2,23 +2,23 @@
 
 use super::webhook::{Webhook, WebhookDeliveries, WebhookDelivery, WebhookList};
 use crate::Options;
-use crate::auth::{Permission, Principal};
 use crate::openapi::{Describe, Draft};
-use crate::operations::webhooks;
-use crate::operations::webhooks::keys_unavailable;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext, read_id};
+use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::read_id;
+use quorumscale_admin::webhooks::{self, keys_unavailable};
 use quorumscale_state::{State as View, Webhook as Record, WebhookProvider, WebhookSubscription};
 use quorumscale_webhooks::secrets;
-use schemars::json_schema;
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ async fn list(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ReadState(view): ReadState,
-) -> Result<Json<WebhookList>, ApiError> {
+) -> Result<Json<WebhookList>, OperationError> {
     let webhooks = view.webhooks().map(|record| render(&options, &principal, &view, record));
     Ok(Json(WebhookList { webhooks: webhooks.collect::<Result<_, _>>()? }))
 }
@@ -84,11 +84,14 @@ async fn show(
     principal: Principal,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<Webhook>, ApiError> {
+) -> Result<Json<Webhook>, OperationError> {
     render(&options, &principal, &view, find(&view, &id)?).map(Json)
 }
 
-async fn deliveries(Path(id): Path<String>, ReadState(view): ReadState) -> Result<Json<WebhookDeliveries>, ApiError> {
+async fn deliveries(
+    Path(id): Path<String>,
+    ReadState(view): ReadState,
+) -> Result<Json<WebhookDeliveries>, OperationError> {
     let id = find(&view, &id)?.id;
     let deliveries = view.webhook_attempts(id).iter().rev().map(|attempt| {
         let mut delivery = WebhookDelivery::from(attempt);
@@ -103,11 +106,11 @@ async fn create(
     ctx: WriteContext,
     principal: Principal,
     Body(request): Body<NewWebhook>,
-) -> Result<Json<Webhook>, ApiError> {
+) -> Result<Json<Webhook>, OperationError> {
     let NewWebhook { endpoint_url, provider_type, subscriptions } = request;
     let provider =
         WebhookProvider::ALL.into_iter().find(|provider| provider.name() == provider_type).ok_or_else(|| {
-            ApiError::bad_request(format!(
+            OperationError::bad_request(format!(
                 "unknown provider type {provider_type:?}: use slack, mattermost, googlechat or discord, or omit it"
             ))
         })?;
@@ -122,7 +125,7 @@ async fn update(
     principal: Principal,
     Path(id): Path<String>,
     Body(request): Body<WebhookUpdate>,
-) -> Result<Json<Webhook>, ApiError> {
+) -> Result<Json<Webhook>, OperationError> {
     let record =
         webhooks::subscribe(&options, ctx, parse_id(&id)?, parse_subscriptions(request.subscriptions)?).await?;
     render(&options, &principal, &options.cluster.view(), &record).map(Json)
@@ -133,7 +136,7 @@ async fn rotate(
     ctx: WriteContext,
     principal: Principal,
     Path(id): Path<String>,
-) -> Result<Json<Webhook>, ApiError> {
+) -> Result<Json<Webhook>, OperationError> {
     let record = webhooks::rotate_secret(&options, ctx, parse_id(&id)?).await?;
     render_with_secret(&options, &principal, &record).map(Json)
 }
@@ -142,7 +145,7 @@ async fn test(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Queued, ApiError> {
+) -> Result<Queued, OperationError> {
     webhooks::test(&options, ctx, parse_id(&id)?).await?;
     Ok(Queued)
 }
@@ -151,7 +154,7 @@ async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Path(id): Path<String>,
-) -> Result<Json<Empty>, ApiError> {
+) -> Result<Json<Empty>, OperationError> {
     webhooks::delete(&options, ctx, parse_id(&id)?).await?;
     Ok(Json(Empty {}))
 }
@@ -172,7 +175,7 @@ impl Describe for Queued {
     }
 }
 
-fn render(options: &Options, principal: &Principal, view: &View, record: &Record) -> Result<Webhook, ApiError> {
+fn render(options: &Options, principal: &Principal, view: &View, record: &Record) -> Result<Webhook, OperationError> {
     let url = match principal.has(Permission::ManageWebhooks) {
         true => String::clone(&*secrets::url(&options.cluster, record).ok_or_else(keys_unavailable)?),
         false => format!("{}/***", record.url.origin),
@@ -180,36 +183,36 @@ fn render(options: &Options, principal: &Principal, view: &View, record: &Record
     Ok(Webhook::new(record, url, view.webhook_queue(record.id)))
 }
 
-fn render_with_secret(options: &Options, principal: &Principal, record: &Record) -> Result<Webhook, ApiError> {
+fn render_with_secret(options: &Options, principal: &Principal, record: &Record) -> Result<Webhook, OperationError> {
     let webhook = render(options, principal, &options.cluster.view(), record)?;
     Ok(Webhook { secret: Some(String::clone(&secrets::signing_secret(&options.cluster, record))), ..webhook })
 }
 
 /// Validates subscriptions and removes duplicates.
-fn parse_subscriptions(names: Vec<String>) -> Result<Vec<WebhookSubscription>, ApiError> {
+fn parse_subscriptions(names: Vec<String>) -> Result<Vec<WebhookSubscription>, OperationError> {
     let mut subscriptions = Vec::new();
     for name in names {
         let subscription = WebhookSubscription::try_from(name);
         let subscription =
-            subscription.map_err(|error| ApiError::bad_request("invalid subscription").because(error))?;
+            subscription.map_err(|error| OperationError::bad_request("invalid subscription").because(error))?;
         if !subscriptions.contains(&subscription) {
             subscriptions.push(subscription);
         }
     }
     if subscriptions.is_empty() {
-        return Err(ApiError::bad_request("subscriptions must contain at least one event, such as nodeCreated"));
+        return Err(OperationError::bad_request("subscriptions must contain at least one event, such as nodeCreated"));
     }
     Ok(subscriptions)
 }
 
-fn find<'v>(view: &'v View, id: &str) -> Result<&'v Arc<Record>, ApiError> {
+fn find<'v>(view: &'v View, id: &str) -> Result<&'v Arc<Record>, OperationError> {
     view.webhook(parse_id(id)?).ok_or_else(|| not_found(id))
 }
 
-fn parse_id(text: &str) -> Result<u64, ApiError> {
+fn parse_id(text: &str) -> Result<u64, OperationError> {
     read_id(text).map_err(|_| not_found(text))
 }
 
-fn not_found(id: &str) -> ApiError {
-    ApiError::not_found("webhook not found").because(format!("no webhook has ID {id:?}"))
+fn not_found(id: &str) -> OperationError {
+    OperationError::not_found("webhook not found").because(format!("no webhook has ID {id:?}"))
 }

@@ -8,14 +8,14 @@ pub mod types;
 use super::listing::scan;
 use super::node_id;
 use crate::Options;
-use crate::auth::Principal;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::{Path, State};
 use query::MachineQuery;
+use quorumscale_admin::auth::Principal;
+use quorumscale_admin::error::OperationError;
 use quorumscale_config::key;
 use quorumscale_inventory::Inventory;
 use quorumscale_state::{State as View, Time};
@@ -38,7 +38,7 @@ async fn list(
     principal: Principal,
     Query(query): Query<MachineQuery>,
     ReadState(view): ReadState,
-) -> Result<Json<MachinePage>, ApiError> {
+) -> Result<Json<MachinePage>, OperationError> {
     let search = move || {
         let list = query.run(&inventory(&options, &view, &principal))?;
         let ids = |is_flagged: &dyn Fn(quorumscale_state::NodeId) -> bool| {
@@ -60,7 +60,7 @@ async fn count(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ReadState(view): ReadState,
-) -> Result<Json<MachineSummary>, ApiError> {
+) -> Result<Json<MachineSummary>, OperationError> {
     scan(move || Ok(Json(MachineSummary::of(&inventory(&options, &view, &principal))))).await
 }
 
@@ -69,8 +69,8 @@ async fn show(
     principal: Principal,
     Path(node): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<MachineDetails>, ApiError> {
-    let node = view.node(node_id(&node)?).ok_or_else(|| ApiError::not_found("node not found"))?;
+) -> Result<Json<MachineDetails>, OperationError> {
+    let node = view.node(node_id(&node)?).ok_or_else(|| OperationError::not_found("node not found"))?;
     Ok(Json(MachineDetails { machine: render::machine(&inventory(&options, &view, &principal), node) }))
 }
 

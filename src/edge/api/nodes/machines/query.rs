@@ -3,9 +3,9 @@
 use super::render;
 use super::types::MachineList;
 use crate::nodes::listing::{MAX_TEXT, Page, number, search, text};
-use crate::rest::formats;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{invalid_param, read_id};
+use crate::rest::request::invalid_param;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats::{self, read_id};
 use quorumscale_inventory::{Choice, Filter, Inventory, MachineProperty, MachineSort, MachineStatus, Order};
 use quorumscale_state::{NodeId, State as View, UserId, tagged_devices};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -65,7 +65,7 @@ pub struct MachineQuery {
 
 impl MachineQuery {
     /// Returns the requested page. Only the nodes on that page are rendered.
-    pub fn run(&self, inventory: &Inventory) -> Result<MachineList, ApiError> {
+    pub fn run(&self, inventory: &Inventory) -> Result<MachineList, OperationError> {
         let page = Page::parse(&self.offset, &self.limit, MAX_LIMIT)?;
         let order = Order { by: choice(&self.sort)?.unwrap_or(MachineSort::Name), descending: self.descending };
         let found = inventory.page(self.filter(inventory.view)?, order, page.within(inventory.count()));
@@ -76,7 +76,7 @@ impl MachineQuery {
         })
     }
 
-    fn filter(&self, view: &View) -> Result<Filter<'_>, ApiError> {
+    fn filter(&self, view: &View) -> Result<Filter<'_>, OperationError> {
         Ok(Filter {
             name: text("name", &self.name)?,
             after: number("after", &self.after)?,
@@ -92,7 +92,7 @@ impl MachineQuery {
     }
 }
 
-fn choice<T: Choice>(text: &str) -> Result<Option<T>, ApiError> {
+fn choice<T: Choice>(text: &str) -> Result<Option<T>, OperationError> {
     match T::ALL.iter().find(|(name, _)| *name == text) {
         Some((_, value)) => Ok(Some(*value)),
         None if text.is_empty() => Ok(None),
@@ -109,7 +109,7 @@ fn names<T: Choice>() -> Vec<&'static str> {
     T::ALL.iter().map(|(name, _)| *name).collect()
 }
 
-fn ids(list: &str) -> Result<Option<BTreeSet<NodeId>>, ApiError> {
+fn ids(list: &str) -> Result<Option<BTreeSet<NodeId>>, OperationError> {
     match list.split(',').map(read_id::<NodeId>).collect::<Result<BTreeSet<_>, _>>() {
         _ if list.is_empty() => Ok(None),
         Ok(ids) if list.split(',').count() <= MAX_IDS => Ok(Some(ids)),

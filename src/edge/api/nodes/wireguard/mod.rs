@@ -1,24 +1,22 @@
 //! Plain WireGuard peers.
 
-pub mod description;
-pub mod file;
 mod parse;
 pub(super) mod warnings;
 
 use super::{NodeJson, node_id};
-use crate::operations::wireguard;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::render;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::{Options, types};
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use description::PeerDescription;
 use ipnet::IpNet;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::wireguard::description::PeerDescription;
+use quorumscale_admin::{WriteContext, wireguard};
 use quorumscale_state::Masquerade;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -77,7 +75,7 @@ async fn add(
     ctx: WriteContext,
     local: Option<Extension<types::LocalSettings>>,
     Body(body): Body<NewPeers>,
-) -> Result<Json<AddedPeers>, ApiError> {
+) -> Result<Json<AddedPeers>, OperationError> {
     wireguard::add_peers(&options, ctx, &body.peers, body.replace).await?;
     let view = options.cluster.view();
     let added: Vec<_> =
@@ -92,10 +90,10 @@ async fn config(
     State(options): State<Arc<Options>>,
     Path(id): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Json<types::WireguardConfig>, ApiError> {
-    let peer = view.node(node_id(&id)?).ok_or_else(|| ApiError::not_found("node not found"))?;
+) -> Result<Json<types::WireguardConfig>, OperationError> {
+    let peer = view.node(node_id(&id)?).ok_or_else(|| OperationError::not_found("node not found"))?;
     let is_client = || {
-        ApiError::conflict(format!(
+        OperationError::conflict(format!(
             "{} runs a Tailscale client and does not need a WireGuard configuration",
             peer.given_name
         ))

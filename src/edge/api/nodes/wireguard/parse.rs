@@ -1,13 +1,12 @@
 //! Converts a file to peers for callers other than the CLI.
 
-use super::file::{self, FileError, MAX_FILE, PeerFile, Selection};
-use crate::operations::wireguard::MAX_PEERS;
 use crate::rest::body::Body;
-use crate::rest::error_text::has_private_key;
-use crate::rest::problem::ApiError;
-use crate::rest::task;
 use axum::Json;
-use axum::http::StatusCode;
+use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::error_text::has_private_key;
+use quorumscale_admin::task;
+use quorumscale_admin::wireguard::MAX_PEERS;
+use quorumscale_admin::wireguard::file::{self, FileError, MAX_FILE, PeerFile, Selection};
 use quorumscale_util::text_file;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -57,15 +56,14 @@ enum ParseError {
     File(#[from] FileError),
 }
 
-pub(super) async fn parse(Body(body): Body<FileToParse, MAX_FILE>) -> Result<Json<PeerFile>, ApiError> {
+pub(super) async fn parse(Body(body): Body<FileToParse, MAX_FILE>) -> Result<Json<PeerFile>, OperationError> {
     let permit = PARSING.acquire().await;
     let parsed = task::spawn_blocking(move || {
         let _permit = permit;
         body.read()
     });
-    let parsed =
-        parsed.await.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ACTION).because(error))?;
-    parsed.map(Json).map_err(|error| ApiError::conflict(ACTION).because(error))
+    let parsed = parsed.await.map_err(|error| OperationError::new(ErrorKind::Internal, ACTION).because(error))?;
+    parsed.map(Json).map_err(|error| OperationError::conflict(ACTION).because(error))
 }
 
 impl FileToParse {

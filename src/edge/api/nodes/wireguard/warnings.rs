@@ -1,9 +1,9 @@
 //! Finds the settings of WireGuard peers that clients will not use.
 
-use crate::rest::error_text::few;
 use crate::rest::request::ReadState;
-use crate::types::LocalSettings;
 use axum::{Extension, Json};
+use quorumscale_admin::LocalSettings;
+use quorumscale_admin::error_text::few;
 use quorumscale_dns::ResolverProfiles;
 use quorumscale_state::{Node, State};
 use schemars::JsonSchema;

@@ -2,13 +2,9 @@
 
 use super::storage;
 use crate::Options;
-use crate::auth::Permission;
-use crate::operations::cluster;
-use crate::rest::formats;
 use crate::rest::operation::Operation;
-use crate::rest::problem::ApiError;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
-use crate::rest::request::{ReadState, WriteContext, invalid_param};
+use crate::rest::request::{ReadState, invalid_param};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -18,6 +14,9 @@ use futures::{StreamExt, TryStreamExt, stream};
 use jiff::ToSpan;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, cluster, formats};
 use quorumscale_recorder::{Archive, ArchiveError, RecordingId, RecordingName};
 use quorumscale_tailcfg::one_line;
 use schemars::JsonSchema;
@@ -97,7 +96,7 @@ async fn list(
     State(options): State<Arc<Options>>,
     Query(query): Query<RecordingQuery>,
     ReadState(view): ReadState,
-) -> Result<Json<RecordingList>, ApiError> {
+) -> Result<Json<RecordingList>, OperationError> {
     let until: Date = match query.until.as_str() {
         "" => TimeZone::UTC.to_datetime(options.cluster.now().to_jiff()).date(),
         text => text.parse().map_err(|_| invalid_param("until", "a date such as 2026-01-31", text))?,
@@ -141,11 +140,11 @@ async fn download(
     ctx: WriteContext,
     Path(name): Path<String>,
     ReadState(view): ReadState,
-) -> Result<Response, ApiError> {
-    let invalid = |reason| ApiError::bad_request(format!("invalid recording {name:?}")).because(reason);
+) -> Result<Response, OperationError> {
+    let invalid = |reason| OperationError::bad_request(format!("invalid recording {name:?}")).because(reason);
     let id: RecordingId = name.parse().map_err(invalid)?;
     let archive = storage::open(&options, &view)?.ok_or_else(|| {
-        ApiError::conflict("the replicas cannot read recordings: set recordings.s3.url or recordings.directory")
+        OperationError::conflict("the replicas cannot read recordings: set recordings.s3.url or recordings.directory")
     })?;
     let name = archive.find(&id).await.map_err(|error| storage::error(&options, error))?;
     cluster::start_playback(&options, ctx, &id).await?;

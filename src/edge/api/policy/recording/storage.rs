@@ -1,7 +1,7 @@
 //! Opens the storage that the `recordings` settings name.
 
 use crate::Options;
-use crate::rest::problem::ApiError;
+use quorumscale_admin::error::OperationError;
 use quorumscale_config::{Key, key};
 use quorumscale_recorder::{Archive, ArchiveError, Bucket};
 use quorumscale_s3::{S3Credentials, S3Location, S3Options};
@@ -11,7 +11,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 /// Returns the storage, or `None` if none is configured.
-pub fn open(options: &Options, view: &View) -> Result<Option<Archive>, ApiError> {
+pub fn open(options: &Options, view: &View) -> Result<Option<Archive>, OperationError> {
     let settings = Settings { options, view };
     let Some(url) = settings.parsed(key::RECORDINGS_S3_URL)? else {
         return Ok(settings.text(key::RECORDINGS_DIRECTORY).map(|directory| Archive::Directory(directory.into())));
@@ -39,16 +39,16 @@ pub fn open(options: &Options, view: &View) -> Result<Option<Archive>, ApiError>
 }
 
 /// Converts a failure of the storage. Its own messages refer to the CLI's flags instead of the settings.
-pub fn error(options: &Options, error: ArchiveError) -> ApiError {
+pub fn error(options: &Options, error: ArchiveError) -> OperationError {
     let reason = match error {
         ArchiveError::NotFound(id) => {
-            return ApiError::not_found(format!("recording {id} does not exist, or has not been uploaded yet"));
+            return OperationError::not_found(format!("recording {id} does not exist, or has not been uploaded yet"));
         }
         ArchiveError::Io(path, error) => format!("{}: {error}; check recordings.directory", path.display()),
         ArchiveError::S3(_) | ArchiveError::Name(_) => format!("{error}; check the recordings.s3 settings"),
     };
     // A status of 502 or 503 would make clients retry on other replicas and report an outage.
-    ApiError::conflict(format!("replica {} cannot read the recordings: {reason}", options.cluster.id()))
+    OperationError::conflict(format!("replica {} cannot read the recordings: {reason}", options.cluster.id()))
 }
 
 struct Settings<'a> {
@@ -61,12 +61,12 @@ impl Settings<'_> {
         Some(self.options.settings.get(self.view, key).trim().to_owned()).filter(|text| !text.is_empty())
     }
 
-    fn parsed<T: FromStr<Err: Display>>(&self, key: Key<String>) -> Result<Option<T>, ApiError> {
+    fn parsed<T: FromStr<Err: Display>>(&self, key: Key<String>) -> Result<Option<T>, OperationError> {
         let name = key.name();
         self.text(key).map(|text| text.parse().map_err(|reason| invalid(name, reason))).transpose()
     }
 }
 
-fn invalid(name: &str, reason: impl Display) -> ApiError {
-    ApiError::conflict(format!("{name}: {reason}"))
+fn invalid(name: &str, reason: impl Display) -> OperationError {
+    OperationError::conflict(format!("{name}: {reason}"))
 }

@@ -37,9 +37,12 @@ pub struct StreamedLog {
     filter: EntryFilter,
 }
 
-pub(crate) async fn list(filter: EntryFilter, ReadState(view): ReadState) -> StreamedLog {
+pub(crate) async fn list(
+    filter: EntryFilter,
+    ReadState(view): ReadState,
+) -> Result<StreamedLog, quorumscale_admin::error::OperationError> {
     let records = view.audit_since(filter.start).take_while(|record| record.time < filter.end).cloned().collect();
-    StreamedLog { view, records, filter }
+    Ok(StreamedLog { view, records, filter })
 }
 
 impl IntoResponse for StreamedLog {

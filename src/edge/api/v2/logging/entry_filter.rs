@@ -13,6 +13,7 @@ use crate::rest::problem::ApiError;
 use crate::rest::request::{RFC_3339, invalid_param, parse_timestamp};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use quorumscale_admin::error::OperationError;
 use quorumscale_log_stream::entry::LogEvent;
 use quorumscale_state::Time;
 use serde_json::json;
@@ -48,7 +49,7 @@ impl EntryFilter {
             && any(&self.events, &|wanted| name == *wanted)
     }
 
-    fn parse(query: &str) -> Result<Self, ApiError> {
+    fn parse(query: &str) -> Result<Self, OperationError> {
         let values = |name: &str| {
             let pairs = form_urlencoded::parse(query.as_bytes()).filter(|(given, _)| given == name);
             let values: Vec<String> = pairs.map(|(_, value)| value.into_owned()).collect();
@@ -59,7 +60,9 @@ impl EntryFilter {
         };
         let time = |name: &str| {
             let Some(text) = values(name)?.pop() else {
-                return Err(ApiError::invalid().because(format!("start and end are required: set each to {RFC_3339}")));
+                return Err(
+                    OperationError::invalid().because(format!("start and end are required: set each to {RFC_3339}"))
+                );
             };
             parse_timestamp(&text).map(Time::from_jiff).ok_or_else(|| invalid_param(name, RFC_3339, &text))
         };
@@ -87,7 +90,7 @@ impl<S: Send + Sync> FromRequestParts<S> for EntryFilter {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
-        Self::parse(parts.uri.query().unwrap_or_default())
+        Ok(Self::parse(parts.uri.query().unwrap_or_default())?)
     }
 }
 

@@ -5,8 +5,8 @@ mod entry_filter;
 mod stream;
 mod stream_request;
 
-use crate::auth::Permission;
 use crate::rest::operation::Operation;
+use quorumscale_admin::auth::Permission;
 
 /// Returns the operations on the audit log and its stream.
 pub fn operations() -> Vec<Operation> {

@@ -2,14 +2,14 @@
 
 use super::stream_request::{self, StreamRequest};
 use crate::Options;
-use crate::auth::{Permission, Principal};
-use crate::operations::log_stream;
 use crate::rest::body::Body;
-use crate::rest::problem::ApiError;
-use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::request::ReadState;
 use crate::types::{Empty, ZERO_TIME};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{WriteContext, log_stream};
 use quorumscale_state::{LogDestination, LogStream, LogStreamConfig, State as View};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -93,7 +93,7 @@ pub struct LogStreamStatus {
 pub(crate) async fn show(
     principal: Principal,
     ReadState(view): ReadState,
-) -> Result<Json<LogStreamConfiguration>, ApiError> {
+) -> Result<Json<LogStreamConfiguration>, OperationError> {
     let mut config = LogStreamConfiguration::from(configured(&view)?.config.clone());
     // Terraform must read back the URL that it wrote.
     if !principal.has(Permission::ManageLogStream) {
@@ -106,13 +106,16 @@ pub(crate) async fn set(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
     Body(request): Body<StreamRequest>,
-) -> Result<Json<LogStreamConfiguration>, ApiError> {
+) -> Result<Json<LogStreamConfiguration>, OperationError> {
     let config = request.into_config(&options)?;
     log_stream::set(&options, ctx, config.clone()).await?;
     Ok(Json(config.into()))
 }
 
-pub(crate) async fn delete(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, ApiError> {
+pub(crate) async fn delete(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+) -> Result<Json<Empty>, OperationError> {
     log_stream::delete(&options, ctx).await?;
     Ok(Json(Empty {}))
 }
@@ -120,7 +123,7 @@ pub(crate) async fn delete(State(options): State<Arc<Options>>, ctx: WriteContex
 pub(crate) async fn status(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
-) -> Result<Json<LogStreamStatus>, ApiError> {
+) -> Result<Json<LogStreamStatus>, OperationError> {
     let LogStream { created, progress, .. } = configured(&view)?;
     let seconds = options.cluster.now().since(*created).as_secs_f64().max(1.0);
     let rate = |total: u64| total as f64 / seconds;
@@ -142,6 +145,6 @@ pub(crate) async fn status(
     }))
 }
 
-fn configured(view: &View) -> Result<&LogStream, ApiError> {
-    view.log_stream().ok_or_else(|| ApiError::not_found("no log stream is configured"))
+fn configured(view: &View) -> Result<&LogStream, OperationError> {
+    view.log_stream().ok_or_else(|| OperationError::not_found("no log stream is configured"))
 }

@@ -1,8 +1,8 @@
 //! Validates a request that configures the log stream.
 
 use crate::Options;
-use crate::rest::problem::ApiError;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
+use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_log_stream::SEALED_FOR;
 use quorumscale_state::{LogBucket, LogCompression, LogDestination, LogStreamConfig};
 use quorumscale_util::sensitive::Sensitive;
@@ -65,13 +65,13 @@ pub struct StreamRequest {
 
 impl StreamRequest {
     /// Validates the request, and encrypts its secret.
-    pub fn into_config(self, options: &Options) -> Result<LogStreamConfig, ApiError> {
+    pub fn into_config(self, options: &Options) -> Result<LogStreamConfig, OperationError> {
         self.reject_unsupported()?;
         let (destination, secret) = match self.destination_type.as_str() {
             "splunk" => (self.collector(options)?, &self.token),
             "s3" => (self.bucket(options)?, &self.s3_secret_access_key),
             other => {
-                return Err(ApiError::bad_request(format!(
+                return Err(OperationError::bad_request(format!(
                     "destinationType {other:?} is not supported: use \"s3\", or \"splunk\" for any collector that \
                      accepts Splunk's event format"
                 )));
@@ -80,15 +80,15 @@ impl StreamRequest {
         let (compression, minutes) = (compression(&self.compression_format)?, self.upload_period_minutes);
         if minutes > MAX_PERIOD_MINUTES {
             let text = format!("uploadPeriodMinutes must be between 0 and {MAX_PERIOD_MINUTES}, got {minutes}");
-            return Err(ApiError::bad_request(text));
+            return Err(OperationError::bad_request(text));
         }
         let sealed_secret = options.cluster.seal(SEALED_FOR, secret.as_bytes()).ok_or_else(|| {
-            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "this replica cannot decrypt the cluster's keys yet")
+            OperationError::new(ErrorKind::Unavailable, "this replica cannot decrypt the cluster's keys yet")
         })?;
         Ok(LogStreamConfig { destination, user: self.user, sealed_secret, upload_period_minutes: minutes, compression })
     }
 
-    fn reject_unsupported(&self) -> Result<(), ApiError> {
+    fn reject_unsupported(&self) -> Result<(), OperationError> {
         let is_given = |fields: &[&String]| fields.iter().any(|field| !field.is_empty());
         let problem = if !["", LOG_TYPE].contains(&self.log_type.as_str()) {
             format!("logType {:?} is not supported: only the {LOG_TYPE} log can be streamed", self.log_type)
@@ -104,10 +104,10 @@ impl StreamRequest {
         } else {
             return Ok(());
         };
-        Err(ApiError::bad_request(problem))
+        Err(OperationError::bad_request(problem))
     }
 
-    fn collector(&self, options: &Options) -> Result<LogDestination, ApiError> {
+    fn collector(&self, options: &Options) -> Result<LogDestination, OperationError> {
         self.reject_unused(&[
             ("s3Bucket", &self.s3_bucket),
             ("s3Region", &self.s3_region),
@@ -119,19 +119,19 @@ impl StreamRequest {
         self.require(&[("url", &self.url), ("token", &self.token)])?;
         let url = self.checked_url(options)?;
         if form_urlencoded::parse(url.query().unwrap_or_default().as_bytes()).any(|(name, _)| name == "token") {
-            return Err(ApiError::bad_request(
+            return Err(OperationError::bad_request(
                 "url must not contain the token, because the URL is not stored as a secret: remove that parameter",
             ));
         }
         check_text("token", &self.token, MAX_SECRET)?;
         check_text("user", &self.user, MAX_NAME)?;
         if self.user.contains(':') {
-            return Err(ApiError::bad_request("user must not contain a colon: set the token separately"));
+            return Err(OperationError::bad_request("user must not contain a colon: set the token separately"));
         }
         Ok(LogDestination::Splunk { url: self.url.clone() })
     }
 
-    fn bucket(&self, options: &Options) -> Result<LogDestination, ApiError> {
+    fn bucket(&self, options: &Options) -> Result<LogDestination, OperationError> {
         let user = if self.user == PROVIDER_DEFAULT_USER { "" } else { &self.user };
         self.reject_unused(&[("token", &self.token), ("user", user)])?;
         self.require(&[
@@ -142,7 +142,7 @@ impl StreamRequest {
         ])?;
         if self.s3_authentication_type != ACCESS_KEY {
             let text = format!("s3AuthenticationType must be {ACCESS_KEY:?}, got {:?}", self.s3_authentication_type);
-            return Err(ApiError::bad_request(text));
+            return Err(OperationError::bad_request(text));
         }
         check_text("s3AccessKeyId", &self.s3_access_key_id, MAX_NAME)?;
         check_text("s3SecretAccessKey", &self.s3_secret_access_key, MAX_SECRET)?;
@@ -158,44 +158,46 @@ impl StreamRequest {
         };
         match quorumscale_log_stream::location(&bucket, Sensitive::default()) {
             Ok(_) => Ok(LogDestination::S3(bucket)),
-            Err(error) => Err(ApiError::bad_request(error.to_string())),
+            Err(error) => Err(OperationError::bad_request(error.to_string())),
         }
     }
 
-    fn checked_url(&self, options: &Options) -> Result<Uri, ApiError> {
+    fn checked_url(&self, options: &Options) -> Result<Uri, OperationError> {
         let field = if self.destination_type == "s3" { "url (the S3 endpoint)" } else { "url" };
-        options.outbound.check_url(&self.url).map_err(|error| ApiError::bad_request(format!("{field}: {error}")))
+        options.outbound.check_url(&self.url).map_err(|error| OperationError::bad_request(format!("{field}: {error}")))
     }
 
-    fn require(&self, fields: &[(&str, &str)]) -> Result<(), ApiError> {
+    fn require(&self, fields: &[(&str, &str)]) -> Result<(), OperationError> {
         let Some((name, _)) = fields.iter().find(|(_, value)| value.is_empty()) else { return Ok(()) };
-        Err(ApiError::bad_request(format!("{name} is required for destinationType {:?}", self.destination_type)))
+        Err(OperationError::bad_request(format!("{name} is required for destinationType {:?}", self.destination_type)))
     }
 
-    fn reject_unused(&self, fields: &[(&str, &str)]) -> Result<(), ApiError> {
+    fn reject_unused(&self, fields: &[(&str, &str)]) -> Result<(), OperationError> {
         let Some((name, _)) = fields.iter().find(|(_, value)| !value.is_empty()) else { return Ok(()) };
         let text = format!("{name} has no effect for destinationType {:?}: omit it", self.destination_type);
-        Err(ApiError::bad_request(text))
+        Err(OperationError::bad_request(text))
     }
 }
 
 /// Checks the length and the characters of a value, without quoting it.
-fn check_text(name: &str, text: &str, max: usize) -> Result<(), ApiError> {
+fn check_text(name: &str, text: &str, max: usize) -> Result<(), OperationError> {
     if text.len() > max {
-        Err(ApiError::bad_request(format!("{name} is {} bytes long, but the maximum is {max}", text.len())))
+        Err(OperationError::bad_request(format!("{name} is {} bytes long, but the maximum is {max}", text.len())))
     } else if text.contains(char::is_control) {
-        Err(ApiError::bad_request(format!("{name} must not contain line breaks or other control characters")))
+        Err(OperationError::bad_request(format!("{name} must not contain line breaks or other control characters")))
     } else {
         Ok(())
     }
 }
 
-fn compression(name: &str) -> Result<LogCompression, ApiError> {
+fn compression(name: &str) -> Result<LogCompression, OperationError> {
     match name {
         "" | "none" => Ok(LogCompression::None),
         "gzip" => Ok(LogCompression::Gzip),
         "zstd" => Ok(LogCompression::Zstd),
-        other => Err(ApiError::bad_request(format!("compressionFormat must be none, gzip or zstd, got {other:?}"))),
+        other => {
+            Err(OperationError::bad_request(format!("compressionFormat must be none, gzip or zstd, got {other:?}")))
+        }
     }
 }
 

@@ -1,0 +1,111 @@
+//! Requests and decides temporary membership in a group.
+
+use crate::auth::{Myself, Principal};
+use crate::error::OperationError;
+use crate::mail::{self, console_url};
+use crate::{Options, WriteContext, edit_people};
+use quorumscale_config::{duration, key};
+use quorumscale_state::people::access::{self, AccessEdit, RequestStatus};
+use quorumscale_state::people::{self, PeopleEdit};
+use quorumscale_state::{Role, State as View, User};
+use std::sync::Arc;
+use std::time::Duration;
+
+pub const MAX_REASON: usize = 200;
+
+/// A user's requests cause at most one email to the admins in this time.
+const EMAIL_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// Requests membership in a group for a duration such as `4h`, and notifies the admins.
+pub async fn request(
+    options: &Options,
+    me: &Myself,
+    ctx: WriteContext,
+    group: String,
+    reason: String,
+    text: &str,
+) -> Result<(), OperationError> {
+    let duration = duration::prometheus(text)
+        .map_err(|_| OperationError::bad_request(format!("{text:?} is not a duration such as 4h")))?;
+    if reason.trim().is_empty() || reason.chars().count() > MAX_REASON {
+        return Err(OperationError::bad_request(format!("give a reason of 1 to {MAX_REASON} characters")));
+    }
+    let view = options.cluster.linearizable().await?;
+    check(options, &view, &group, duration)?;
+    let subject = format!("{} requests {group} for {text}", me.user.name);
+    let message = format!("Reason: {reason:?}\n\n{}\n", console_url(options, "/approve"));
+    submit(options, ctx, "requesting access", AccessEdit::Request { user: me.user.id, group, reason, duration })
+        .await?;
+    let is_recent = |earlier: &access::AccessRequest| options.cluster.now() <= earlier.created + EMAIL_INTERVAL;
+    if !people::person(&view, me.user.id).requests.iter().any(is_recent) {
+        let is_approver = |user: &User| user.access.role == Role::Admin && !user.is_disabled() && user.id != me.user.id;
+        for admin in view.users().filter(|user| is_approver(user)) {
+            mail::notify(options, admin, &subject, &message);
+        }
+    }
+    Ok(())
+}
+
+pub async fn approve(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    id: u64,
+) -> Result<(), OperationError> {
+    let view = options.cluster.linearizable().await?;
+    let (user, request) = find(&view, id)?;
+    check(options, &view, &request.group, request.duration)?;
+    submit(options, ctx, "approving access", AccessEdit::Approve { id: request.id, by: principal.user(&view) }).await?;
+    announce(options, &user, &format!("Your request for {} was approved", request.group));
+    Ok(())
+}
+
+pub async fn close(options: &Options, principal: &Principal, ctx: WriteContext, id: u64) -> Result<(), OperationError> {
+    let view = options.cluster.linearizable().await?;
+    let (user, request) = find(&view, id)?;
+    submit(options, ctx, "closing the request", AccessEdit::Close { id: request.id, by: principal.user(&view) })
+        .await?;
+    let verb = if request.status == RequestStatus::Pending { "rejected" } else { "revoked" };
+    announce(options, &user, &format!("Your access to {} was {verb}", request.group));
+    Ok(())
+}
+
+pub async fn withdraw(options: &Options, me: &Myself, ctx: WriteContext, id: u64) -> Result<(), OperationError> {
+    let view = options.cluster.linearizable().await?;
+    if people::person(&view, me.user.id).requests.iter().all(|request| request.id != id) {
+        return Err(OperationError::not_found(format!("you have no access request with the ID {id}")));
+    }
+    submit(options, ctx, "withdrawing the request", AccessEdit::Close { id, by: Some(me.user.id) }).await?;
+    Ok(())
+}
+
+pub fn rules(options: &Options) -> (Vec<String>, Duration) {
+    (options.setting(key::ACCESS_REQUESTS_GROUPS), options.setting(key::ACCESS_REQUESTS_MAX_DURATION))
+}
+
+fn check(options: &Options, view: &Arc<View>, group: &str, length: Duration) -> Result<(), OperationError> {
+    let (groups, longest) = rules(options);
+    let problem = if !groups.iter().any(|other| other == group) {
+        format!("{group:?} cannot be requested: an admin must add it to access_requests.groups")
+    } else if !options.policies.in_force(view).defines_group(group) {
+        format!("{group} grants nothing: an admin must define it in the policy")
+    } else if length < Duration::from_secs(1) || length > longest {
+        let [length, longest] = [length, longest].map(duration::display_prometheus);
+        format!("access cannot last {length}: request between 1s and {longest}")
+    } else {
+        return Ok(());
+    };
+    Err(OperationError::conflict(problem))
+}
+
+async fn submit(options: &Options, ctx: WriteContext, action: &str, edit: AccessEdit) -> Result<(), OperationError> {
+    edit_people(options, ctx.0, action, PeopleEdit::Access(edit)).await.map(drop)
+}
+
+fn find(view: &View, id: u64) -> Result<(User, access::AccessRequest), OperationError> {
+    access::request(view, id).map_err(|missing| OperationError::not_found(missing.to_string()))
+}
+
+fn announce(options: &Options, user: &User, subject: &str) {
+    mail::notify(options, user, subject, &console_url(options, "/account"));
+}

@@ -1,0 +1,244 @@
+//! Creates built-in accounts, signs in to them, and changes their sign-in methods.
+
+mod attempts;
+pub mod methods;
+pub mod proof;
+
+use crate::mail::{self, console_url};
+use crate::auth::{Myself, now};
+use crate::error::{ErrorKind, OperationError};
+use crate::secret::{SecretWrite, random_hex};
+use crate::{Options, WriteContext, edit_people, invites, revoked_everywhere};
+use attempts::browser_token;
+use methods::NewMethods;
+use proof::{Credentials, Verdict};
+use quorumscale_accounts::totp;
+use quorumscale_operations::session::{SESSION_LIFETIME, SESSION_PREFIX};
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::accounts::{self, Account, AccountEdit, MethodChange, Proof, SecondFactor};
+use quorumscale_state::{
+    Actor, AuditAuthor, Command, ConsoleSession, ConsoleSessionKind, Origin, Role, SecretHash, User, key_parts,
+};
+use quorumscale_util::sensitive::Sensitive;
+use std::net::IpAddr;
+
+const ACTION: &str = "changing your account";
+
+/// The values that a browser receives only once.
+pub struct Secrets {
+    /// New single-use codes, if an authenticator app was set up.
+    pub recovery_codes: Vec<String>,
+    /// See [`browser_token`].
+    pub browser: Option<String>,
+}
+
+/// The browser that signs in.
+pub struct Browser {
+    pub ip: IpAddr,
+    /// The address for the audit log.
+    pub address: String,
+    /// The key of its current session, which the sign-in replaces.
+    pub cookie: Option<Sensitive<String>>,
+}
+
+/// A session that has started.
+pub struct Session {
+    pub key: String,
+    pub secrets: Secrets,
+}
+
+pub enum SignInOutcome {
+    Started(Session),
+    NeedsCode,
+    /// The tailnet requires a second factor, which the account lacks.
+    NeedsEnrollment,
+}
+
+/// Creates the account for an invitation, and signs in to it.
+pub async fn accept_invitation(
+    options: &Options,
+    browser: &Browser,
+    key: &str,
+    new: NewMethods,
+) -> Result<Session, OperationError> {
+    let ((invite, user), seed) = (invites::open(options, key).await?, random_hex::<32>());
+    if !new.password.is_empty() && new.totp_secret.is_empty() && methods::requires_second_factor(options) {
+        return Err(methods::second_factor_required());
+    }
+    let methods = new.check(options, &user, &seed).await?;
+    start_session(options, browser, &user, new.recovery_codes(&seed), |session| AccountEdit::Create {
+        invite,
+        methods,
+        session,
+    })
+    .await
+}
+
+/// Signs in to an account. `totp_secret` sets up an authenticator app at the same time.
+pub async fn sign_in(
+    options: &Options,
+    browser: &Browser,
+    credentials: Credentials,
+    totp_secret: Option<String>,
+) -> Result<SignInOutcome, OperationError> {
+    let (user, mut proof) = match credentials.verify(options, browser.ip).await? {
+        Verdict::Proven(user, proof) => (user, proof),
+        Verdict::NeedsCode => return Ok(SignInOutcome::NeedsCode),
+        Verdict::Wrong(reason) => return Err(OperationError::new(ErrorKind::Unauthenticated, reason)),
+    };
+    let mut recovery_codes = Vec::new();
+    if let Proof::Password { factor: factor @ SecondFactor::None, .. } = &mut proof {
+        if let Some(secret) = totp_secret {
+            let seed = random_hex::<32>();
+            *factor = SecondFactor::Enroll(methods::new_totp(options, &secret, &credentials.code, &seed)?);
+            recovery_codes = totp::recovery_codes(&seed);
+        } else if methods::requires_second_factor(options) {
+            return Ok(SignInOutcome::NeedsEnrollment);
+        }
+    }
+    start_session(options, browser, &user, recovery_codes, |session| AccountEdit::SignIn {
+        user: user.id,
+        proof,
+        session,
+    })
+    .await
+    .map(SignInOutcome::Started)
+}
+
+pub async fn add_methods(
+    options: &Options,
+    me: &Myself,
+    ctx: WriteContext,
+    new: NewMethods,
+    current_password: String,
+) -> Result<Secrets, OperationError> {
+    let (account, sets_password) = (editable(options, me).await?, !new.password.is_empty());
+    if sets_password && account.password.is_some() {
+        let current = Credentials {
+            name: me.user.name.clone(),
+            password: current_password,
+            browser: browser_token(options, &account),
+            ..Credentials::default()
+        };
+        if let Verdict::Wrong(_) = current.verify_password(options, Some((&me.user, &account)), me.ip).await? {
+            return Err(OperationError::bad_request("the current password is wrong"));
+        }
+    } else if sets_password && new.totp_secret.is_empty() && methods::requires_second_factor(options) {
+        return Err(methods::second_factor_required());
+    }
+    let mut write = SecretWrite::new(options, ctx.0);
+    let changes = new.check(options, &me.user, &write.secret("recovery")).await?;
+    write.commit(ACTION, &format!("{} {}", new.totp_secret, new.client_data), edit(me, changes)).await?;
+    announce(options, me).await;
+    let browser = accounts::get(&options.cluster.view(), me.user.id).map(|account| browser_token(options, account));
+    Ok(Secrets { recovery_codes: new.recovery_codes(&write.secret("recovery")), browser })
+}
+
+pub async fn remove_method(
+    options: &Options,
+    me: &Myself,
+    ctx: WriteContext,
+    method: String,
+) -> Result<(), OperationError> {
+    let account = editable(options, me).await?;
+    let change = match method.as_str() {
+        "password" => MethodChange::RemovePassword,
+        "totp" if methods::requires_second_factor(options) => return Err(methods::second_factor_required()),
+        "totp" => MethodChange::RemoveTotp,
+        _ if account.passkeys.iter().any(|key| key.id == method) => MethodChange::RemovePasskey(method),
+        _ => return Err(OperationError::not_found(format!("you have no passkey with the ID {method:?}"))),
+    };
+    edit_people(options, ctx.0, ACTION, edit(me, vec![change])).await?;
+    announce(options, me).await;
+    Ok(())
+}
+
+pub async fn end_session(options: &Options, me: &Myself, ctx: WriteContext, id: String) -> Result<(), OperationError> {
+    me.require_recent_sign_in(options)?;
+    if options.cluster.linearizable().await?.console_session(&id).is_none_or(|other| other.kind != me.session.kind) {
+        return Err(OperationError::not_found(format!("you have no session with the ID {id:?}")));
+    }
+    super::sessions::end(options, ctx, id).await
+}
+
+pub async fn link(
+    options: &Options,
+    me: &Myself,
+    ctx: WriteContext,
+    credentials: Credentials,
+) -> Result<(), OperationError> {
+    me.require_recent_sign_in(options)?;
+    let edit = match credentials.verify(options, me.ip).await? {
+        Verdict::Proven(_, Proof::Password { factor: SecondFactor::None, .. })
+            if methods::requires_second_factor(options) =>
+        {
+            return Err(methods::second_factor_required());
+        }
+        Verdict::Proven(user, proof) => AccountEdit::Link { from: me.user.id, into: user.id, proof },
+        Verdict::NeedsCode => {
+            return Err(OperationError::bad_request("also enter the code from your authenticator app"));
+        }
+        Verdict::Wrong(reason) => return Err(OperationError::bad_request(reason)),
+    };
+    edit_people(options, ctx.0, "linking the accounts", PeopleEdit::Account(edit.into())).await?;
+    Ok(())
+}
+
+async fn editable(options: &Options, me: &Myself) -> Result<Account, OperationError> {
+    me.require_recent_sign_in(options)?;
+    let account = accounts::get(&*options.cluster.linearizable().await?, me.user.id).cloned();
+    account.ok_or_else(|| OperationError::conflict("you have no built-in account: ask an admin for an invitation"))
+}
+
+fn edit(me: &Myself, changes: Vec<MethodChange>) -> PeopleEdit {
+    PeopleEdit::Account(AccountEdit::Change { user: me.user.id, changes, session: me.session.id.clone() }.into())
+}
+
+async fn announce(options: &Options, me: &Myself) {
+    let text = format!(
+        "The change came from {}. If it wasn't you, ask an admin to reset your account.\n\n{}\n",
+        me.ip,
+        console_url(options, "/account")
+    );
+    mail::notify(options, &me.user, "Your sign-in methods were changed", &text);
+    revoked_everywhere(options).await;
+}
+
+async fn start_session(
+    options: &Options,
+    browser: &Browser,
+    user: &User,
+    recovery_codes: Vec<String>,
+    edit: impl FnOnce(ConsoleSession) -> AccountEdit,
+) -> Result<Session, OperationError> {
+    let (id, secret, created) = (random_hex::<6>(), random_hex::<32>(), now(&options.cluster, &options.cluster.view()));
+    let key = format!("{SESSION_PREFIX}{id}-{secret}");
+    let session = ConsoleSession {
+        id,
+        hash: SecretHash::of(&secret),
+        kind: ConsoleSessionKind::Member(user.id),
+        // The user's current role applies instead.
+        role: Role::Auditor,
+        owner: user.name.clone(),
+        created,
+        expires: created + SESSION_LIFETIME,
+        issuer: None,
+    };
+    let origin = Origin { by: user.name.clone(), from: browser.address.clone(), actor: Some(Actor::Member(user.id)) };
+    let options = &options.acting_as(AuditAuthor::Session);
+    edit_people(options, origin.clone().into(), "signing in", PeopleEdit::Account(edit(session).into())).await?;
+    if let Some(id) = presented_session(options, browser) {
+        // The new session works regardless, and the browser has lost the old one's secret.
+        let ended = options.cluster.submit(origin.into(), Command::EndConsoleSession { id }).await;
+        _ = ended.inspect_err(|error| tracing::warn!(%error, "failed to close the session that a sign-in replaced"));
+    }
+    let browser = accounts::get(&options.cluster.view(), user.id).map(|account| browser_token(options, account));
+    Ok(Session { key, secrets: Secrets { recovery_codes, browser } })
+}
+
+/// Returns the ID of the session in the request's cookie, which a sign-in replaces.
+fn presented_session(options: &Options, browser: &Browser) -> Option<String> {
+    let text = browser.cookie.as_ref()?;
+    let (id, secret) = text.strip_prefix(SESSION_PREFIX).and_then(key_parts)?;
+    (options.cluster.view().console_session(id)?.hash == SecretHash::of(secret)).then(|| id.into())
+}

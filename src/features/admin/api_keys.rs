@@ -1,0 +1,64 @@
+//! Creates and revokes API keys.
+
+use crate::auth::Principal;
+use crate::error::{OperationError, unexpected};
+use crate::{Options, WriteContext, revoke};
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_operations::secret::NewKey;
+use quorumscale_state::{ApiKeyId, Command, Done, Role, STRICT_ACCESS_FORMAT};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The prefix of an API key.
+pub const KEY_START: &str = "hskey-api-";
+
+/// The lifetime of a key that is created without an `expiration`, matching the CLI's default. Headscale's API creates
+/// such keys already expired.
+pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+
+pub async fn create(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    role: Role,
+    owner: String,
+    expiration: Option<jiff::Timestamp>,
+) -> Result<NewKey, OperationError> {
+    const ACTION: &str = "creating api key";
+    // A user must not be able to outlast their offboarding with a key that has no owner.
+    let creator = &principal.operator()?.owner;
+    let inherits = owner.is_empty()
+        && principal.operator()?.user.is_none()
+        && options.cluster.view().user_by_name(creator).is_some();
+    let owner = if inherits { creator.clone() } else { owner };
+    let user = principal.operator()?.user.filter(|_| options.cluster.supports(STRICT_ACCESS_FORMAT));
+    let command = |key: &NewKey| {
+        let expiration = Some(key.expiration(expiration, DEFAULT_LIFETIME));
+        Command::CreateApiKey {
+            prefix: key.prefix.clone(),
+            hash: key.hash(),
+            expiration,
+            role,
+            owner: owner.clone(),
+            user,
+        }
+    };
+    match NewKey::create(&options.cluster, KEY_START, ctx.0, command).await {
+        Ok((key, Done::ApiKey(_))) => Ok(key),
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(OperationError::write(ACTION, error)),
+    }
+}
+
+pub async fn expire(options: &Options, ctx: WriteContext, action: &str, id: ApiKeyId) -> Result<(), OperationError> {
+    revoke(options, ctx, action, Command::ExpireApiKey { id }).await.map(drop)
+}
+
+pub async fn delete(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<(), OperationError> {
+    revoke(options, ctx, "getting api key", Command::DeleteApiKey { id }).await.map(drop)
+}
+
+/// Records that keys were used just now.
+pub async fn record_use(cluster: &Cluster, used: BTreeSet<ApiKeyId>) -> Result<(), WriteError> {
+    cluster.write(Command::UseApiKeys(used)).await.map(drop)
+}

@@ -1,0 +1,111 @@
+//! Audits operations on the cluster itself.
+//!
+//! # Order
+//!
+//! Operations on replicas, the cluster secret and backups are recorded before they start, and don't start if the entry
+//! cannot be written. Two operations are exceptions because they must work with a full disk or without a quorum:
+//! `cluster transfer-leader` is recorded afterward, and a backup with `--stale` is recorded in the server log instead.
+//! The audit log omits clients' status reports, automatic route approvals and automatic expiries. Anyone with root
+//! access to a replica can tamper with the audit log.
+
+use crate::error::OperationError;
+use crate::{Options, WriteContext};
+use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_state::{AdminAction, NodeId};
+
+/// Audits an operation that has no command of its own, such as a membership change. One entry is written before the
+/// operation starts, and another with its outcome. The operation does not start unless the first entry is written, so
+/// the audit log names the caller even if this replica crashes.
+pub struct AdminActions<'a> {
+    options: &'a Options,
+    ctx: WriteContext,
+    action: &'static str,
+    subject: String,
+    details: String,
+}
+
+impl<'a> AdminActions<'a> {
+    /// Records the start of an operation. `details` holds additional context, such as an address.
+    pub async fn begin(
+        options: &'a Options,
+        ctx: WriteContext,
+        action: &'static str,
+        subject: String,
+        details: &str,
+    ) -> Result<Self, OperationError> {
+        let recorder = Self { options, ctx, action, subject, details: details.to_owned() };
+        Self::record_or_fail(options, &recorder.ctx, None, recorder.admin_action("begun")).await?;
+        Ok(recorder)
+    }
+
+    /// Sets the details that subsequent entries record.
+    pub fn details(self, details: String) -> Self {
+        Self { details, ..self }
+    }
+
+    /// Records the outcome of the operation and returns the result unchanged.
+    pub async fn end<T, E: std::fmt::Display>(self, result: Result<T, E>) -> Result<T, E> {
+        let admin_action = match &result {
+            Ok(_) => self.admin_action("done"),
+            Err(error) => admin_action(self.action, self.subject.as_str(), format!("failed: {error}")),
+        };
+        Self::record(self.options, &self.ctx, None, admin_action).await;
+        result
+    }
+
+    /// Records an operation that has already happened, or that must work even if the audit log cannot be written. Falls
+    /// back to the server log.
+    pub async fn record(options: &Options, ctx: &WriteContext, node: Option<NodeId>, admin_action: AdminAction) {
+        if let Err(error) = write(options, ctx, node, admin_action.clone()).await {
+            log(ctx, &admin_action, &error);
+        }
+    }
+
+    /// Records an operation that may proceed only if it is audited. Falls back to the server log if some replicas run a
+    /// release that has no audit log.
+    pub async fn record_or_fail(
+        options: &Options,
+        ctx: &WriteContext,
+        node: Option<NodeId>,
+        admin_action: AdminAction,
+    ) -> Result<(), OperationError> {
+        match write(options, ctx, node, admin_action.clone()).await {
+            Ok(()) => Ok(()),
+            Err(error @ WriteError::Unavailable(Unavailable::Mixed { .. })) => {
+                log(ctx, &admin_action, &error);
+                Ok(())
+            }
+            Err(error) => Err(OperationError::write("writing to the audit log", error)),
+        }
+    }
+
+    fn admin_action(&self, stage: &str) -> AdminAction {
+        let detail = if self.details.is_empty() { stage.to_owned() } else { format!("{stage}: {}", self.details) };
+        admin_action(self.action, self.subject.as_str(), detail)
+    }
+}
+
+async fn write(
+    options: &Options,
+    ctx: &WriteContext,
+    node: Option<NodeId>,
+    admin_action: AdminAction,
+) -> Result<(), WriteError> {
+    // Fail fast without a quorum.
+    if !*options.cluster.quorum().borrow() {
+        return Err(Unavailable::NoQuorum.into());
+    }
+    // Drop the idempotency key, which would otherwise be shared by several different writes.
+    let request_ctx = RequestContext { idempotency_key: None, ..ctx.0.clone() };
+    quorumscale_operations::audit::note(&options.cluster, request_ctx, node, admin_action).await
+}
+
+fn log(ctx: &WriteContext, admin_action: &AdminAction, error: &WriteError) {
+    let by = ctx.0.origin.as_ref().map(|origin| origin.by.as_str()).unwrap_or_default();
+    tracing::warn!(by, ?admin_action, %error, "could not write an audit log entry");
+}
+
+/// Builds the audit entry for an operation on the cluster itself.
+pub fn admin_action(action: &str, subject: impl Into<String>, detail: impl Into<String>) -> AdminAction {
+    AdminAction { action: action.into(), subject: subject.into(), detail: detail.into() }
+}

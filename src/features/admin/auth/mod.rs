@@ -1,0 +1,30 @@
+//! Verifies credentials against the current state, and decides what their holders may do.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `permission` | the table of what each role and scope allows |
+//! | `credentials`, `token` | the formats of keys and OAuth tokens |
+//! | `authenticator` | verifies a credential |
+//! | `caller`, `principal`, `myself` | the identity of the caller, for permission checks and the audit log |
+//! | `members` | restricts members to their own resources |
+//! | `outage` | read-only sessions created through the Unix socket while there is no quorum |
+//! | `key_usage` | records when API keys were last used |
+
+mod authenticator;
+mod caller;
+mod credentials;
+mod key_usage;
+pub mod members;
+mod myself;
+pub mod outage;
+mod permission;
+mod principal;
+pub mod token;
+
+pub use authenticator::{Authenticator, REVOKED_EVERYWHERE, now, unauthorized};
+pub use caller::{Caller, Proof};
+pub use credentials::{CLIENT_PREFIX, ClientSecret, PresentedKey};
+pub use myself::Myself;
+pub use outage::OutageSessions;
+pub use permission::Permission;
+pub use principal::{Operator, Principal};

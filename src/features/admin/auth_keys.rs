@@ -1,0 +1,215 @@
+//! Creates and revokes auth keys.
+
+use crate::auth::{self, Principal, members};
+use crate::error::{OperationError, unexpected};
+use crate::{Options, WriteContext, write};
+use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_operations::secret::{Lifetime, NewKey};
+use quorumscale_state::{
+    AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId,
+};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The prefix of an auth key.
+pub const KEY_START: &str = "hskey-auth-";
+
+/// The lifetime of a key that is created without an `expiration`, matching the CLI's default. Headscale's API creates
+/// such keys already expired.
+pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(60 * 60);
+
+/// How much a key's lifetime may differ from the requested one. The expiry comes from the clock of the replica that
+/// handled the request, but the creation time comes from the leader's.
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(15);
+
+/// The maximum lifetime of a member's auth key, which matches Tailscale's limit.
+const MAX_KEY_DAYS: u64 = 90;
+
+/// The tolerance for a browser whose clock is ahead of the server's.
+const CLOCK_MARGIN: Duration = Duration::from_secs(15 * 60);
+
+/// The first command format with disposable keys.
+const DISPOSABLE_FORMAT: u32 = 10;
+
+/// An auth key to create.
+pub struct NewAuthKey {
+    pub user: KeyUser,
+    pub tags: BTreeSet<Tag>,
+    pub reusable: bool,
+    pub ephemeral: bool,
+    pub preapproved: bool,
+    pub description: String,
+    pub expiry: KeyExpiry,
+}
+
+/// The user who owns the nodes of a key without tags.
+#[derive(Clone, Copy)]
+pub enum KeyUser {
+    /// The user in the request, if any. For a tagged key, this is its creator.
+    Named(Option<UserId>),
+    /// The user of the caller's credential.
+    Caller,
+}
+
+#[derive(Clone, Copy)]
+pub enum KeyExpiry {
+    /// At this time, or else after [`DEFAULT_LIFETIME`].
+    At(Option<jiff::Timestamp>),
+    After {
+        requested: Option<Duration>,
+        default: Duration,
+    },
+}
+
+pub async fn create(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    action: &str,
+    new: NewAuthKey,
+) -> Result<(NewKey, PreAuthKey), OperationError> {
+    check_description(&new.description)?;
+    // The rules for members and tokens need the latest state, as does the lookup of the caller's user.
+    let is_plain = matches!((principal, new.user), (Principal::Operator(_), KeyUser::Named(_)));
+    let view =
+        options.cluster.view_for_write(|view| is_plain && new.ownership(view, principal, action).is_ok()).await?;
+    let (owner, mut creator) = new.ownership(&view, principal, action)?;
+    if principal.member().is_some() {
+        new.check_for_member(auth::now(&options.cluster, &view))?;
+    } else if !new.tags.is_empty() {
+        principal.check_tag_assignment(&options.policies.in_force(&view), &new.tags)?;
+    }
+    let disposable = !new.reusable
+        && matches!(principal, Principal::OauthClient(_))
+        && view.replicas().all(|replica| replica.command_format >= DISPOSABLE_FORMAT);
+    loop {
+        let command = |key: &NewKey| Command::CreatePreAuthKey {
+            prefix: key.prefix.clone(),
+            hash: key.hash(),
+            owner: owner.clone(),
+            reusable: new.reusable,
+            ephemeral: new.ephemeral,
+            expiration: Some(new.expiry.time(key)),
+            note: KeyNote { creator, description: new.description.clone(), disposable },
+            preapproved: new.preapproved,
+        };
+        match NewKey::create(&options.cluster, KEY_START, ctx.0.clone(), command).await {
+            // During a rolling upgrade, omit the creator rather than fail the request.
+            Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if creator.is_some() => creator = None,
+            Ok((key, Done::PreAuthKey(created))) => return Ok((key, created)),
+            Ok((_, other)) => return Err(unexpected(action, &other)),
+            Err(error) => return Err(OperationError::write(action, error)),
+        }
+    }
+}
+
+pub async fn expire(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    id: AuthKeyId,
+) -> Result<(), OperationError> {
+    const ACTION: &str = "expiring pre-auth key";
+    if let Some(member) = principal.member()
+        && options.cluster.linearizable().await?.pre_auth_key(id).is_none_or(|key| key.owner != Owner::User(member))
+    {
+        return Err(OperationError::refused(ACTION, &Refused::AuthKeyNotFound));
+    }
+    write(options, ctx, ACTION, Command::ExpirePreAuthKey { id }).await.map(drop)
+}
+
+/// Revokes a key, which can still be read for some time.
+pub async fn revoke(options: &Options, ctx: WriteContext, id: AuthKeyId) -> Result<(), OperationError> {
+    write(options, ctx, "revoking auth key", Command::RevokePreAuthKey { id }).await.map(drop)
+}
+
+pub async fn delete(options: &Options, ctx: WriteContext, id: AuthKeyId) -> Result<(), OperationError> {
+    write(options, ctx, "deleting pre-auth key", Command::DeletePreAuthKey { id }).await.map(drop)
+}
+
+impl NewAuthKey {
+    /// Returns the owner of the key's nodes, and the key's creator.
+    fn ownership(
+        &self,
+        view: &View,
+        principal: &Principal,
+        action: &str,
+    ) -> Result<(Owner, Option<UserId>), OperationError> {
+        let tags = (!self.tags.is_empty()).then(|| Owner::Tags(self.tags.clone()));
+        match (principal.member(), tags, self.user) {
+            (Some(_), Some(_), _) => Err(members::tags_refused()),
+            (Some(member), None, _) => Ok((Owner::User(member), Some(member))),
+            (None, Some(_), KeyUser::Named(Some(user))) if view.user(user).is_none() => {
+                Err(OperationError::refused(action, &Refused::UserNotFound))
+            }
+            (None, Some(tags), KeyUser::Named(creator)) => Ok((tags, creator)),
+            (None, Some(tags), KeyUser::Caller) => Ok((tags, None)),
+            (None, None, KeyUser::Named(Some(user))) => Ok((Owner::User(user), None)),
+            (None, None, KeyUser::Named(None)) => {
+                Err(OperationError::bad_request(action).because("auth-key must be either tagged or owned by user"))
+            }
+            (None, None, KeyUser::Caller) => match (principal.user(view), principal) {
+                (Some(user), _) => Ok((Owner::User(user), None)),
+                (None, Principal::OauthClient(_)) => {
+                    Err(OperationError::forbidden("an OAuth client must create tagged auth keys"))
+                }
+                (None, _) => Err(missing_owner()),
+            },
+        }
+    }
+
+    fn check_for_member(&self, now: Time) -> Result<(), OperationError> {
+        if self.preapproved {
+            return Err(OperationError::forbidden("members cannot create pre-approved keys: ask an admin"));
+        }
+        let end = match self.expiry {
+            KeyExpiry::At(time) => time.map(Time::from_jiff),
+            KeyExpiry::After { requested, default } => Some(now + requested.unwrap_or(default)),
+        };
+        check_key_lifetime(end, now)
+    }
+}
+
+impl KeyExpiry {
+    fn time(self, key: &NewKey) -> Time {
+        match self {
+            Self::At(time) => key.expiration(time, DEFAULT_LIFETIME),
+            Self::After { requested, default } => {
+                // A retry gets the original key, unless it requests a different lifetime.
+                let is_same = |first: &Lifetime| {
+                    requested.is_none_or(|it| first.expires.since(first.created).abs_diff(it) < MAX_CLOCK_SKEW)
+                };
+                key.original
+                    .filter(is_same)
+                    .map_or_else(|| Time::cluster_now() + requested.unwrap_or(default), |first| first.expires)
+            }
+        }
+    }
+}
+
+/// Validates the description of an auth key, an OAuth client or a federated identity.
+pub(super) fn check_description(text: &str) -> Result<(), OperationError> {
+    const MAX: usize = KeyNote::MAX_DESCRIPTION;
+    if text.chars().count() <= MAX && !text.contains(char::is_control) {
+        return Ok(());
+    }
+    Err(OperationError::bad_request(format!("the description must be a single line of at most {MAX} characters")))
+}
+
+/// Rejects a member's auth key if its lifetime exceeds the limit.
+fn check_key_lifetime(expiration: Option<Time>, now: Time) -> Result<(), OperationError> {
+    match expiration {
+        Some(end) if end > now + Duration::from_secs(MAX_KEY_DAYS * 24 * 60 * 60) + CLOCK_MARGIN => {
+            Err(OperationError::forbidden(format!(
+                "a member's auth key can be valid for at most {MAX_KEY_DAYS} days, not until {end}: choose an \
+                 earlier expiration, or ask an admin"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn missing_owner() -> OperationError {
+    OperationError::bad_request("an auth key without tags must be created with a user-owned API key")
+        .because("add tags, or use an API key whose owner is a user name (\"apikeys create --owner NAME\")")
+}

@@ -1,0 +1,95 @@
+//! Changes the cluster's members and secret, and audits downloads of backups and recordings.
+
+use crate::audit::{AdminActions, admin_action};
+use crate::error::OperationError;
+use crate::{Options, WriteContext, write};
+use bytes::Bytes;
+use quorumscale_cluster::invite::{InvitationRequest, IssuedInvitation};
+use quorumscale_cluster::{Rotation, Unavailable};
+use quorumscale_recorder::RecordingId;
+use quorumscale_state::{Command, InvitationStep, ReplicaId, State as View};
+use std::io;
+use std::sync::Arc;
+use tokio::sync::mpsc;
+
+pub async fn add_member(
+    options: &Options,
+    ctx: WriteContext,
+    id: ReplicaId,
+    address: String,
+) -> Result<(), OperationError> {
+    let recorder = AdminActions::begin(options, ctx, "replica.add", format!("replica {id}"), &address).await?;
+    recorder.end(options.cluster.add(id, address).await).await?;
+    Ok(())
+}
+
+pub async fn promote_member(options: &Options, ctx: WriteContext, id: ReplicaId) -> Result<(), OperationError> {
+    let recorder = AdminActions::begin(options, ctx, "replica.promote", format!("replica {id}"), "").await?;
+    recorder.end(options.cluster.promote(id).await).await?;
+    Ok(())
+}
+
+pub async fn remove_member(options: &Options, ctx: WriteContext, id: ReplicaId) -> Result<(), OperationError> {
+    let recorder = AdminActions::begin(options, ctx, "replica.remove", format!("replica {id}"), "").await?;
+    let removed = options.cluster.remove(id).await;
+    match removed {
+        // A replica that has removed itself can no longer write to the audit log.
+        Ok(_) if id == options.cluster.id() => {}
+        other => drop(recorder.end(other).await?),
+    }
+    Ok(())
+}
+
+/// Transfers leadership. The transfer is audited afterward, under the new leader, because a leader that cannot write to
+/// its disk must still be able to step down.
+pub async fn transfer_leadership(
+    options: &Options,
+    ctx: WriteContext,
+    to: Option<ReplicaId>,
+) -> Result<ReplicaId, OperationError> {
+    let leader = options.cluster.transfer_leader(to).await?;
+    AdminActions::record(options, &ctx, None, admin_action("leader.transfer", format!("replica {leader}"), "")).await;
+    Ok(leader)
+}
+
+pub async fn rotate_secret(options: &Options, ctx: WriteContext) -> Result<Rotation, OperationError> {
+    let recorder = AdminActions::begin(options, ctx, "secret.rotate", "cluster secret".into(), "").await?;
+    let rotated = options.cluster.rotate_secret().await;
+    let secret = rotated.as_ref().map(|rotation| rotation.secret.to_string()).unwrap_or_default();
+    Ok(recorder.details(format!("to {secret}")).end(rotated).await?)
+}
+
+pub async fn invite(
+    options: &Options,
+    ctx: WriteContext,
+    request: InvitationRequest,
+) -> Result<IssuedInvitation, OperationError> {
+    Ok(options.cluster.invite(ctx.0, request).await?)
+}
+
+pub async fn revoke_invitation(options: &Options, ctx: WriteContext, id: u64) -> Result<(), OperationError> {
+    let command = Command::AdvanceInvitation { id: id.to_string(), step: InvitationStep::Revoke };
+    write(options, ctx, "revoking invitation", command).await.map(drop)
+}
+
+/// Returns the parts of a backup. It contains the server's keys, so it is audited first. If that fails (no quorum, or a
+/// full disk), only a stale backup continues, and is recorded in the server log instead.
+pub async fn take_backup(
+    options: &Options,
+    ctx: WriteContext,
+    view: Arc<View>,
+    stale: bool,
+) -> Result<mpsc::Receiver<io::Result<Bytes>>, OperationError> {
+    let parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
+    let admin_action = admin_action("backup.take", "the whole state and the server's keys", "");
+    match stale {
+        true => AdminActions::record(options, &ctx, None, admin_action).await,
+        false => AdminActions::record_or_fail(options, &ctx, None, admin_action).await?,
+    }
+    Ok(parts)
+}
+
+/// Audits the viewing of an SSH recording, which must not start unless this succeeds.
+pub async fn start_playback(options: &Options, ctx: WriteContext, id: &RecordingId) -> Result<(), OperationError> {
+    AdminActions::record_or_fail(options, &ctx, None, admin_action("playback.start", id.to_string(), "")).await
+}

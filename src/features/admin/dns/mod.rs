@@ -1,0 +1,111 @@
+//! Changes DNS records, name servers and the base domain.
+
+pub mod nameservers;
+
+use crate::auth::Principal;
+use crate::dns::nameservers::update::Update;
+use crate::error::OperationError;
+use crate::settings::{BASE_DOMAIN, check_domain_change, refusal};
+use crate::{Options, WriteContext, write};
+use quorumscale_dns::{doh_fault, is_nameserver};
+use quorumscale_settings::{ChangeError, Changes};
+use quorumscale_state::setting_rules::check_server_name;
+use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
+
+/// The maximum length of a name server's URL.
+const MAX_ADDRESS: usize = 255;
+
+/// Adds a record, and returns it as it was stored. With `any_domain`, its name may be outside `zone`, the base domain.
+pub async fn add_record(
+    options: &Options,
+    ctx: WriteContext,
+    zone: &str,
+    DnsRecord { name, data, public }: DnsRecord,
+    any_domain: bool,
+) -> Result<DnsRecord, OperationError> {
+    // Clients cannot resolve TXT records locally, so the name servers have to serve them.
+    let public = public || matches!(data, RecordData::Txt(_));
+    if name.within(zone).is_none() && !any_domain && !public {
+        return Err(OperationError::conflict(format!(
+            "{name} is outside the zone {zone:?}: choose a name in the zone, or use --any-domain to override it for \
+             clients"
+        )));
+    }
+    let record = DnsRecord { name, data, public };
+    edit(options, ctx, "adding the record", DnsEdit::AddRecord(record.clone())).await?;
+    Ok(record)
+}
+
+pub async fn remove_records(
+    options: &Options,
+    ctx: WriteContext,
+    name: DnsName,
+    kind: Option<String>,
+    value: Option<String>,
+) -> Result<(), OperationError> {
+    edit(options, ctx, "removing records", DnsEdit::RemoveRecords { name, kind, value }).await
+}
+
+pub async fn add_nameserver(options: &Options, ctx: WriteContext, server: Nameserver) -> Result<(), OperationError> {
+    let address = &server.address;
+    if address.len() > MAX_ADDRESS || !is_nameserver(address) {
+        return Err(OperationError::conflict(format!(
+            "{address:?} is not a name server address: use IP, IP:PORT or an https:// URL"
+        )));
+    }
+    if let Some(fault) = doh_fault(address) {
+        return Err(OperationError::conflict(format!("{address:?}: {fault}")));
+    }
+    edit(options, ctx, "adding the name server", DnsEdit::AddNameserver(server)).await
+}
+
+/// Removes name servers, whether they are in the settings or were added with [`add_nameserver`].
+pub async fn remove_nameservers(
+    options: &Options,
+    ctx: WriteContext,
+    domain: Option<DnsName>,
+    address: Option<String>,
+) -> Result<(), OperationError> {
+    if domain.is_none() && address.is_none() {
+        return Err(OperationError::conflict("specify the address or the domain of the name servers to remove"));
+    }
+    let removal = |view: &View| {
+        nameservers::removal(&options.settings, view, domain.as_ref().map(DnsName::as_str), address.as_deref())
+    };
+    if removal(&*options.cluster.linearizable().await?).is_some() {
+        let changes = |view: &View| removal(view).unwrap_or_default().changes(&options.settings, view);
+        return options.settings.update(&ctx.0, &changes).await.map(drop).map_err(refusal);
+    }
+    edit(options, ctx, "removing name servers", DnsEdit::RemoveNameservers { domain, address }).await
+}
+
+/// Replaces parts of the DNS settings. For the inner error, see [`super::settings::change`].
+pub async fn update(
+    options: &Options,
+    ctx: WriteContext,
+    update: &Update,
+) -> Result<Result<(), ChangeError>, OperationError> {
+    update.validate().map_err(|error| OperationError::bad_request("changing DNS settings").because(error))?;
+    let settings = &options.settings;
+    Ok(settings.update(&ctx.0, &|view| update.changes(settings, view)).await.map(drop))
+}
+
+pub async fn set_domain(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    domain: DnsName,
+) -> Result<(), OperationError> {
+    let host = options.server_url.get().parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
+    // The state machine cannot check this while older releases are members.
+    if let Some(violation) = host.and_then(|host| check_server_name(domain.as_str(), host)) {
+        return Err(OperationError::conflict(violation.to_string()));
+    }
+    let changes = Changes::parse([(BASE_DOMAIN.into(), domain.as_str().into())]).map_err(refusal)?;
+    check_domain_change(options, principal, &*options.cluster.linearizable().await?, &changes)?;
+    edit(options, ctx, "changing the domain", DnsEdit::SetDomain(domain)).await
+}
+
+async fn edit(options: &Options, ctx: WriteContext, action: &str, edit: DnsEdit) -> Result<(), OperationError> {
+    write(options, ctx, action, Command::EditDns { edit }).await.map(drop)
+}

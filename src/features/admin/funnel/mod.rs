@@ -1,0 +1,34 @@
+//! Enables and disables Funnel.
+
+mod attribute;
+mod setup;
+
+pub use setup::Setup;
+
+use crate::error::OperationError;
+use crate::{Options, RequestAuthor, WriteContext, revoke, write};
+use quorumscale_state::{Command, FunnelEdit};
+
+/// Sets up Funnel's requirements and enables it. Returns notes for the admin.
+pub async fn enable(
+    options: &Options,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    setup: &Setup,
+) -> Result<Vec<String>, OperationError> {
+    let notes = setup.apply(options, &ctx, author).await?;
+    let by = ctx.0.origin.as_ref().map(|origin| origin.by.clone()).unwrap_or_default();
+    write(options, ctx, "enabling Funnel", Command::EditFunnel { edit: FunnelEdit::Enable { by } }).await?;
+    Ok(notes)
+}
+
+pub async fn disable(options: &Options, ctx: WriteContext) -> Result<(), OperationError> {
+    revoke(options, ctx, "disabling Funnel", Command::EditFunnel { edit: FunnelEdit::Disable }).await.map(drop)
+}
+
+/// Top-level domains for private networks, in which public CAs don't issue certificates.
+const PRIVATE_DOMAINS: [&str; 7] = ["arpa", "corp", "home", "internal", "lan", "local", "localhost"];
+
+pub fn is_public(domain: &str) -> bool {
+    domain.rsplit_once('.').is_some_and(|(_, top_level)| !PRIVATE_DOMAINS.contains(&top_level))
+}

@@ -1,0 +1,229 @@
+//! Shows what depends on a resource before it is deleted, or on the base domain before it changes.
+
+use crate::error::OperationError;
+use crate::formats::read_id;
+use ipnet::IpNet;
+use quorumscale_config::duration::display_prometheus;
+use quorumscale_state::people::offboarding::{self, AssetId};
+use quorumscale_state::{Node, NodeId, Owner, Service, State, User, trash};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+/// The number of names in one sentence.
+const MAX_NAMED: usize = 8;
+
+/// The consequences of a change.
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+pub struct Impact {
+    /// One sentence for each consequence.
+    pub consequences: Vec<String>,
+    /// The number of nodes that would be deleted.
+    pub nodes: usize,
+    /// How long the deletion could be undone, such as `30d`. Absent if nothing would go to the trash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<String>,
+}
+
+/// `targets` are `node:ID`, `user:ID`, `svc:NAME` or `domain`.
+pub fn of(view: &State, targets: &[String]) -> Result<Impact, OperationError> {
+    let mut change = Change::default();
+    for target in targets.iter().collect::<BTreeSet<_>>() {
+        let unknown = || format!("target {target:?} not found: use node:ID, user:ID, svc:NAME or domain");
+        change.add(view, target).ok_or_else(|| OperationError::not_found(unknown()))?;
+    }
+    Ok(change.impact(view))
+}
+
+#[derive(Default)]
+struct Change<'v> {
+    nodes: BTreeMap<NodeId, &'v Node>,
+    users: Vec<&'v User>,
+    services: Vec<&'v Service>,
+    renames_domain: bool,
+}
+
+impl<'v> Change<'v> {
+    fn add(&mut self, view: &'v State, target: &str) -> Option<()> {
+        match target.split_once(':') {
+            Some(("node", id)) => self.nodes.extend([view.node(read_id(id).ok()?).map(|node| (node.id, &**node))?]),
+            Some(("user", id)) => {
+                let user = view.user(read_id(id).ok()?)?;
+                self.nodes.extend(view.nodes_of_user(user.id).map(|node| (node.id, &**node)));
+                self.users.push(user);
+            }
+            None if target == "domain" => self.renames_domain = true,
+            _ => self.services.push(view.service(target)?),
+        }
+        Some(())
+    }
+
+    fn impact(&self, view: &State) -> Impact {
+        let parts = [
+            self.owned(view),
+            self.routes(view),
+            self.hosted(view),
+            self.lock_keys(view),
+            self.shares(view),
+            self.names(view),
+            self.policy(view),
+        ];
+        let is_kept = self.nodes.values().any(|node| !node.ephemeral && !node.ingress)
+            || self.users.len() + self.services.len() > 0;
+        let retention =
+            Some(trash::limits(view).retention).filter(|time| is_kept && view.has_feature_format() && !time.is_zero());
+        Impact {
+            consequences: parts.into_iter().flatten().flatten().collect(),
+            nodes: self.nodes.len(),
+            retention: retention.map(display_prometheus),
+        }
+    }
+
+    fn remains(&self, node: NodeId) -> bool {
+        !self.nodes.contains_key(&node)
+    }
+
+    fn owned(&self, view: &State) -> Vec<Option<String>> {
+        let owners: BTreeSet<_> = self.users.iter().map(|user| user.id).collect();
+        let keys = view.pre_auth_keys().filter(|key| matches!(key.owner, Owner::User(user) if owners.contains(&user)));
+        let assets = self.users.iter().flat_map(|user| offboarding::assets(view, user));
+        let api_keys = assets.filter(|asset| matches!(asset.id, AssetId::ApiKey(_)));
+        let online = self.nodes.keys().filter(|id| view.is_online(**id)).count();
+        let deleted = format!("Deletes {} ({online} online)", count(self.nodes.len(), "node"));
+        vec![
+            listing(&deleted, self.nodes.values().map(|node| &node.given_name)),
+            Some(keys.count())
+                .filter(|keys| *keys > 0)
+                .map(|keys| format!("Permanently deletes {}.", count(keys, "auth key"))),
+            listing("Permanently revokes these API keys", api_keys.map(|key| key.name)),
+            listing(
+                "Ephemeral nodes cannot be restored",
+                self.nodes.values().filter(|node| node.ephemeral).map(|node| &node.given_name),
+            ),
+        ]
+    }
+
+    fn routes(&self, view: &State) -> Vec<Option<String>> {
+        let is_exit = |route: &IpNet| route.prefix_len() == 0;
+        let subnets = self.nodes.values().flat_map(|node| view.effective_routes(node)).filter(|route| !is_exit(route));
+        let has_standby =
+            |route: &IpNet| view.routers(*route).any(|other| self.remains(other) && view.is_online(other));
+        let (kept, lost): (BTreeSet<_>, BTreeSet<_>) = subnets.partition(has_standby);
+        let exits = self.nodes.values().filter(|node| view.effective_routes(node).iter().any(is_exit));
+        vec![
+            listing("No other online router serves these subnets", lost),
+            listing("Another router serves these subnets", kept),
+            listing("Clients of these exit nodes lose internet access", exits.map(|node| &node.given_name)),
+        ]
+    }
+
+    fn hosted(&self, view: &State) -> Vec<Option<String>> {
+        let hosted = self.nodes.keys().flat_map(|node| view.services_hosted_by(*node)).map(|service| &service.name);
+        let (kept, lost): (BTreeSet<_>, BTreeSet<_>) =
+            hosted.partition(|name| view.service_hosts(name).any(|host| self.remains(host)));
+        let hosts = self.services.iter().flat_map(|service| view.service_hosts(&service.name));
+        vec![
+            listing("These services lose their last host", lost),
+            listing("These services lose a host", kept),
+            listing(
+                "These hosts stop receiving the service's traffic",
+                hosts.filter_map(|id| Some(&view.node(id)?.given_name)),
+            ),
+        ]
+    }
+
+    fn shares(&self, view: &State) -> Vec<Option<String>> {
+        let sent = view.shares().filter_map(|share| self.nodes.get(&share.terms.node)).map(|node| &node.given_name);
+        let is_deleted = |user| self.users.iter().any(|deleted| deleted.id == user);
+        let received = view.received_shares().filter(|share| is_deleted(share.user)).map(|share| &share.name);
+        vec![listing(
+            "Permanently revokes the shares with other tailnets of",
+            sent.chain(received).collect::<BTreeSet<_>>(),
+        )]
+    }
+
+    fn lock_keys(&self, view: &State) -> Vec<Option<String>> {
+        let Some(log) = view.lock_log() else { return Vec::new() };
+        let signers = view.nodes().filter(|node| view.lock_key(node.id).is_some_and(|key| log.trusts(&key)));
+        let (kept, lost): (Vec<_>, Vec<_>) = signers.partition(|node| self.remains(node.id));
+        let text = match kept.is_empty() {
+            true => "No node could sign new nodes, because these are the last signing nodes for tailnet lock",
+            false => "The keys of these signing nodes stay trusted until you run \"tailscale lock remove\"",
+        };
+        vec![listing(text, lost.iter().map(|node| &node.given_name))]
+    }
+
+    fn names(&self, view: &State) -> Vec<Option<String>> {
+        if !self.renames_domain {
+            return Vec::new();
+        }
+        let public = view.nodes().filter(|node| node.hostinfo.has_funnel());
+        vec![
+            Some(format!(
+                "Changes the DNS names of {}, so existing certificates and ID token subjects no longer match.",
+                count(view.node_count(), "node")
+            )),
+            listing(
+                "HTTP and HTTPS services stop working until their hosts run \"tailscale serve\" again",
+                view.services().map(|service| &service.name),
+            ),
+            listing("These nodes must run \"tailscale funnel\" again", public.map(|node| &node.given_name)),
+        ]
+    }
+
+    fn policy(&self, view: &State) -> Vec<Option<String>> {
+        let (names, domain) = (self.names_in_policy(view), format!(".{}", view.base_domain()));
+        let matches = |name: &str| names.contains(name) || self.renames_domain && name.ends_with(&domain);
+        let describe = |(section, lines): (String, BTreeSet<usize>)| {
+            let text = match section.to_lowercase().ends_with("tests") {
+                true => format!("The policy's {section:?} would fail, which blocks policy changes until you edit them"),
+                false => format!("The policy refers to this in {section:?}"),
+            };
+            listing(&text, lines.iter().map(|line| format!("line {line}")))
+        };
+        let text = view.policy().map_or("", |policy| &policy.text);
+        quorumscale_policy::mentions(text, &matches).into_iter().map(describe).collect()
+    }
+
+    /// Returns the names that would match nothing after the change.
+    fn names_in_policy(&self, view: &State) -> BTreeSet<String> {
+        let of_user = |user: &User| {
+            let names = [&user.name, &user.email, &user.provider_id].into_iter().filter(|name| !name.is_empty());
+            names.map(|name| if name.contains('@') { name.clone() } else { format!("{name}@") }).collect::<Vec<_>>()
+        };
+        let mut names: BTreeSet<_> = self.users.iter().flat_map(|user| of_user(user)).collect();
+        let mut tags = BTreeSet::new();
+        for node in self.nodes.values() {
+            match &node.owner {
+                Owner::Tags(own) => tags.extend(own),
+                Owner::User(user) if view.nodes_of_user(*user).any(|other| self.remains(other.id)) => {}
+                Owner::User(user) => names.extend(view.user(*user).into_iter().flat_map(|user| of_user(user))),
+            }
+        }
+        for node in view.nodes().filter(|node| self.remains(node.id)) {
+            if let Owner::Tags(own) = &node.owner {
+                own.iter().for_each(|tag| _ = tags.remove(tag));
+            }
+        }
+        let of_services = self.services.iter().flat_map(|service| service.addresses());
+        let addresses = self.nodes.values().flat_map(|node| node.addresses()).chain(of_services);
+        names.extend(addresses.flat_map(|address| [address.to_string(), IpNet::from(address).to_string()]));
+        names.extend(
+            tags.iter().map(ToString::to_string).chain(self.services.iter().map(|service| service.name.to_string())),
+        );
+        names.iter().map(|name| name.to_lowercase()).collect()
+    }
+}
+
+fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Returns a sentence that ends with the first few items, or `None` if there are none.
+fn listing(text: &str, items: impl IntoIterator<Item: Display>) -> Option<String> {
+    let mut items = items.into_iter();
+    let mut named: Vec<_> = items.by_ref().take(MAX_NAMED).map(|item| item.to_string()).collect();
+    named.extend(Some(items.count()).filter(|more| *more > 0).map(|more| format!("and {more} more")));
+    (!named.is_empty()).then(|| format!("{text}: {}.", named.join(", ")))
+}

@@ -1,0 +1,164 @@
+//! Invites users to create a built-in account.
+
+use crate::auth::{Principal, now};
+use crate::error::{ErrorKind, OperationError};
+use crate::mail::{self, console_url};
+use crate::secret::{SecretWrite, random_hex, seal};
+use crate::{Options, WriteContext, edit_people, users, revoked_everywhere};
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::invites::{self, Invite, InviteEdit, NewInvite};
+use quorumscale_state::{RoleError, SecretHash, State as View, User, key_parts};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const PREFIX: &str = "hskey-invite-";
+
+const PURPOSE: &str = "user invitation";
+
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct InviteRequest {
+    /// The user's name or email address. The user is created if necessary.
+    #[schemars(with = "crate::formats::UserName", length(min = 1))]
+    pub name: String,
+    /// Sets the user's email address.
+    pub email: String,
+    /// Sets the user's role: admin, network-admin, auditor or member.
+    pub role: String,
+    /// Deletes the user's current sign-in methods and sessions.
+    pub reset: bool,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UserInvite {
+    pub id: String,
+    pub user: String,
+    pub email: String,
+    pub role: String,
+    /// Whether the user existed before this invitation, so that the link gives access to their nodes.
+    pub is_existing_user: bool,
+    pub url: String,
+    pub inviter_id: Option<String>,
+    pub expires_at: String,
+    /// The last attempt to email the link.
+    pub emailed_at: Option<String>,
+    /// Why this request could not email the link. The link works regardless.
+    pub email_error: Option<String>,
+}
+
+fn key(options: &Options, invite: &Invite) -> Option<String> {
+    Some(format!(
+        "{PREFIX}{}-{}",
+        invite.id,
+        String::from_utf8_lossy(&options.cluster.unseal(PURPOSE, &invite.secret)?)
+    ))
+}
+
+fn gone() -> OperationError {
+    OperationError::not_found(invites::GONE)
+}
+
+pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, OperationError> {
+    let invite = invites::get(view, id, now(&options.cluster, view)).map_err(|_| gone())?;
+    let user = users::user(view, invite.user)?;
+    Ok(UserInvite {
+        id: id.into(),
+        user: user.name.clone(),
+        email: user.email.clone(),
+        role: user.access.role.name().into(),
+        is_existing_user: user.created < invite.created,
+        url: console_url(options, &format!("invite={}", key(options, invite).ok_or_else(gone)?)),
+        inviter_id: invite.inviter.map(|user| user.to_string()),
+        expires_at: invite.expires.to_string(),
+        emailed_at: invite.emailed.map(|time| time.to_string()),
+        email_error: None,
+    })
+}
+
+pub fn all(options: &Options, view: &View) -> Vec<UserInvite> {
+    invites::valid(view, view.clock()).filter_map(|invite| get(options, view, &invite.id).ok()).collect()
+}
+
+/// Verifies the key in a link, and returns the invitation's ID and user.
+pub async fn open(options: &Options, text: &str) -> Result<(String, Arc<User>), OperationError> {
+    let (id, _) = text.strip_prefix(PREFIX).and_then(key_parts).ok_or_else(gone)?;
+    let view = options.cluster.linearizable().await?;
+    let invite = invites::get(&view, id, now(&options.cluster, &view)).map_err(|_| gone())?;
+    key(options, invite).filter(|key| SecretHash::of(key) == SecretHash::of(text)).ok_or_else(gone)?;
+    Ok((id.into(), users::user(&view, invite.user)?))
+}
+
+impl InviteRequest {
+    fn check(&self, options: &Options, id: String) -> Result<NewInvite, OperationError> {
+        let Self { name, email, role, reset } = self;
+        if !email.is_empty() && !quorumscale_accounts::mail::is_address(email) {
+            return Err(OperationError::conflict(format!(
+                "{email:?} is not an email address: use the form bob@example.com"
+            )));
+        }
+        let role = (!role.is_empty()).then(|| role.parse()).transpose();
+        Ok(NewInvite {
+            name: if name.is_empty() { format!("invited-{id}") } else { name.clone() },
+            role: role.map_err(|error: RoleError| OperationError::conflict(error.to_string()))?,
+            secret: seal(options, PURPOSE, random_hex::<32>().as_bytes())?,
+            email: email.clone(),
+            resets: *reset,
+            id,
+        })
+    }
+}
+
+/// Creates all invitations or none, and emails them if possible.
+pub async fn create(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    requests: &[InviteRequest],
+) -> Result<Vec<UserInvite>, OperationError> {
+    let mut write = SecretWrite::new(options, ctx.0);
+    let ids = |write: &SecretWrite| -> Vec<String> {
+        (0..requests.len()).map(|n| write.secret(&n.to_string())[..12].into()).collect()
+    };
+    let invites = requests.iter().zip(ids(&write)).map(|(request, id)| request.check(options, id));
+    // An API key or sign-in link that names its owner counts as that person, so that offboarding them revokes the link.
+    let view = options.cluster.view();
+    let inviter = principal.user(&view).filter(|id| view.user(*id).is_some_and(|user| !user.is_disabled()));
+    let edit = InviteEdit::Create { inviter, invites: invites.collect::<Result<_, _>>()? };
+    write.commit("inviting user", &format!("{requests:?}"), PeopleEdit::Invite(edit)).await?;
+    if requests.iter().any(|request| request.reset) {
+        revoked_everywhere(options).await;
+    }
+    futures::future::try_join_all(ids(&write).into_iter().map(|id| deliver(options, id))).await
+}
+
+async fn deliver(options: &Options, id: String) -> Result<UserInvite, OperationError> {
+    let invite = get(options, &options.cluster.view(), &id)?;
+    if invite.email.is_empty() || invite.emailed_at.is_some() || mail::mailer(options).is_none() {
+        return Ok(invite);
+    }
+    let email_error = email(options, &invite).await.err().map(|error| error.to_string());
+    Ok(UserInvite { email_error, emailed_at: Some(options.cluster.now().to_string()), ..invite })
+}
+
+pub async fn email(options: &Options, invite: &UserInvite) -> Result<(), OperationError> {
+    let UserInvite { id, user, email, url, expires_at, .. } = invite;
+    let mailer = mail::mailer(options).filter(|_| !email.is_empty());
+    let mailer = mailer.ok_or_else(|| {
+        OperationError::conflict("this needs smtp.host and the user's address: send the link yourself")
+    })?;
+    edit_people(options, Default::default(), "emailing the link", PeopleEdit::Invite(InviteEdit::Email(id.clone())))
+        .await?;
+    let text = format!(
+        "You have been invited to a tailnet as {user}. Open this link to set up your account:\n\n{url}\n\nIt works once, until {expires_at:.10}.\n"
+    );
+    let sent = mailer.send(email, "Set up your tailnet account", &text).await;
+    sent.inspect_err(|error| tracing::warn!("{error}"))
+        .map_err(|error| OperationError::new(ErrorKind::UpstreamFailed, error.to_string()))
+}
+
+pub async fn revoke(options: &Options, ctx: WriteContext, id: String) -> Result<(), OperationError> {
+    edit_people(options, ctx.0, "revoking the invitation", PeopleEdit::Invite(InviteEdit::Revoke(id))).await?;
+    Ok(())
+}

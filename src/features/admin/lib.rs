@@ -1,0 +1,93 @@
+//! Everything that admins and members can do, independent of the protocol.
+//!
+//! An operation takes the tailnet's [`Options`], the caller and typed input. It applies the rules, writes, and returns
+//! a typed result or an [`OperationError`], so edges only parse and render. The route's declaration has already checked
+//! the caller's permission and limits. Where the API versions word an error differently, the handler passes `action`.
+//!
+//! **To see what a role or an OAuth scope may do, read the table in `auth/permission.rs`.**
+
+#![forbid(unsafe_code)]
+
+pub mod access;
+pub mod accounts;
+pub mod addresses;
+pub mod api_keys;
+pub mod attributes;
+mod audit;
+pub mod auth;
+pub mod auth_keys;
+pub mod client_update;
+pub mod cluster;
+pub mod diagnose;
+pub mod dns;
+pub mod error;
+pub mod error_text;
+pub mod formats;
+pub mod funnel;
+pub mod id_tokens;
+pub mod impact;
+pub mod import;
+pub mod invites;
+pub mod lock;
+pub mod log_stream;
+pub mod logins;
+pub mod mail;
+pub mod nodes;
+pub mod oauth_clients;
+mod options;
+pub mod policy;
+pub mod relays;
+pub mod scim;
+mod secret;
+pub mod services;
+pub mod sessions;
+pub mod settings;
+pub mod shares;
+pub mod tailnets;
+pub mod task;
+pub mod trash;
+pub mod users;
+pub mod webhooks;
+pub mod wireguard;
+
+use crate::auth::REVOKED_EVERYWHERE;
+use crate::error::OperationError;
+pub use options::{LocalSettings, Options, PolicyMode, RequestAuthor, WriteContext};
+use quorumscale_cluster::RequestContext;
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::{Command, Done, FeatureEdit};
+
+/// Waits until a revocation made on this replica has taken effect on all replicas.
+pub async fn revoked_everywhere(options: &Options) {
+    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
+}
+
+/// Writes a command. `action` names it in an error.
+async fn write(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Done, OperationError> {
+    options.cluster.submit(ctx.0, command).await.map_err(|error| OperationError::write(action, error))
+}
+
+/// Writes a command that takes access away, and returns once no replica grants that access.
+async fn revoke(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Done, OperationError> {
+    let done = write(options, ctx, action, command).await?;
+    revoked_everywhere(options).await;
+    Ok(done)
+}
+
+async fn edit_feature(
+    options: &Options,
+    ctx: RequestContext,
+    action: &str,
+    edit: FeatureEdit,
+) -> Result<Done, OperationError> {
+    options.cluster.submit(ctx, edit).await.map_err(|error| OperationError::write(action, error))
+}
+
+async fn edit_people(
+    options: &Options,
+    ctx: RequestContext,
+    action: &str,
+    edit: PeopleEdit,
+) -> Result<Done, OperationError> {
+    edit_feature(options, ctx, action, FeatureEdit::People(edit)).await
+}

@@ -1,0 +1,169 @@
+//! Decides pending logins and SSH checks.
+
+use crate::auth::{self, Myself, Principal, members};
+use crate::error::{OperationError, unexpected};
+use crate::{Options, RequestAuthor, WriteContext, write};
+use ipnet::IpNet;
+use quorumscale_cluster::WriteError;
+use quorumscale_operations::login::{Approval, adopt, permit_takeover};
+use quorumscale_state::people::accounts;
+use quorumscale_state::{
+    AuthId, Command, Done, JOIN_RULES_FORMAT, LoginDecision, NodeId, Owner, PendingLogin, Refused, RegisterMethod,
+    SshCheck, State as View, UserId,
+};
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The lifetime of a login created by `debug/node`. Real logins have the same lifetime.
+const DEBUG_LOGIN_LIFETIME: Duration = Duration::from_secs(15 * 60);
+
+/// Registers the node of a pending login for a user.
+pub async fn register(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    user: &str,
+    user_id: Option<UserId>,
+    auth_id: AuthId,
+) -> Result<NodeId, OperationError> {
+    const ACTION: &str = "registering node";
+    // Without a tailnet in its system policy, a client's login starts in the default tailnet.
+    if options.cluster.view().tailnet().is_some() {
+        let view = options.cluster.linearizable().await?;
+        if options.cluster.unassigned_login(&auth_id).is_some() {
+            find_user(&view, principal, user, user_id)?;
+            adopt(&options.cluster, &auth_id).await.map_err(|error| OperationError::write(ACTION, error))?;
+        }
+    }
+    let seed = quorumscale_operations::secret::seed(&options.cluster, "registration", &ctx.0);
+    let registrant = |view: &View| find_user(view, principal, user, user_id).ok();
+    let permitted = permit_takeover(&options.cluster, &options.policies, &auth_id, registrant).await;
+    permitted.map_err(|error| OperationError::write(ACTION, error))?;
+    let decide = |view: &Arc<View>| {
+        let user = find_user(view, principal, user, user_id)?;
+        let login = view.login(&auth_id).ok_or_else(|| OperationError::refused(ACTION, &Refused::LoginNotFound))?;
+        // Other members request tags through their identity provider's login.
+        let has_account = quorumscale_state::people::accounts::get(view, user).is_some();
+        if principal.member().is_some() && !has_account && !login.hostinfo.request_tags.is_empty() {
+            return Err(members::tags_refused());
+        }
+        // Earlier releases take `Cli` for an admin's approval.
+        let may_use_cli = principal.member().is_none() || has_account && options.cluster.supports(JOIN_RULES_FORMAT);
+        let method = if may_use_cli { RegisterMethod::Cli } else { RegisterMethod::Oidc };
+        let approval = Approval { user, method, seed, provider_expiry: None };
+        approval.command(&options.policies, view, login).map_err(|refused| OperationError::refused(ACTION, &refused))
+    };
+    match options.cluster.write_optimistic(&ctx.0, decide).await? {
+        Ok(Done::Node(id)) => Ok(id),
+        Ok(other) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(OperationError::write(ACTION, error)),
+    }
+}
+
+/// Returns the user to register a node for. Users from an identity provider can share a name.
+fn find_user(view: &View, principal: &Principal, name: &str, id: Option<UserId>) -> Result<UserId, OperationError> {
+    if let Some(member) = principal.member() {
+        members::require_self(view, member, &id.unwrap_or(member).to_string())?;
+        return members::require_self(view, member, name);
+    }
+    let user = match id {
+        Some(id) => view.user(id).filter(|user| user.name == name),
+        None => view.user_by_name(name),
+    };
+    user.map(|user| user.id).ok_or_else(|| OperationError::refused("looking up user", &Refused::UserNotFound))
+}
+
+/// Approves or rejects a pending SSH session or login.
+pub async fn decide(
+    options: &Options,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    auth_id: AuthId,
+    approve: bool,
+) -> Result<(), OperationError> {
+    let view = options.cluster.linearizable().await?;
+    if !approve && options.cluster.unassigned_login(&auth_id).is_some() {
+        adopt(&options.cluster, &auth_id).await.map_err(|error| OperationError::write("rejecting login", error))?;
+    }
+    let command = match view.ssh_check(&auth_id) {
+        Some(_) => Command::DecideSshCheck { auth_id: auth_id.clone(), approve, by: author.0 },
+        None => Command::DecideLogin { auth_id: auth_id.clone(), approve },
+    };
+    match options.cluster.submit(ctx.0, command).await {
+        Ok(_) => Ok(()),
+        Err(WriteError::Refused(Refused::LoginNotFound | Refused::SshCheckNotFound)) => {
+            Err(OperationError::not_found(format!("no pending auth session for auth_id {auth_id}")))
+        }
+        Err(error) => Err(OperationError::write(if approve { "approving login" } else { "rejecting login" }, error)),
+    }
+}
+
+/// Approves the caller's own login or SSH check, whatever their role.
+pub async fn approve_own(
+    options: &Options,
+    me: &Myself,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    id: &str,
+) -> Result<(), OperationError> {
+    let view = options.cluster.linearizable().await?;
+    match find_own(&view, me, id)? {
+        (_, Some(check)) if me.session.created < check.created => {
+            Err(OperationError::conflict("sign in again to approve this SSH session"))
+        }
+        (id, Some(_)) => decide(options, author, ctx, id, true).await,
+        (id, None) => register(options, &Principal::Member(me.user.id), ctx, "", None, id).await.map(drop),
+    }
+}
+
+/// Parses an ID, and returns its SSH check if that comes from one of the user's nodes.
+pub fn find_own<'v>(
+    view: &'v View,
+    me: &Myself,
+    id: &str,
+) -> Result<(AuthId, Option<&'v Arc<SshCheck>>), OperationError> {
+    if accounts::get(view, me.user.id).is_none() {
+        return Err(OperationError::not_found("you have no built-in account: open the link that the client printed"));
+    }
+    let id: AuthId = id.parse().map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
+    let is_own =
+        |check: &&Arc<SshCheck>| view.node(check.source).is_some_and(|node| node.owner == Owner::User(me.user.id));
+    let check = view.ssh_check(&id).filter(is_own);
+    Ok((id, check))
+}
+
+/// Creates a pending login with throwaway keys, for testing.
+pub async fn start_fake(
+    options: &Options,
+    ctx: WriteContext,
+    id: AuthId,
+    name: String,
+    announced: BTreeSet<IpNet>,
+) -> Result<PendingLogin, OperationError> {
+    let (key, now) = (id.to_string(), auth::now(&options.cluster, &options.cluster.view()));
+    let login = PendingLogin {
+        id,
+        machine_key: MachineKey(options.cluster.derive("debug/node", format!("machine {key}").as_bytes())),
+        node_key: NodeKey(options.cluster.derive("debug/node", format!("node {key}").as_bytes())),
+        hostinfo: Hostinfo {
+            json: serde_json::json!({"Hostname": name, "OS": "TestOS", "RoutableIPs": announced}).to_string(),
+            hostname: name,
+            os: "TestOS".into(),
+            routable_ips: announced.into_iter().collect(),
+            ..Hostinfo::default()
+        },
+        cap_ver: CapVer::MIN,
+        expiry: None,
+        source: IpAddr::V4(Ipv4Addr::LOCALHOST),
+        created: now,
+        deadline: now + DEBUG_LOGIN_LIFETIME,
+        verdict: LoginDecision::Waiting,
+        ephemeral: false,
+        lock: Default::default(),
+    };
+    write(options, ctx, "creating debug node", Command::StartLogin(login.clone())).await?;
+    Ok(login)
+}

@@ -1,0 +1,79 @@
+//! The parts of a tailnet that operations use, and the context of a request.
+
+use crate::auth::OutageSessions;
+use quorumscale_cluster::{Cluster, RequestContext};
+use quorumscale_dns::DnsSettings;
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::Time;
+use quorumscale_tailcfg::DerpMap;
+use quorumscale_util::live::Live;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// The dependencies and settings of the API.
+#[derive(Clone)]
+pub struct Options {
+    /// The cluster that serves reads and writes.
+    pub cluster: Cluster,
+    /// The compiled policies, used to check tag ownership.
+    pub policies: Arc<CompiledPolicies>,
+    /// Whether the API may change the policy.
+    pub policy_mode: PolicyMode,
+    /// Whether this replica serves its clients over TLS.
+    pub has_tls: bool,
+    /// The server URL that clients and browsers use.
+    pub server_url: Live<String>,
+    /// Whether people can sign in to the console through an OpenID provider.
+    pub has_provider: Live<bool>,
+    pub settings: quorumscale_settings::TailnetSettings,
+    /// The events that this replica has observed but not yet replicated.
+    pub journal: quorumscale_cluster::journal::Journal,
+    /// The read-only console sessions that were created through the Unix socket during an outage.
+    pub outage_sessions: OutageSessions,
+    /// The guard for requests to URLs that callers supply.
+    pub outbound: quorumscale_util::outbound::Outbound,
+}
+
+impl Options {
+    /// Returns the current value of a setting.
+    #[doc(hidden)]
+    pub fn setting<T: quorumscale_config::SettingValue>(&self, key: quorumscale_config::Key<T>) -> T {
+        self.settings.get(&self.cluster.view(), key)
+    }
+
+    /// Returns the options for a request, all of whose writes are made as `caller`.
+    #[doc(hidden)]
+    pub fn acting_as(&self, caller: impl Into<quorumscale_state::Caller>) -> Arc<Self> {
+        let cluster = self.cluster.acting_as(caller);
+        Arc::new(Self { settings: self.settings.through(&cluster), cluster, ..self.clone() })
+    }
+}
+
+/// The source of this replica's policy (`policy.mode`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PolicyMode {
+    /// The policy is set through the API.
+    Database,
+    /// The policy is read from a file, and the API refuses to change it.
+    File,
+}
+
+/// The replica-local state that `GET /network` and `GET /cluster` report. Passed as a request extension.
+#[derive(Clone)]
+pub struct LocalSettings {
+    pub dns: watch::Receiver<Arc<DnsSettings>>,
+    pub derp_map: watch::Receiver<Arc<DerpMap>>,
+    /// Returns the expiry of the main listener's current certificate.
+    pub certificate_end: Arc<dyn Fn() -> Option<Time> + Send + Sync>,
+    pub messages: quorumscale_util::live::Live<quorumscale_policy::client_messages::MessageSettings>,
+    /// The reason, if any, that certificate authorities cannot find this replica's name server.
+    pub delegation_problem: watch::Receiver<Option<String>>,
+}
+
+/// The caller's name in the audit log.
+#[derive(Clone, Debug)]
+pub struct RequestAuthor(pub String);
+
+/// The context of a write: the caller and the request's `Idempotency-Key`, if any.
+#[derive(Clone, Debug, Default)]
+pub struct WriteContext(pub RequestContext);

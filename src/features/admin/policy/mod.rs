@@ -1,0 +1,100 @@
+//! Sets the policy, or restores an earlier version.
+
+pub mod validation;
+pub mod workers;
+
+use crate::error::{ErrorKind, OperationError, unexpected};
+use crate::policy::validation::{refused, validate_for_write};
+use crate::{Options, PolicyMode, RequestAuthor, WriteContext};
+use quorumscale_cluster::WriteError;
+use quorumscale_policy::{Diagnostic, PolicyError};
+use quorumscale_state::{Command, Done, PolicyText, Refused, State as View};
+use quorumscale_util::text_file;
+use std::sync::Arc;
+
+/// Sets the policy, and returns its warnings. The inner error explains why the policy is invalid. With `is_expected`,
+/// the change fails unless the active policy passes that check and is still active when the change is applied.
+pub async fn set(
+    options: &Options,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    text: String,
+    is_expected: Option<&(dyn Fn(&View) -> bool + Sync)>,
+) -> Result<Result<Vec<Diagnostic>, PolicyError>, OperationError> {
+    refuse_in_file_mode(options)?;
+    let view = options.cluster.linearizable().await?;
+    if is_expected.is_some_and(|is_expected| !is_expected(&view)) {
+        return Err(changed());
+    }
+    let (stored, expected_version) =
+        (text_file::without_mark(&text).to_owned(), is_expected.map(|_| view.policy_version()));
+    let warnings = match validate_for_write(options, view, text).await? {
+        Ok(warnings) => warnings,
+        Err(invalid) => return Ok(Err(invalid)),
+    };
+    let command = Command::PutPolicy { text: stored, author: author.0, expected_version, restores: None };
+    match options.cluster.submit(ctx.0, command).await {
+        Ok(_) => Ok(Ok(warnings)),
+        Err(WriteError::Refused(Refused::Stale)) => Err(changed()),
+        Err(error) => Err(OperationError::write("setting policy", error)),
+    }
+}
+
+/// Restores an earlier version, and returns the number of the new version.
+pub async fn roll_back(
+    options: &Options,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    version: u64,
+) -> Result<u64, OperationError> {
+    refuse_in_file_mode(options)?;
+    let action = format!("rolling back to policy version {version}");
+    let view = options.cluster.linearizable().await?;
+    let validated = validate_for_write(options, view.clone(), find(&view, version)?.text.clone()).await?;
+    let decide = |view: &Arc<View>| {
+        let old = find(view, version)?;
+        if view.policy().is_some_and(|current| current.text == old.text && current.restores != Some(version)) {
+            return Err(OperationError::conflict(format!("policy version {version} is already active")));
+        }
+        validated.as_ref().map_err(|error| refused(&action, error))?;
+        Ok(Command::PutPolicy {
+            text: old.text.clone(),
+            author: author.0.clone(),
+            expected_version: Some(view.policy_version()),
+            restores: Some(version),
+        })
+    };
+    match options.cluster.write_optimistic(&ctx.0, decide).await? {
+        Ok(Done::PolicyVersion(new)) => Ok(new),
+        Ok(other) => Err(unexpected(&action, &other)),
+        Err(error) => Err(OperationError::write(&action, error)),
+    }
+}
+
+/// Refuses a policy change in file mode, with Headscale's message and a hint.
+pub(super) fn refuse_in_file_mode(options: &Options) -> Result<(), OperationError> {
+    const DISABLED: &str = "update is disabled for modes other than 'database'";
+    match options.policy_mode {
+        PolicyMode::Database => Ok(()),
+        PolicyMode::File => Err(OperationError::bad_request(DISABLED).because(
+            "policy.mode is \"file\" on this replica: edit the file at policy.path, which is reloaded automatically",
+        )),
+    }
+}
+
+fn changed() -> OperationError {
+    OperationError::new(ErrorKind::PreconditionFailed, "precondition failed, invalid old hash")
+}
+
+pub fn find(view: &View, version: u64) -> Result<&Arc<PolicyText>, OperationError> {
+    view.policy_of_version(version).ok_or_else(|| {
+        let available = match (view.policy_versions().last(), view.policy()) {
+            (Some(oldest), Some(newest)) if oldest.version < newest.version => {
+                format!("versions {} to {} are available", oldest.version, newest.version)
+            }
+            (_, Some(newest)) => format!("only version {} is available", newest.version),
+            _ => "no policy has been set".into(),
+        };
+        OperationError::not_found(format!("policy version {version} not found: {available}"))
+    })
+}

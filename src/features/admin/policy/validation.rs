@@ -1,0 +1,60 @@
+//! Validates and previews a policy against the current state.
+
+use crate::Options;
+use crate::error::OperationError;
+use crate::policy::workers::{READS, WRITES};
+use quorumscale_policy::explain::{self, ExplainError, PreviewMatch, PreviewSubject};
+use quorumscale_policy::{Budget, Diagnosis, Diagnostic, Policy, PolicyError};
+use quorumscale_state::State as View;
+use std::sync::Arc;
+
+/// Returns the error for a rejected policy. The request itself is well-formed, so the status is 409. Headscale returns
+/// 500 up to 0.29, and 400 in later versions.
+pub fn refused(action: impl Into<String>, error: &PolicyError) -> OperationError {
+    OperationError::conflict(action).because(error)
+}
+
+/// Validates a policy against the current state. Rejects an empty policy, which would open the whole tailnet and
+/// usually comes from a failed script.
+fn diagnosis(view: &View, text: &str, budget: &Budget) -> Diagnosis {
+    let diagnosis = Policy::diagnose(text, view, budget);
+    match diagnosis.policy.is_ok().then(|| Policy::refuse_empty(text)) {
+        Some(Err(error)) => Diagnosis::rejected(error),
+        _ => diagnosis,
+    }
+}
+
+/// Returns all errors and warnings of a policy, without applying it.
+pub async fn diagnose(options: &Options, view: Arc<View>, text: String) -> Result<Diagnosis, OperationError> {
+    READS.run(options, view, move |view, budget| diagnosis(view, &text, budget)).await
+}
+
+/// Validates a policy against the current state, and returns its warnings.
+pub fn validate(view: &View, text: &str, budget: &Budget) -> Result<Vec<Diagnostic>, PolicyError> {
+    let Diagnosis { policy, warnings, .. } = diagnosis(view, text, budget);
+    policy.map(|_| warnings)
+}
+
+/// Runs [`validate`] for a text that is about to be written.
+pub async fn validate_for_write(
+    options: &Options,
+    view: Arc<View>,
+    text: String,
+) -> Result<Result<Vec<Diagnostic>, PolicyError>, OperationError> {
+    WRITES.run(options, view, move |view, budget| validate(view, &text, budget)).await
+}
+
+/// Lists the rules of the given policy, or else the active one, that apply to a subject.
+pub async fn preview(
+    options: &Options,
+    view: Arc<View>,
+    policy: Option<String>,
+    subject: PreviewSubject,
+) -> Result<Result<Vec<PreviewMatch>, ExplainError>, OperationError> {
+    READS.run(options, view, move |view, budget| explain::preview(&text(view, policy), view, &subject, budget)).await
+}
+
+/// Returns the given policy, or else the active one. A missing policy is treated as empty, which allows all traffic.
+pub fn text(view: &View, given: Option<String>) -> String {
+    given.unwrap_or_else(|| view.policy().map_or_else(String::new, |policy| policy.text.clone()))
+}

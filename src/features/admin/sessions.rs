@@ -1,0 +1,188 @@
+//! Starts and ends console sessions, including the read-only ones for outages.
+
+use crate::audit::admin_action;
+use crate::auth::outage::{self, Issued};
+use crate::auth::{Authenticator, Caller, PresentedKey, Principal};
+use crate::error::{ErrorKind, OperationError, unexpected};
+use crate::{Options, RequestAuthor, WriteContext, revoke};
+use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_operations::session::{COOKIE, LINK_LIFETIME, NewSession, SESSION_LIFETIME, SESSION_PREFIX};
+use quorumscale_state::{
+    AuditAuthor, Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time,
+};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The maximum number of audit entries waiting for a quorum. At this limit, requests for new links are rejected.
+const MAX_DEFERRED_AUDIT: usize = 500;
+
+/// A single-use sign-in link.
+pub struct Link {
+    pub key: String,
+    pub expires: Time,
+    /// Why the link only starts a read-only session on this replica.
+    pub read_only_reason: Option<String>,
+}
+
+/// A session that has started, with its cookie.
+pub struct SignedIn {
+    pub cookie: &'static str,
+    pub text: String,
+    pub lifetime: Duration,
+    pub session: Arc<ConsoleSession>,
+}
+
+/// Creates a link. An empty `owner` defaults to the caller.
+pub async fn create_link(
+    options: &Options,
+    principal: &Principal,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    role: Role,
+    owner: String,
+) -> Result<Link, OperationError> {
+    const ACTION: &str = "creating a sign-in link";
+    let creator = principal.operator()?;
+    let owner =
+        [owner, creator.owner.clone(), author.0].into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
+    let (origin, issuer) = (origin_of(&ctx), Some(creator.credential.clone()));
+    let link = NewSession { kind: ConsoleSessionKind::Link, role, owner: owner.clone(), issuer };
+    let started = async {
+        // A read detects a lost quorum sooner than a write, and does not append to the log.
+        options.cluster.linearizable().await?;
+        link.start(&options.cluster, ctx.0, None).await
+    };
+    let (key, link) = match started.await {
+        Err(WriteError::Unavailable(
+            reason @ (Unavailable::NoQuorum | Unavailable::Timeout(_) | Unavailable::Refused(_)),
+        )) if creator.credential == Issuer::Socket && options.cluster.tailnet().is_default() => {
+            return create_outage_link(options, origin, owner, reason.to_string()).await;
+        }
+        started => started.map_err(|error| OperationError::write(ACTION, error))?,
+    };
+    let expires = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?.expires;
+    Ok(Link { key: key.text(), expires, read_only_reason: None })
+}
+
+/// Starts a session from a sign-in link or an API key.
+pub async fn sign_in(
+    options: &Options,
+    authenticator: &Authenticator,
+    text: &str,
+    from: &str,
+) -> Result<SignedIn, OperationError> {
+    const ACTION: &str = "signing in";
+    if text.starts_with(outage::KEY_START) {
+        return sign_in_during_outage(options, text, from).await;
+    }
+    let kind = ConsoleSessionKind::Browser;
+    let (caller, session, link) = if text.starts_with(SESSION_PREFIX) {
+        let (link, authority) = authenticator.console_link(text).await?;
+        let session = NewSession { kind, role: link.role, owner: link.owner.clone(), issuer: link.issuer.clone() };
+        (Caller::with_session(&options.cluster.view(), &link, &authority), session, Some(link.id.clone()))
+    } else {
+        let key = PresentedKey::parse(text).ok_or_else(invalid_key)?;
+        let (key, authority) = authenticator.api_key(&key).await.map_err(|error| match error.kind() {
+            ErrorKind::Unauthenticated => invalid_key(),
+            _ => error,
+        })?;
+        let owner = if key.owner.is_empty() { format!("API key {}", key.prefix) } else { key.owner.clone() };
+        let session = NewSession { kind, role: authority.role, owner, issuer: Some(Issuer::ApiKey(key.id)) };
+        (Caller::with_key(&key, &authority), session, None)
+    };
+    let origin = Origin { by: caller.name, from: from.into(), actor: Some(caller.actor) };
+    let started = session.start(&options.cluster, origin.into(), link).await;
+    let (key, session) = started.map_err(|error| match error {
+        WriteError::Refused(refused @ Refused::SignInLinkInvalid) => {
+            OperationError::new(ErrorKind::Unauthenticated, refused.to_string())
+        }
+        other => OperationError::write(ACTION, other),
+    })?;
+    let session = Arc::new(session.ok_or_else(no_session)?);
+    Ok(SignedIn { cookie: COOKIE, text: key.text(), lifetime: SESSION_LIFETIME, session })
+}
+
+/// Revokes the caller's session and their outage session, `fallback`, so that the browser cannot fall back to it.
+pub async fn sign_out(
+    options: &Options,
+    ctx: WriteContext,
+    session: &ConsoleSession,
+    fallback: Option<&ConsoleSession>,
+) -> Result<(), OperationError> {
+    if let Some(fallback) = fallback.filter(|fallback| fallback.id != session.id) {
+        end_outage_session(options, origin_of(&ctx), &fallback.id).await;
+    }
+    end(options, ctx, session.id.clone()).await
+}
+
+pub async fn end(options: &Options, ctx: WriteContext, id: String) -> Result<(), OperationError> {
+    if end_outage_session(options, origin_of(&ctx), &id).await {
+        return Ok(());
+    }
+    revoke(options, ctx, "revoking the session", Command::EndConsoleSession { id }).await.map(drop)
+}
+
+pub fn no_session() -> OperationError {
+    OperationError::not_found("no console session: this request used an API key or the Unix socket")
+}
+
+fn origin_of(ctx: &WriteContext) -> Origin {
+    ctx.0.origin.clone().unwrap_or_else(|| Origin::new("unknown", "unknown"))
+}
+
+fn invalid_key() -> OperationError {
+    OperationError::new(
+        ErrorKind::Unauthenticated,
+        "this API key is invalid, expired or revoked: run \"quorumscale console\" on a replica for a sign-in link, \
+         or \"quorumscale apikeys create\" for a new key",
+    )
+}
+
+/// Creates a link to this replica's console. `reason` explains why a regular link could not be created.
+async fn create_outage_link(
+    options: &Options,
+    origin: Origin,
+    owner: String,
+    reason: String,
+) -> Result<Link, OperationError> {
+    if options.journal.backlog().audit.len() >= MAX_DEFERRED_AUDIT {
+        return Err(OperationError::conflict(format!(
+            "cannot start another read-only session while {MAX_DEFERRED_AUDIT} audit log entries are waiting for a \
+             quorum: use another replica, or run \"quorumscale cluster status\""
+        )));
+    }
+    let Issued { key, session } = options.outage_sessions.create_link(owner, LINK_LIFETIME, Time::cluster_now());
+    audit(options, origin, "console.link", &session).await;
+    Ok(Link { key: key.to_string(), expires: session.expires, read_only_reason: Some(reason) })
+}
+
+/// Redeems a link and starts an outage session.
+async fn sign_in_during_outage(options: &Options, key: &str, from: &str) -> Result<SignedIn, OperationError> {
+    let Issued { key, session } = options.outage_sessions.redeem(key, Time::cluster_now()).ok_or_else(|| {
+        let text = format!(
+            "this read-only link was already used, has expired, or is not for replica {}: run \"quorumscale \
+             console\" for a new one",
+            options.cluster.id()
+        );
+        OperationError::new(ErrorKind::Unauthenticated, text)
+    })?;
+    let Caller { name, actor, .. } = Caller::with_outage_session(&options.outage_sessions, &session);
+    let origin = Origin { by: name, from: from.into(), actor: Some(actor) };
+    audit(&options.acting_as(AuditAuthor::Session), origin, "console.signin", &session).await;
+    Ok(SignedIn { cookie: outage::COOKIE, text: key.to_string(), lifetime: outage::SESSION_LIFETIME, session })
+}
+
+/// Revokes an outage session or link. Returns false if the ID is unknown to this replica.
+async fn end_outage_session(options: &Options, origin: Origin, id: &str) -> bool {
+    let Some(session) = options.outage_sessions.end(id, Time::cluster_now()) else { return false };
+    audit(options, origin, "console.signout", &session).await;
+    true
+}
+
+/// Audits an outage session. The entry is timestamped when it is eventually written, so its detail holds the actual
+/// time.
+async fn audit(options: &Options, origin: Origin, action: &str, session: &ConsoleSession) {
+    let subject = format!("outage session {} ({})", session.id, session.owner);
+    let detail = format!("read-only on replica {}, at {}", options.cluster.id(), Time::cluster_now());
+    options.journal.audit_by(options.cluster.author(), origin, admin_action(action, subject, detail)).await;
+}

@@ -1,0 +1,80 @@
+//! Changes tailnet-wide settings.
+
+use crate::auth::{Permission, Principal};
+use crate::dns::nameservers;
+use crate::error::OperationError;
+use crate::{Options, WriteContext};
+use quorumscale_config::settings::{Access, Setting};
+use quorumscale_dns::Certificates;
+use quorumscale_settings::{ChangeError, Changes, Imported};
+use quorumscale_state::State as View;
+use quorumscale_state::tailnets::SettingScope;
+
+pub const BASE_DOMAIN: &str = "dns.base_domain";
+
+/// Applies changes atomically, and returns warnings about the new values. The inner error is left to the caller, because
+/// the API versions report an invalid value with different statuses.
+pub async fn change(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    changes: &Changes,
+) -> Result<Result<Vec<String>, ChangeError>, OperationError> {
+    changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
+    if let Some(reason) = changes.settings().find_map(|setting| scope_refusal(options, setting)) {
+        return Err(OperationError::forbidden(reason));
+    }
+    if changes.settings().any(|setting| setting.key == BASE_DOMAIN) {
+        check_domain_change(options, principal, &*options.cluster.linearizable().await?, changes)?;
+    }
+    let complete = |view: &View| nameservers::replacing_added(&options.settings, view, changes);
+    Ok(options.settings.update(&ctx.0, &complete).await)
+}
+
+/// Stores the tailnet-wide values of this replica's configuration file.
+pub async fn import(options: &Options, ctx: WriteContext, dry_run: bool) -> Result<Imported, OperationError> {
+    options.settings.import(&ctx.0, dry_run).await.map_err(refusal)
+}
+
+/// Returns true if the caller may change a setting.
+pub fn is_editable(options: &Options, principal: &Principal, setting: &Setting) -> bool {
+    principal.has(permission(setting)) && scope_refusal(options, setting).is_none()
+}
+
+/// Restricts a change of the base domain to admins while nodes can get certificates for names in it.
+pub fn check_domain_change(
+    options: &Options,
+    principal: &Principal,
+    view: &View,
+    changes: &Changes,
+) -> Result<(), OperationError> {
+    options.settings.validate(view, changes).map_err(refusal)?;
+    let is_same = changes.value(BASE_DOMAIN).is_some_and(|domain| domain == view.base_domain());
+    let has_certificates = options.settings.config(view).dns.settings().certificates != Certificates::Nowhere;
+    if has_certificates && !is_same && !principal.has(Permission::Administer) {
+        return Err(OperationError::forbidden(format!(
+            "nodes can get HTTPS certificates for names in {BASE_DOMAIN}, so only an admin can change it"
+        )));
+    }
+    Ok(())
+}
+
+fn scope_refusal(options: &Options, setting: &Setting) -> Option<String> {
+    let refusal = SettingScope::check(setting.key, options.cluster.is_operator()).err();
+    refusal.filter(|_| !options.cluster.tailnet().is_default()).map(|refusal| refusal.to_string())
+}
+
+fn permission(setting: &Setting) -> Permission {
+    match setting.access() {
+        Access::Features => Permission::ManageSettings,
+        Access::Network => Permission::ManageNetwork,
+        Access::Admin => Permission::Administer,
+    }
+}
+
+pub fn refusal(error: ChangeError) -> OperationError {
+    match error {
+        ChangeError::Write(error) => OperationError::write("changing settings", error),
+        ChangeError::Invalid(_) | ChangeError::File(_) => OperationError::conflict(error.to_string()),
+    }
+}

@@ -1,0 +1,135 @@
+//! Creates, changes, exports and deletes hosted tailnets.
+
+use crate::audit::{AdminActions, admin_action};
+use quorumscale_state::SecretHash;
+use crate::auth::{CLIENT_PREFIX, REVOKED_EVERYWHERE};
+use crate::error::{ErrorKind, OperationError, unexpected};
+use crate::{Options, WriteContext, revoked_everywhere, task};
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use quorumscale_cluster::tailnets::OpenTailnets;
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use quorumscale_state::tailnets::AcrossTailnets;
+use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit};
+use quorumscale_state::{Done, FeatureEdit, State as View, TailnetId};
+use quorumscale_util::sensitive::Sensitive;
+
+/// A tailnet to create.
+pub struct Draft {
+    pub name: String,
+    pub display_name: String,
+    pub domain: Option<String>,
+    pub quotas: Quotas,
+    pub has_client: bool,
+}
+
+/// Creates a tailnet, and returns its ID with the ID and the secret of its OAuth client.
+pub async fn add(
+    options: &Options,
+    ctx: WriteContext,
+    Draft { name, display_name, domain, quotas, has_client }: Draft,
+) -> Result<(TailnetId, Option<(String, String)>), OperationError> {
+    // A retry gets the first request's client ID, from which it derives the same secret.
+    let request = ctx.0.idempotency_key.clone().unwrap_or_else(|| hex::encode(rand::random::<[u8; 32]>()));
+    let secret = |id: &str| hex::encode(options.cluster.derive("new tailnet", format!("{id} {request}").as_bytes()));
+    let client = has_client.then(|| hex::encode(rand::random::<[u8; 6]>()));
+    let new = NewTailnet {
+        domain: domain.unwrap_or_else(|| format!("{name}.internal")),
+        name,
+        display_name,
+        quotas,
+        seed: rand::random(),
+        sealed_key: seal(options, &Sensitive::new(rand::random()))?,
+        client: client.map(|id| (id.clone(), SecretHash::of(&secret(&id)))),
+    };
+    let (id, client) = write(options, ctx, "creating the tailnet", TailnetEdit::Create(Box::new(new))).await?;
+    Ok((id, client.map(|id| (id.clone(), format!("{CLIENT_PREFIX}{id}-{}", secret(&id))))))
+}
+
+pub async fn update(
+    options: &Options,
+    ctx: WriteContext,
+    id: TailnetId,
+    name: Option<String>,
+    is_suspended: Option<bool>,
+    quotas: Option<Quotas>,
+) -> Result<(), OperationError> {
+    write(options, ctx, "changing the tailnet", TailnetEdit::Update { id, name, is_suspended, quotas }).await.map(drop)
+}
+
+/// Moves a tailnet to the trash.
+pub async fn delete(options: &Options, ctx: WriteContext, id: TailnetId, by: String) -> Result<(), OperationError> {
+    write(options, ctx, "deleting the tailnet", TailnetEdit::Delete { id, by }).await.map(drop)
+}
+
+/// Moves the request's own tailnet to the trash.
+pub async fn delete_own(options: &Options, ctx: WriteContext, by: String) -> Result<(), OperationError> {
+    let deleted = options.cluster.delete_own_tailnet(ctx.0, by).await;
+    deleted.map_err(|error| OperationError::write("deleting the tailnet", error))?;
+    revoked_everywhere(options).await;
+    Ok(())
+}
+
+/// Audits an export, and returns the tailnet's records with the key for its secrets.
+pub async fn export(
+    options: &Options,
+    ctx: WriteContext,
+    root: &View,
+    id: TailnetId,
+) -> Result<(PackedTailnet, Sensitive<[u8; 32]>), OperationError> {
+    let state = root.hosted(id).cloned().ok_or_else(|| {
+        OperationError::conflict(
+            "the default tailnet cannot be exported alone: use \"quorumscale cluster snapshot save\"",
+        )
+    })?;
+    let failed = || OperationError::new(ErrorKind::Internal, "exporting the tailnet failed; see the log");
+    let key = options.cluster.tailnets().and_then(|tailnets| tailnets.key_of(&state)).ok_or_else(failed)?;
+    let subject = format!("tailnet {id} ({})", state.tailnet_name());
+    AdminActions::record_or_fail(options, &ctx, None, admin_action("tailnet.export", subject, "")).await?;
+    let content = task::spawn_blocking(move || PackedTailnet::of(&state)).await.map_err(|_| failed())?;
+    Ok((content, key))
+}
+
+pub async fn import(
+    options: &Options,
+    ctx: WriteContext,
+    content: PackedTailnet,
+    key: &[u8; 32],
+    name: Option<String>,
+    replace: bool,
+) -> Result<TailnetId, OperationError> {
+    const ACTION: &str = "importing the tailnet";
+    // Invalid content is rejected here, so that it doesn't take up space in the log.
+    let checked = task::spawn_blocking(move || content.open().map(|_| content)).await;
+    let content = checked.map_err(|error| error.to_string()).flatten();
+    let content = content.map_err(|reason| OperationError::conflict(ACTION).because(reason))?;
+    let edit = TailnetEdit::Import { content, sealed_key: seal(options, key)?, name, replace };
+    Ok(write(options, ctx, ACTION, edit).await?.0)
+}
+
+fn seal(options: &Options, key: &[u8; 32]) -> Result<String, OperationError> {
+    let sealed = options.cluster.tailnets().and_then(|tailnets| tailnets.seal_key(key));
+    sealed.ok_or_else(|| OperationError::new(ErrorKind::Unavailable, "this replica is still starting: try again"))
+}
+
+/// Writes an edit, and returns the IDs of the tailnet and of its new OAuth client.
+async fn write(
+    options: &Options,
+    ctx: WriteContext,
+    action: &str,
+    edit: TailnetEdit,
+) -> Result<(TailnetId, Option<String>), OperationError> {
+    let written = options.cluster.submit(ctx.0, FeatureEdit::Tailnet(edit)).await;
+    let done = written.map_err(|error| OperationError::write(action, error))?;
+    let Done::Changes(ids) = &done else { return Err(unexpected(action, &done)) };
+    let id = ids.first().and_then(|id| id.parse().ok()).ok_or_else(|| unexpected(action, &done))?;
+    // Replicas route requests by their own state, and a suspension is a revocation.
+    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
+    Ok((TailnetId(id), ids.get(1).cloned()))
+}
+
+pub fn not_found(name: &str) -> OperationError {
+    let name: String = name.chars().take(80).collect();
+    OperationError::not_found(format!(
+        "tailnet {name:?} not found: a cluster operator can run \"quorumscale tailnets list\""
+    ))
+}

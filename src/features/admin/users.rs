@@ -1,0 +1,137 @@
+//! Creates, changes and deletes users.
+
+use crate::auth::Principal;
+use crate::error::{OperationError, unexpected};
+use crate::{Options, WriteContext, edit_people, revoke, revoked_everywhere, write};
+use quorumscale_state::people::access::AccessEdit;
+use quorumscale_state::people::offboarding::Offboarding;
+use quorumscale_state::people::{PeopleEdit, person};
+use quorumscale_state::{Command, Done, Role, State as View, Time, User, UserAccess, UserId};
+use std::sync::Arc;
+
+/// The profile of a new local user.
+pub struct NewUser {
+    pub name: String,
+    pub display_name: String,
+    pub email: String,
+    pub profile_pic_url: String,
+}
+
+pub async fn create(options: &Options, ctx: WriteContext, new: NewUser) -> Result<User, OperationError> {
+    let NewUser { name, display_name, email, profile_pic_url } = new;
+    write_user(options, ctx, "creating user", Command::CreateUser { name, display_name, email, profile_pic_url }).await
+}
+
+pub async fn rename(options: &Options, ctx: WriteContext, id: UserId, name: String) -> Result<User, OperationError> {
+    write_user(options, ctx, "renaming user", Command::RenameUser { id, name }).await
+}
+
+/// Disables a user. `verb` and `action` are the API version's words for this, as in "suspend" and "suspending user".
+pub async fn disable(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    (verb, action): (&str, &str),
+    user: UserId,
+) -> Result<User, OperationError> {
+    refuse_self(principal, user, verb)?;
+    let user = write_user(options, ctx, action, Command::SetUserDisabled { user, disabled: true }).await?;
+    revoked_everywhere(options).await;
+    Ok(user)
+}
+
+pub async fn enable(options: &Options, ctx: WriteContext, action: &str, user: UserId) -> Result<User, OperationError> {
+    write_user(options, ctx, action, Command::SetUserDisabled { user, disabled: false }).await
+}
+
+/// Enables a user who is waiting for approval, but not one who was disabled. `view` must be linearizable.
+pub async fn approve(options: &Options, ctx: WriteContext, view: &View, user: UserId) -> Result<(), OperationError> {
+    if person(view, user).needs_approval {
+        enable(options, ctx, "approving user", user).await?;
+    }
+    Ok(())
+}
+
+pub async fn delete(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    id: UserId,
+    with_nodes: bool,
+) -> Result<(), OperationError> {
+    refuse_self(principal, id, "delete")?;
+    let command = if with_nodes { Command::DeleteUserWithNodes { id } } else { Command::DeleteUser { id } };
+    revoke(options, ctx, "deleting user", command).await.map(drop)
+}
+
+/// Sets the role of a local user.
+pub async fn set_role(options: &Options, ctx: WriteContext, user: &User, role: Role) -> Result<(), OperationError> {
+    if !user.provider_id.is_empty() {
+        return Err(OperationError::conflict(format!(
+            "{} comes from an identity provider: to set their role, add their email address or one of their groups \
+             to oidc.roles",
+            user.name
+        )));
+    }
+    let access = UserAccess { role, ..user.access.clone() };
+    let command = Command::SetUserAccess { user: user.id, access, token: None, used_token: None };
+    // A lower role revokes the sessions and keys that depended on the higher one.
+    revoke(options, ctx, "setting the role", command).await.map(drop)
+}
+
+/// Disables a user, and returns what happened to each of their assets.
+pub async fn offboard(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    offboarding: Offboarding,
+) -> Result<Vec<String>, OperationError> {
+    const ACTION: &str = "offboarding user";
+    refuse_self(principal, offboarding.user, "offboard")?;
+    let done = edit_people(options, ctx.0, ACTION, PeopleEdit::Offboard(offboarding)).await?;
+    revoked_everywhere(options).await;
+    let Done::Changes(results) = done else { return Err(unexpected(ACTION, &done)) };
+    Ok(results)
+}
+
+pub async fn merge(options: &Options, ctx: WriteContext, from: UserId, into: UserId) -> Result<(), OperationError> {
+    edit_people(options, ctx.0, "merging users", PeopleEdit::Merge { from, into }).await.map(drop)
+}
+
+pub async fn set_end_date(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    user: UserId,
+    end: Option<Time>,
+) -> Result<(), OperationError> {
+    refuse_self(principal, user, "change the end date for")?;
+    let edit = PeopleEdit::Access(AccessEdit::SetEndDate { user, end });
+    edit_people(options, ctx.0, "setting the end date", edit).await.map(drop)
+}
+
+/// Prevents admins from locking themselves out. `verb` completes "you cannot … yourself".
+fn refuse_self(principal: &Principal, user: UserId, verb: &str) -> Result<(), OperationError> {
+    match principal {
+        Principal::Operator(operator) if operator.user == Some(user) => {
+            Err(OperationError::conflict(format!("you cannot {verb} yourself: ask another admin")))
+        }
+        _ => Ok(()),
+    }
+}
+
+async fn write_user(
+    options: &Options,
+    ctx: WriteContext,
+    action: &str,
+    command: Command,
+) -> Result<User, OperationError> {
+    match write(options, ctx, action, command).await? {
+        Done::User(user) => Ok(user),
+        other => Err(unexpected(action, &other)),
+    }
+}
+
+pub fn user(view: &View, id: UserId) -> Result<Arc<User>, OperationError> {
+    view.user(id).cloned().ok_or_else(|| OperationError::not_found(format!("no user has the ID {id}")))
+}
