@@ -29,6 +29,7 @@
 //! | [`config`] | | Loads and validates the configuration, including the sections in `cluster/types` |
 //! | [`cluster`] | | Raft, storage, peers and backups; the only user of openraft and RocksDB |
 //! | `features` | `operations` | Logins, sessions, secrets and audit declarations, for every edge |
+//! | | `admin` | What admins and members can do, and the permissions for it; no HTTP |
 //! | | [`netmap`] | Renders network maps and streams them to clients |
 //! | | [`settings`] | Tailnet-wide settings that the cluster stores |
 //! | | [`oidc`] | Login through identity providers |
@@ -56,8 +57,9 @@
 //!
 //! | Question | Start at |
 //! |---|---|
-//! | What may a role do? | `src/edge/api/auth/permission.rs` |
-//! | Which rules apply to a change? | `src/edge/api/operations`, `src/edge/control/machine/operations` |
+//! | What may a role do? | `src/features/admin/auth/permission.rs` |
+//! | Which rules apply to a change? | `src/features/admin`, `src/edge/control/machine/operations` |
+//! | What happens to a row when its node or user is deleted? | `src/tailnet/state/table/declarations.rs` |
 //! | Where does device approval block access? | `src/tailnet/state/node_access.rs` |
 //! | How do an identity provider's groups reach the policy? | `src/features/oidc/lib.rs` |
 //! | How does a request find its tailnet? | `src/edge/api/gateway.rs`, `src/edge/control/machine/dispatch.rs` |
