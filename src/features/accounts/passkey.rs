@@ -131,6 +131,19 @@ impl<'a> PublicKey<'a> {
     }
 }
 
+/// Extracts the authenticator data from an attestation object.
+pub fn attested_data(attestation_object: &str) -> Option<String> {
+    let object = decode(attestation_object)?;
+    let mut decoder = minicbor::Decoder::new(&object);
+    for _ in 0..decoder.map().ok()?.unwrap_or(u64::MAX) {
+        if decoder.str().ok()? == "authData" {
+            return Some(BASE64.encode(decoder.bytes().ok()?));
+        }
+        decoder.skip().ok()?;
+    }
+    None
+}
+
 fn decode(text: &str) -> Option<Vec<u8>> {
     BASE64.decode(text.as_bytes()).ok()
 }
@@ -170,6 +183,13 @@ mod tests {
         assert_eq!(verify("get", ORIGIN, "vpn.test", 5, 2), None);
         assert_eq!(verify("get", ORIGIN, "vpn.test", 5 | BACKED_UP, 1), None);
         assert!(verify("get", ORIGIN, "vpn.test", 5 | MAY_BE_BACKED_UP | BACKED_UP, 1).is_some());
+    }
+
+    #[test]
+    fn reads_attestation_objects() {
+        let object = b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x43abc";
+        assert_eq!(attested_data(&BASE64.encode(object)), Some(BASE64.encode(b"abc")));
+        assert!((0..object.len()).all(|length| attested_data(&BASE64.encode(&object[..length])).is_none()));
     }
 
     #[test]

@@ -55,7 +55,22 @@ pub(super) fn check(claims: &Claims, rules: &Oidc) -> Result<(), AccessDenied> {
     if restricts_addresses(rules) {
         check_address(claims.trusted_email(rules).ok_or(AccessDenied::UnverifiedEmail)?, rules)?;
     }
+    if !rules.allowed_domains.is_empty() && is_unmanaged_google_account(claims) {
+        tracing::info!(
+            email = claims.email,
+            "allowed_domains excludes this personal Google account: it has no hd claim"
+        );
+        return Err(AccessDenied::Domain);
+    }
     Ok(())
+}
+
+/// Anyone who once had a company's address can keep a personal Google account with it, which stays verified.
+fn is_unmanaged_google_account(claims: &Claims) -> bool {
+    let domain = claims.email.rsplit_once('@').map_or("", |(_, domain)| domain);
+    claims.issuer.trim_start_matches("https://") == "accounts.google.com"
+        && claims.hosted_domain.is_empty()
+        && !["gmail.com", "googlemail.com"].iter().any(|own| own.eq_ignore_ascii_case(domain))
 }
 
 /// Checks that no claim violates the lists. Unlike [`check`], this accepts missing claims, which are not a reason to
@@ -96,4 +111,26 @@ fn check_address(address: &str, rules: &Oidc) -> Result<(), AccessDenied> {
         return Err(AccessDenied::User);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn google_accounts_must_be_managed_by_their_domain() {
+        const GOOGLE: &str = "https://accounts.google.com";
+        let log_in = |issuer: &str, email: &str, hd: Option<&str>| {
+            let mut rules = crate::testing::rules(issuer);
+            rules.allowed_domains = vec!["example.com".into(), "gmail.com".into()];
+            let mut claims = Claims { issuer: issuer.into(), ..Claims::default() };
+            let profile = serde_json::json!({"email": email, "email_verified": true, "hd": hd});
+            claims.add_user_info(profile.to_string().as_bytes(), "groups").unwrap();
+            (check(&claims, &rules), check_known_claims(&claims, &rules))
+        };
+        assert_eq!(log_in(GOOGLE, "ann@example.com", None), (Err(AccessDenied::Domain), Ok(())));
+        assert_eq!(log_in(GOOGLE, "ann@example.com", Some("example.com")), (Ok(()), Ok(())));
+        assert_eq!(log_in(GOOGLE, "ann@gmail.com", None), (Ok(()), Ok(())));
+        assert_eq!(log_in("https://id.example.com", "ann@example.com", None), (Ok(()), Ok(())));
+    }
 }

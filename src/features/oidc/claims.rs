@@ -24,6 +24,8 @@ pub struct Claims {
     pub email: String,
     /// `None` if the claim is missing.
     pub email_verified: Option<bool>,
+    /// The Google Workspace domain that manages the account (`hd`).
+    pub hosted_domain: String,
     pub picture: String,
     /// `None` if the claim is missing.
     pub groups: Option<BTreeSet<String>>,
@@ -165,6 +167,7 @@ impl Claims {
         put(&mut self.name, &profile.name);
         put(&mut self.username, &profile.preferred_username);
         put(&mut self.picture, &profile.picture);
+        put(&mut self.hosted_domain, profile.claim("hd").unwrap_or(&Value::Null));
         let verified = parse_bool(&profile.email_verified);
         match profile.email.as_str().filter(|email| !email.is_empty()) {
             // A different address does not inherit the previous one's verification.

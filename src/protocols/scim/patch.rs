@@ -4,7 +4,7 @@ use super::filter::Path;
 use super::*;
 use std::collections::HashSet;
 
-const MAX_OPERATIONS: usize = 1000;
+pub(crate) const MAX_OPERATIONS: usize = 1000;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Op {

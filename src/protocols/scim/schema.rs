@@ -91,7 +91,8 @@ fn configuration() -> Value {
         "schemas": [format!("{CORE}:ServiceProviderConfig")],
         "patch": {"supported": true},
         "filter": {"supported": true, "maxResults": MAX_RESULTS},
-        "bulk": {"supported": false, "maxOperations": 0, "maxPayloadSize": 0},
+        // Authentik splits a patch by this number, even without bulk requests.
+        "bulk": {"supported": false, "maxOperations": crate::patch::MAX_OPERATIONS, "maxPayloadSize": 0},
         "changePassword": no, "sort": no, "etag": no,
         "authenticationSchemes": [
             {"type": "oauthbearertoken", "name": "Bearer token", "description": "From \"quorumscale scim connect\""},

@@ -27,6 +27,7 @@ async fn one_time_values_work_once_in_the_cluster() {
     let mut enrollment = with(&code(&secret, 0));
     enrollment["totpSecret"] = secret.clone().into();
     let bob = Person::signed_in(&cluster, &sign_in(&cluster, 1, enrollment).await);
+    assert!(cluster.cli(2, "audit list --action account.update -o json").contains("set up an authenticator app"));
     assert_eq!(sign_in(&cluster, 2, with("")).await.json(), json!({"next": "code"}));
     assert_eq!(race(&cluster, with(&code(&secret, 1))).await, 1);
     assert_eq!(race(&cluster, with(&text(&bob.welcome["recoveryCodes"][0]).to_lowercase())).await, 1);

@@ -5,7 +5,7 @@ use crate::Options;
 use crate::auth::now;
 use crate::error::OperationError;
 use crate::secret::seal;
-use quorumscale_accounts::passkey::RelyingParty;
+use quorumscale_accounts::passkey::{RelyingParty, attested_data};
 use quorumscale_accounts::totp;
 use quorumscale_config::key;
 use quorumscale_state::people::accounts::{CHALLENGE_LIFETIME, Challenge, MethodChange, Passkey, Totp, totp_step};
@@ -32,7 +32,9 @@ pub struct NewMethods {
     passkey_name: String,
     /// The passkey's `clientDataJSON`, in URL-safe base64.
     pub client_data: String,
-    /// The passkey's authenticator data, in URL-safe base64.
+    /// The passkey's attestation object, in URL-safe base64.
+    attestation_object: String,
+    /// The passkey's authenticator data, in URL-safe base64, instead of the attestation object.
     authenticator_data: String,
 }
 
@@ -67,7 +69,12 @@ impl NewMethods {
         let party = relying_party(options)?;
         let invalid =
             || OperationError::bad_request(format!("this passkey cannot be verified: try again at {}", party.origin));
-        let (verified, new) = party.register(&self.client_data, &self.authenticator_data).ok_or_else(invalid)?;
+        let data = match (self.attestation_object.as_str(), self.authenticator_data.as_str()) {
+            ("", data) => data.into(),
+            (object, "") => attested_data(object).ok_or_else(invalid)?,
+            _ => return Err(OperationError::bad_request("send attestationObject or authenticatorData, but not both")),
+        };
+        let (verified, new) = party.register(&self.client_data, &data).ok_or_else(invalid)?;
         let passkey = Passkey {
             id: new.id,
             name,

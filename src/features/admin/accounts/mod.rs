@@ -4,9 +4,9 @@ mod attempts;
 pub mod methods;
 pub mod proof;
 
-use crate::mail::{self, console_url};
 use crate::auth::{Myself, now};
 use crate::error::{ErrorKind, OperationError};
+use crate::mail::{self, console_url};
 use crate::secret::{SecretWrite, random_hex};
 use crate::{Options, WriteContext, edit_people, invites, revoked_everywhere};
 use attempts::browser_token;
@@ -95,14 +95,18 @@ pub async fn sign_in(
         } else if methods::requires_second_factor(options) {
             return Ok(SignInOutcome::NeedsEnrollment);
         }
+    } else if totp_secret.is_some() {
+        return Err(OperationError::conflict(
+            "this account already has a second factor: sign in without totpSecret, then change it on the account page",
+        ));
     }
-    start_session(options, browser, &user, recovery_codes, |session| AccountEdit::SignIn {
-        user: user.id,
-        proof,
-        session,
-    })
-    .await
-    .map(SignInOutcome::Started)
+    let enrolls = proof.enrolls();
+    let edit = |session| AccountEdit::SignIn { user: user.id, proof, session };
+    let session = start_session(options, browser, &user, recovery_codes, edit).await?;
+    if enrolls {
+        announce(options, &user, browser.ip).await;
+    }
+    Ok(SignInOutcome::Started(session))
 }
 
 pub async fn add_methods(
@@ -129,7 +133,7 @@ pub async fn add_methods(
     let mut write = SecretWrite::new(options, ctx.0);
     let changes = new.check(options, &me.user, &write.secret("recovery")).await?;
     write.commit(ACTION, &format!("{} {}", new.totp_secret, new.client_data), edit(me, changes)).await?;
-    announce(options, me).await;
+    announce(options, &me.user, me.ip).await;
     let browser = accounts::get(&options.cluster.view(), me.user.id).map(|account| browser_token(options, account));
     Ok(Secrets { recovery_codes: new.recovery_codes(&write.secret("recovery")), browser })
 }
@@ -149,7 +153,7 @@ pub async fn remove_method(
         _ => return Err(OperationError::not_found(format!("you have no passkey with the ID {method:?}"))),
     };
     edit_people(options, ctx.0, ACTION, edit(me, vec![change])).await?;
-    announce(options, me).await;
+    announce(options, &me.user, me.ip).await;
     Ok(())
 }
 
@@ -194,13 +198,12 @@ fn edit(me: &Myself, changes: Vec<MethodChange>) -> PeopleEdit {
     PeopleEdit::Account(AccountEdit::Change { user: me.user.id, changes, session: me.session.id.clone() }.into())
 }
 
-async fn announce(options: &Options, me: &Myself) {
+async fn announce(options: &Options, user: &User, ip: IpAddr) {
     let text = format!(
-        "The change came from {}. If it wasn't you, ask an admin to reset your account.\n\n{}\n",
-        me.ip,
+        "The change came from {ip}. If it wasn't you, ask an admin to reset your account.\n\n{}\n",
         console_url(options, "/account")
     );
-    mail::notify(options, &me.user, "Your sign-in methods were changed", &text);
+    mail::notify(options, user, "Your sign-in methods were changed", &text);
     revoked_everywhere(options).await;
 }
 

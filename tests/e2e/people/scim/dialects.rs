@@ -93,6 +93,7 @@ async fn authentik() {
     let (cluster, client) = connected().await;
     let config = client.ok("GET", "ServiceProviderConfig", json!({})).await;
     assert!(config["patch"]["supported"] == true && config["filter"]["supported"] == true);
+    assert_eq!(config["bulk"]["maxOperations"], 1000);
     let user = |active: bool| json!({"userName": "bob", "externalId": "4e07", "active": active});
     let (bob, carol) = (client.create("Users", user(true)).await, client.user("carol").await);
     refused(client.call("POST", "Users", user(true)).await, 409, "uniqueness");

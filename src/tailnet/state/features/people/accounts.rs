@@ -131,14 +131,17 @@ impl AccountEdit {
             Self::SignIn { user, proof, session } => {
                 let method = consume(txn, *user, proof)?;
                 console::start(txn, session.clone(), None)?;
+                if proof.enrolls() && txn.has_join_rules() {
+                    end_other_sessions(txn, *user, &session.id);
+                    let detail = format!("set up an authenticator app, and signed in with session {}", session.id);
+                    return audited("account.update", &find(txn, *user)?, detail);
+                }
                 audited("account.signin", &find(txn, *user)?, format!("session {} with {method}", session.id))
             }
             Self::Change { user, changes, session } => {
                 let account = get(txn, *user).cloned().ok_or(Refused::CredentialRevoked)?;
                 let detail = change(txn, *user, account, changes)?;
-                let kind = ConsoleSessionKind::Member(*user);
-                console::keep_newest(txn, 0, |other| other.kind == kind && other.id != *session);
-                console::end_invalid(txn);
+                end_other_sessions(txn, *user, session);
                 audited("account.update", &find(txn, *user)?, detail)
             }
             Self::Link { from, into, proof } => {
@@ -146,6 +149,18 @@ impl AccountEdit {
                 merge::merge(txn, *from, *into)
             }
         }
+    }
+}
+
+fn end_other_sessions(txn: &mut Transaction, user: UserId, session: &str) {
+    console::keep_newest(txn, 0, |other| other.kind == ConsoleSessionKind::Member(user) && other.id != session);
+    console::end_invalid(txn);
+}
+
+impl Proof {
+    /// Returns true if using the proof also sets up an authenticator app.
+    pub fn enrolls(&self) -> bool {
+        matches!(self, Self::Password { factor: SecondFactor::Enroll(_), .. })
     }
 }
 

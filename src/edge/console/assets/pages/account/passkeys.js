@@ -38,7 +38,7 @@ export async function createPasskey({ handle, name, passkeys = [] }, passkeyName
   return {
     passkeyName,
     clientData: encode(response.clientDataJSON),
-    authenticatorData: encode(response.getAuthenticatorData()),
+    attestationObject: encode(response.attestationObject),
   };
 }
 
