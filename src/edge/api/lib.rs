@@ -96,7 +96,6 @@ pub use auth::limited;
 pub use keys::{apikeys, preauthkeys};
 pub use nodes::machines::types::MachinePage;
 use openapi::Version;
-use quorumscale_admin;
 pub use quorumscale_admin::auth::OutageSessions;
 use quorumscale_admin::auth::Permission;
 pub use quorumscale_admin::{Options, PolicyMode};
