@@ -152,6 +152,35 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 mod tests {
     use super::*;
     use ring::signature::{Ed25519KeyPair, KeyPair};
+    use serde_json::Value;
+
+    /// `passkey_vectors.py` generated the responses with Yubico's python-fido2, and recorded the error that its server
+    /// raised for each invalid response.
+    #[test]
+    fn agrees_with_python_fido2() {
+        let vectors: Value = serde_json::from_str(include_str!("passkey_vectors.json")).unwrap();
+        let (party, mut assertions) = (RelyingParty::of("https://vpn.test").unwrap(), 0);
+        for algorithm in vectors["algorithms"].as_array().unwrap() {
+            let compare = |vector: &Value, verified: Option<Verified>| {
+                let expected = vector["error"].is_null().then(|| ("example challenge".to_owned(), 0x0102_0304));
+                assert_eq!(verified.map(|it| (it.challenge, it.counter)), expected, "{} {vector}", algorithm["name"]);
+            };
+            for vector in algorithm["registrations"].as_array().unwrap() {
+                let data = attested_data(vector["attestationObject"].as_str().unwrap()).unwrap();
+                let (verified, credential) = party.register(vector["clientDataJSON"].as_str().unwrap(), &data).unzip();
+                compare(vector, verified);
+                let Some(NewCredential { id, public_key }) = credential else { continue };
+                assert_eq!(id, BASE64.encode(b"example credential"));
+                for vector in algorithm["assertions"].as_array().unwrap() {
+                    let [client, data, signature] =
+                        ["clientDataJSON", "authenticatorData", "signature"].map(|it| vector[it].as_str().unwrap());
+                    compare(vector, party.authenticate(&public_key, client, data, signature));
+                    assertions += 1;
+                }
+            }
+        }
+        assert_eq!(assertions, 3 * 3 * 12, "each algorithm has 3 valid registrations and 12 assertions");
+    }
 
     #[test]
     fn needs_a_name_and_a_secure_context() {

@@ -18,6 +18,8 @@ mod fuzz_tests;
 mod jws;
 mod key_cache;
 mod signing;
+#[cfg(test)]
+mod vector_tests;
 
 pub use claims::{ClaimError, RegisteredClaims};
 pub use excerpt::excerpt;
