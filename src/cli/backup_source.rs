@@ -38,7 +38,7 @@ impl SourceArgs {
         // Other schemes are reported as invalid S3 URLs rather than as missing files.
         let location = self.s3.location(context, argument, name.filter(|name| name.contains("://")))?;
         let until = self.until.as_deref().map(parse_time).transpose()?;
-        let source = name.map(|name| Source { name: name.into(), location, until });
+        let source = name.map(|name| Source { name: name.into(), location: location.map(Into::into), until });
         if until.is_some() && !source.as_ref().is_some_and(Source::may_have_history) {
             return Err(Error::message(format!("--until needs a backup directory or an S3 prefix as {argument}")));
         }

@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use super::error::Error;
-use quorumscale_s3::{AddressingStyle, InvalidS3Location, S3Credentials, S3Location, S3Options};
+use quorumscale_s3::{AddressingStyle, InvalidS3Location, S3Credentials, S3Identity, S3Target};
 use quorumscale_util::sensitive::Sensitive;
 use std::str::FromStr;
 
@@ -29,7 +29,7 @@ impl S3Args {
         context: &Context<'_>,
         name: &str,
         url: Option<&str>,
-    ) -> Result<Option<S3Location>, Error> {
+    ) -> Result<Option<S3Target>, Error> {
         let Some(url) = url else {
             return match *self == Self::default() {
                 true => Ok(None),
@@ -58,10 +58,10 @@ impl S3Args {
         let (access_key_id, secret) = access_key.unwrap_or_default();
         let session_token = variable("AWS_SESSION_TOKEN").map(Sensitive::new);
         let credentials = S3Credentials { access_key_id, secret_access_key: Sensitive::new(secret), session_token };
-        let options =
-            S3Options { addressing: self.s3_addressing_style.unwrap_or_default(), uses_role: self.s3_use_role };
-        let location = S3Location { url, endpoint, region, credentials }.with_options(options);
-        location.map(Some).map_err(|reason| Error::message(format!("--s3-addressing-style virtual {reason}")))
+        let identity = if self.s3_use_role { S3Identity::Role } else { S3Identity::AccessKey(credentials) };
+        let addressing = self.s3_addressing_style.unwrap_or_default();
+        let target = S3Target { url, endpoint, region, addressing, identity }.validated();
+        target.map(Some).map_err(|reason| Error::message(format!("--s3-addressing-style virtual {reason}")))
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::duration;
 use crate::reader::Reader;
 use quorumscale_cluster_types::backup::{BackupSchedule, EncryptionKey, KeySource};
-use quorumscale_s3::{InvalidS3Location, S3Credentials, S3Location, S3Options};
+use quorumscale_s3::{AddressingStyle, InvalidS3Location, S3Credentials, S3Identity, S3Target};
 use quorumscale_util::sensitive::Sensitive;
 use std::path::Path;
 use std::str::FromStr;
@@ -71,7 +71,7 @@ pub(super) fn backup(reader: &mut Reader, data_dir: &Path) -> Option<BackupSched
         ));
     }
     let directory = directory.or_else(|| s3.is_none().then(|| data_dir.join("backups")));
-    Some(BackupSchedule { interval, keep, key: key?, directory, s3 })
+    Some(BackupSchedule { interval, keep, key: key?, directory, s3: s3.map(Into::into) })
 }
 
 fn key(reader: &mut Reader) -> Option<KeySource> {
@@ -87,24 +87,25 @@ fn key(reader: &mut Reader) -> Option<KeySource> {
     key.map(KeySource::Value)
 }
 
-fn s3(reader: &mut Reader) -> Option<S3Location> {
+fn s3(reader: &mut Reader) -> Option<S3Target> {
     let (url, endpoint, region) = (s3_part(reader, URL), s3_part(reader, ENDPOINT), s3_part(reader, REGION));
     let access_key_id = reader.non_empty(ACCESS_KEY_ID);
     let secret_access_key = reader.non_empty(SECRET_ACCESS_KEY).map(|text| Sensitive::new(text.trim().to_owned()));
-    let addressing = reader.parsed(ADDRESSING_STYLE, "must be auto, path or virtual").unwrap_or_default();
-    let options = S3Options { addressing, uses_role: reader.flag(USE_ROLE) };
+    let addressing: AddressingStyle =
+        reader.parsed(ADDRESSING_STYLE, "must be auto, path or virtual").unwrap_or_default();
+    let uses_role = reader.flag(USE_ROLE);
     let Some(url) = url else {
         let has_others =
             endpoint.is_some() || region.is_some() || access_key_id.is_some() || secret_access_key.is_some();
-        if (has_others || options != S3Options::default()) && reader.non_empty(URL).is_none() {
+        if (has_others || uses_role || addressing != AddressingStyle::Auto) && reader.non_empty(URL).is_none() {
             reader.warn(format!("cluster.backup.s3 has no effect: {URL} is not set"));
         }
         return None;
     };
     for (key, is_set) in [(ACCESS_KEY_ID, access_key_id.is_some()), (SECRET_ACCESS_KEY, secret_access_key.is_some())] {
-        if is_set && options.uses_role {
+        if is_set && uses_role {
             reader.problem(key, "", format!("cannot be combined with {USE_ROLE}: remove one of them"));
-        } else if !is_set && !options.uses_role {
+        } else if !is_set && !uses_role {
             reader.problem(key, "", format!("must be set when {URL} is set, unless {USE_ROLE} is true"));
         }
     }
@@ -113,8 +114,9 @@ fn s3(reader: &mut Reader) -> Option<S3Location> {
         secret_access_key: secret_access_key.unwrap_or_default(),
         session_token: None,
     };
-    let location = S3Location { url, endpoint, region: region.unwrap_or_default(), credentials };
-    location.with_options(options).map_err(|reason| reader.problem(ADDRESSING_STYLE, "virtual", reason)).ok()
+    let identity = if uses_role { S3Identity::Role } else { S3Identity::AccessKey(credentials) };
+    let target = S3Target { url, endpoint, region: region.unwrap_or_default(), addressing, identity };
+    target.validated().map_err(|reason| reader.problem(ADDRESSING_STYLE, "virtual", reason)).ok()
 }
 
 pub(super) fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, key: &str) -> Option<T> {
@@ -130,6 +132,7 @@ pub(super) fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, 
 mod tests {
     use crate::{Environment, LoadError, load};
     use quorumscale_cluster_types::backup::{BackupSchedule, KeySource};
+    use quorumscale_s3::{AddressingStyle, S3Identity, S3Target};
 
     const S3: &str = "url: 's3://backups/vpn', access_key_id: id, secret_access_key: hunter2";
 
@@ -139,6 +142,18 @@ mod tests {
         std::fs::write(&path, format!("cluster: {{backup: {{{section}}}}}")).unwrap();
         let environment = Environment { env: Default::default(), directories: Vec::new(), root: false, package: None };
         load(Some(&path), &environment).map(|loaded| loaded.config.cluster.backup)
+    }
+
+    #[test]
+    fn released_location_keeps_the_role_and_addressing_style() {
+        let target = |s3: &str| {
+            let schedule = schedule(&format!("key_path: /k, s3: {{{s3}}}")).unwrap().unwrap();
+            S3Target::from(&schedule.s3.unwrap())
+        };
+        let (key, role) = (target(S3), target("url: 's3://backups/vpn', use_role: true, addressing_style: path"));
+        assert!(matches!(key.identity, S3Identity::AccessKey(key) if key.access_key_id == "id"));
+        assert_eq!(key.addressing, AddressingStyle::Auto);
+        assert_eq!((role.url, role.addressing, role.identity), (key.url, AddressingStyle::Path, S3Identity::Role));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Names the objects that batches are uploaded to.
 
-use quorumscale_s3::{InvalidS3Location, S3Credentials, S3Location, S3Url};
+use quorumscale_s3::{AddressingStyle, InvalidS3Location, S3Credentials, S3Identity, S3Target, S3Url};
 use quorumscale_state::{LogBucket, LogCompression, Time};
 use quorumscale_util::sensitive::Sensitive;
 
@@ -18,17 +18,22 @@ pub enum InvalidBucket {
 }
 
 /// Validates a bucket, and returns its location for the S3 client.
-pub fn location(bucket: &LogBucket, secret_access_key: Sensitive<String>) -> Result<S3Location, InvalidBucket> {
+pub fn location(bucket: &LogBucket, secret_access_key: Sensitive<String>) -> Result<S3Target, InvalidBucket> {
     let LogBucket { endpoint, name, region, key_prefix, access_key_id } = bucket;
     if name.contains('/') || format!("s3://{name}").parse::<S3Url>().is_err() {
         return Err(InvalidBucket::Name(name.clone()));
     }
     let endpoint = (!endpoint.is_empty()).then(|| endpoint.parse());
-    Ok(S3Location {
+    Ok(S3Target {
         url: format!("s3://{name}/{key_prefix}").parse().map_err(|_| InvalidBucket::KeyPrefix(key_prefix.clone()))?,
         endpoint: endpoint.transpose().map_err(InvalidBucket::Endpoint)?,
         region: region.parse().map_err(|_| InvalidBucket::Region(region.clone()))?,
-        credentials: S3Credentials { access_key_id: access_key_id.clone(), secret_access_key, session_token: None },
+        addressing: AddressingStyle::Auto,
+        identity: S3Identity::AccessKey(S3Credentials {
+            access_key_id: access_key_id.clone(),
+            secret_access_key,
+            session_token: None,
+        }),
     })
 }
 

@@ -6,7 +6,7 @@ use crate::bucket::{self, InvalidBucket};
 use crate::collector::{self, Collector, CollectorError};
 use bytes::Bytes;
 use quorumscale_cluster::{Cluster, WriteError};
-use quorumscale_s3::{S3Client, S3Error};
+use quorumscale_s3::S3Error;
 use quorumscale_state::{Command, LogBucket, LogDestination, LogStream, LogStreamConfig, LogStreamEdit, State, Time};
 use quorumscale_util::http_client::RequestLimits;
 use quorumscale_util::outbound::Outbound;
@@ -144,7 +144,7 @@ impl Sender {
         body: Bytes,
     ) -> Result<(), SendError> {
         let location = bucket::location(bucket, secret)?;
-        let client = S3Client::with_http(&location, self.outbound.client(LIMITS))?;
+        let client = location.client_with_http(self.outbound.client(LIMITS))?;
         let time = bucket::next_object_time(self.cluster.now(), self.cluster.view().last_log_object_time());
         self.cluster.write(Command::EditLogStream { edit: LogStreamEdit::ReserveObjectTime(time) }).await?;
         Ok(client.put(&location.url, &bucket::object_name(time, config.compression), body).await?)

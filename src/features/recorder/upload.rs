@@ -3,7 +3,7 @@
 use crate::name::{Progress, RecordingName};
 use crate::store::{self, Store};
 use bytes::Bytes;
-use quorumscale_s3::{S3Client, S3Error, S3Location, S3Url};
+use quorumscale_s3::{S3Client, S3Error, S3Target, S3Url};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,8 +29,8 @@ enum UploadError {
 }
 
 impl Bucket {
-    pub fn new(location: &S3Location) -> Result<Self, S3Error> {
-        Ok(Self { client: S3Client::new(location)?, prefix: location.url.clone() })
+    pub fn new(target: &S3Target) -> Result<Self, S3Error> {
+        Ok(Self { client: target.client()?, prefix: target.url.clone() })
     }
 }
 

@@ -4,7 +4,7 @@
 use super::error::Cause;
 use super::payload::Payload;
 use super::role::Role;
-use super::{S3Error, S3Location, S3Url};
+use super::{S3Error, S3Identity, S3Target, S3Url};
 use bytes::Bytes;
 use http::{Method, Request, header};
 use quorumscale_util::http_client::{HttpClient, RequestLimits, StreamingResponse};
@@ -41,30 +41,36 @@ enum Identity {
     Role(Role),
 }
 
-impl S3Client {
+impl S3Target {
     /// Creates a client that may connect to any address.
-    pub fn new(location: &S3Location) -> Result<Self, S3Error> {
-        Self::with_http(location, HttpClient::new(LIMITS))
+    pub fn client(&self) -> Result<S3Client, S3Error> {
+        self.client_with_http(HttpClient::new(LIMITS))
     }
 
     /// Creates a client that sends its requests with `http`.
-    pub fn with_http(location: &S3Location, http: HttpClient) -> Result<Self, S3Error> {
-        let (service, keys) = (location.service(), &location.credentials);
-        let bucket = location.bucket().map_err(|error| S3Error {
+    pub fn client_with_http(&self, http: HttpClient) -> Result<S3Client, S3Error> {
+        let service = self.service();
+        let bucket = self.bucket().map_err(|error| S3Error {
             action: "access",
-            url: location.url.to_string(),
+            url: self.url.to_string(),
             service: service.clone(),
             cause: Cause::Unreachable(format!("the endpoint {error}")),
         })?;
-        let (id, secret) = (keys.access_key_id.as_str(), keys.secret_access_key.as_str());
-        let identity = match &keys.session_token {
-            _ if location.url.options.uses_role => Identity::Role(Role::from_env(&location.region.0)),
-            Some(token) => Identity::AccessKey(Credentials::new_with_token(id, secret, token.as_str())),
-            None => Identity::AccessKey(Credentials::new(id, secret)),
+        let identity = match &self.identity {
+            S3Identity::Role => Identity::Role(Role::from_env(&self.region.0)),
+            S3Identity::AccessKey(key) => {
+                let (id, secret) = (key.access_key_id.as_str(), key.secret_access_key.as_str());
+                Identity::AccessKey(match &key.session_token {
+                    Some(token) => Credentials::new_with_token(id, secret, token.as_str()),
+                    None => Credentials::new(id, secret),
+                })
+            }
         };
-        Ok(Self { http, bucket, identity, service })
+        Ok(S3Client { http, bucket, identity, service })
     }
+}
 
+impl S3Client {
     /// Returns the names of the objects directly under `prefix` that begin with `start`.
     pub async fn list(&self, prefix: &S3Url, start: &str) -> Result<Vec<String>, S3Error> {
         let (directory, start) = (prefix.join(""), prefix.join(start));

@@ -12,10 +12,12 @@ mod client;
 mod error;
 mod location;
 mod payload;
+mod released;
 mod role;
 
 pub use client::S3Client;
 pub use error::S3Error;
 pub use location::{
-    AddressingStyle, InvalidS3Location, S3Credentials, S3Endpoint, S3Location, S3Options, S3Region, S3Url,
+    AddressingStyle, InvalidS3Location, S3Credentials, S3Endpoint, S3Identity, S3Region, S3Target, S3Url,
 };
+pub use released::S3Location;

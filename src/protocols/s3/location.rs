@@ -10,12 +10,21 @@ const MAX_PATH: usize = 900;
 
 /// A bucket and a path in it, with everything that is needed to access them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct S3Location {
+pub struct S3Target {
     pub url: S3Url,
     /// `None` means Amazon S3 in `region`.
     pub endpoint: Option<S3Endpoint>,
     pub region: S3Region,
-    pub credentials: S3Credentials,
+    pub addressing: AddressingStyle,
+    pub identity: S3Identity,
+}
+
+/// The identity that signs requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum S3Identity {
+    AccessKey(S3Credentials),
+    /// The role of this pod, container or instance.
+    Role,
 }
 
 /// An access key.
@@ -33,16 +42,8 @@ pub struct S3Url {
     bucket: String,
     /// Has no leading or trailing slash, and may be empty.
     path: String,
-    /// Kept here because [`S3Location`] is released, and cannot get more fields.
-    pub(super) options: S3Options,
-}
-
-/// How to access a bucket.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct S3Options {
-    pub addressing: AddressingStyle,
-    /// Uses the machine's role instead of the access key.
-    pub uses_role: bool,
+    /// Set only inside a released [`crate::S3Location`].
+    pub(super) extras: crate::released::Extras,
 }
 
 /// Where a request names the bucket.
@@ -76,7 +77,7 @@ pub struct S3Endpoint(String);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct S3Region(pub(super) String);
 
-/// Why a part of an [`S3Location`] is invalid.
+/// Why a part of a location is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidS3Location {
     #[error("must be a URL such as s3://BUCKET/PREFIX")]
@@ -94,17 +95,15 @@ pub enum InvalidS3Location {
     Region,
 }
 
-impl S3Location {
-    /// Sets the options. Fails if the bucket would have to be a subdomain of an IP address.
-    #[doc(hidden)]
-    pub fn with_options(mut self, options: S3Options) -> Result<Self, &'static str> {
+impl S3Target {
+    /// Fails if the bucket would have to be a subdomain of an IP address.
+    pub fn validated(self) -> Result<Self, &'static str> {
         let service = self.service().parse::<http::Uri>().unwrap_or_default();
         let is_address =
             service.host().is_some_and(|host| host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok());
-        if is_address && options.addressing == AddressingStyle::Virtual {
+        if is_address && self.addressing == AddressingStyle::Virtual {
             return Err("needs an endpoint with a host name: use path for an IP address");
         }
-        self.url.options = options;
         Ok(self)
     }
 
@@ -125,7 +124,7 @@ impl S3Location {
             .endpoint
             .as_ref()
             .map_or(!self.url.bucket.contains('.'), |endpoint| endpoint.needs_bucket_in_host(&self.url.bucket));
-        let style = match (self.url.options.addressing, has_own_host) {
+        let style = match (self.addressing, has_own_host) {
             (AddressingStyle::Virtual, _) | (AddressingStyle::Auto, true) => UrlStyle::VirtualHost,
             (AddressingStyle::Path, _) | (AddressingStyle::Auto, false) => UrlStyle::Path,
         };
@@ -147,7 +146,7 @@ impl S3Url {
     /// Returns the URL of the object `name` under this prefix.
     pub fn join(&self, name: &str) -> Self {
         let path = if self.path.is_empty() { name.to_owned() } else { format!("{}/{name}", self.path) };
-        Self { bucket: self.bucket.clone(), path, options: self.options }
+        Self { bucket: self.bucket.clone(), path, extras: self.extras }
     }
 }
 
@@ -171,7 +170,7 @@ impl FromStr for S3Url {
         if has_bad_segment || path.len() > MAX_PATH || path.contains(char::is_control) {
             return Err(InvalidS3Location::Path);
         }
-        Ok(Self { bucket: bucket.into(), path: path.into(), options: S3Options::default() })
+        Ok(Self { bucket: bucket.into(), path: path.into(), extras: Default::default() })
     }
 }
 
@@ -262,18 +261,14 @@ mod tests {
     #[test]
     fn url_style_depends_on_the_service() {
         let styled = |url: &str, endpoint: Option<&str>, addressing| {
-            let location = S3Location {
+            let target = S3Target {
                 url: url.parse().unwrap(),
                 endpoint: endpoint.map(|endpoint| endpoint.parse().unwrap()),
                 region: "eu-west-1".parse().unwrap(),
-                credentials: S3Credentials {
-                    access_key_id: String::new(),
-                    secret_access_key: Sensitive::default(),
-                    session_token: None,
-                },
+                addressing,
+                identity: S3Identity::Role,
             };
-            let location = location.with_options(S3Options { addressing, uses_role: false }).ok()?;
-            Some(location.bucket().unwrap().base_url().to_string())
+            Some(target.validated().ok()?.bucket().unwrap().base_url().to_string())
         };
         let base = |url: &str, endpoint: Option<&str>| styled(url, endpoint, AddressingStyle::Auto).unwrap();
         assert_eq!(

@@ -4,7 +4,7 @@ use crate::Options;
 use quorumscale_admin::error::OperationError;
 use quorumscale_config::{Key, key};
 use quorumscale_recorder::{Archive, ArchiveError, Bucket};
-use quorumscale_s3::{S3Credentials, S3Location, S3Options};
+use quorumscale_s3::{S3Credentials, S3Identity, S3Target};
 use quorumscale_state::State as View;
 use quorumscale_util::sensitive::Sensitive;
 use std::fmt::Display;
@@ -16,25 +16,24 @@ pub fn open(options: &Options, view: &View) -> Result<Option<Archive>, Operation
     let Some(url) = settings.parsed(key::RECORDINGS_S3_URL)? else {
         return Ok(settings.text(key::RECORDINGS_DIRECTORY).map(|directory| Archive::Directory(directory.into())));
     };
-    let location = S3Location {
+    let target = S3Target {
         url,
         endpoint: settings.parsed(key::RECORDINGS_S3_ENDPOINT)?,
         region: settings.parsed(key::RECORDINGS_S3_REGION)?.unwrap_or_default(),
-        credentials: S3Credentials {
-            access_key_id: settings.text(key::RECORDINGS_S3_ACCESS_KEY_ID).unwrap_or_default(),
-            secret_access_key: Sensitive::new(
-                options.settings.get(view, key::RECORDINGS_S3_SECRET_ACCESS_KEY).trim().into(),
-            ),
-            session_token: None,
+        addressing: settings.parsed(key::RECORDINGS_S3_ADDRESSING_STYLE)?.unwrap_or_default(),
+        identity: match options.settings.get(view, key::RECORDINGS_S3_USE_ROLE) {
+            true => S3Identity::Role,
+            false => S3Identity::AccessKey(S3Credentials {
+                access_key_id: settings.text(key::RECORDINGS_S3_ACCESS_KEY_ID).unwrap_or_default(),
+                secret_access_key: Sensitive::new(
+                    options.settings.get(view, key::RECORDINGS_S3_SECRET_ACCESS_KEY).trim().into(),
+                ),
+                session_token: None,
+            }),
         },
     };
-    let access = S3Options {
-        addressing: settings.parsed(key::RECORDINGS_S3_ADDRESSING_STYLE)?.unwrap_or_default(),
-        uses_role: options.settings.get(view, key::RECORDINGS_S3_USE_ROLE),
-    };
-    let location =
-        location.with_options(access).map_err(|reason| invalid(key::RECORDINGS_S3_ADDRESSING_STYLE.name(), reason))?;
-    let bucket = Bucket::new(&location).map_err(|error| invalid(key::RECORDINGS_S3_URL.name(), error))?;
+    let target = target.validated().map_err(|reason| invalid(key::RECORDINGS_S3_ADDRESSING_STYLE.name(), reason))?;
+    let bucket = Bucket::new(&target).map_err(|error| invalid(key::RECORDINGS_S3_URL.name(), error))?;
     Ok(Some(Archive::Bucket(Box::new(bucket))))
 }
 
