@@ -6,11 +6,10 @@ use super::relative_time;
 use super::table::{Table, sanitize};
 use clap::{Args, Subcommand};
 use quorumscale_api::people::access::{AccessRequest, AccessRequests};
+use quorumscale_api::route::V1;
 use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] = &["access list", "access approve 42", "access revoke 42"];
-
-const PATH: &str = "/api/v1/access";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -41,17 +40,17 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     let (text, response): (_, Value) = match group.command {
         Command::List => return list(context).await,
         Command::Approve { id } => {
-            ("Access approved", client.post("approving access", &format!("{PATH}/{id}/approve"), &json!({})).await?)
+            ("Access approved", client.send("approving access", V1::approveAccessRequest.at([&id]), &json!({})).await?)
         }
         Command::Revoke { id } => {
-            ("Request closed", client.delete("closing the request", &format!("{PATH}/{id}")).await?)
+            ("Request closed", client.call("closing the request", V1::closeAccessRequest.at([&id])).await?)
         }
     };
     context.show(text, &response)
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let all: AccessRequests = context.client()?.get("listing access requests", PATH).await?;
+    let all: AccessRequests = context.client()?.call("listing access requests", V1::listAccessRequests).await?;
     let mut table = Table::new(&["ID", "User", "Group", "Duration", "Status", "Expires", "Reason"]);
     for AccessRequest { id, user, group, duration, status, ends_at, reason, .. } in &all.requests {
         let end = relative_time::short(ends_at.as_deref(), jiff::Timestamp::now());

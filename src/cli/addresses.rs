@@ -1,18 +1,16 @@
 //! The `addresses` commands.
 
-use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::table::Table;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::Reservations;
 use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] =
     &["addresses reserve 100.64.8.0/24 --comment servers", "addresses release 100.64.8.0/24"];
-
-const PATH: &str = "/api/v1/reservations";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -44,7 +42,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     let client = context.client()?;
     match group.command {
         Command::List => {
-            let Reservations { reservations } = client.get("listing reservations", PATH).await?;
+            let Reservations { reservations } = client.call("listing reservations", V1::listReservations).await?;
             let mut table = Table::new(&["Prefix", "Comment", "Created"]);
             for reservation in &reservations {
                 table.row(vec![
@@ -56,13 +54,14 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             context.show(table.render(context.terminal.style()), &reservations)
         }
         Command::Reserve { prefix, comment } => {
-            let response: Value =
-                client.post("reserving addresses", PATH, &json!({ "prefix": prefix, "comment": comment })).await?;
+            let response: Value = client
+                .send("reserving addresses", V1::reserveAddresses, &json!({ "prefix": prefix, "comment": comment }))
+                .await?;
             context.show(format!("{prefix} reserved"), &response)
         }
         Command::Release { prefix } => {
             let response: Value =
-                client.delete("releasing addresses", &format!("{PATH}?prefix={}", segment(&prefix))).await?;
+                client.call("releasing addresses", V1::releaseAddresses.param("prefix", &prefix)).await?;
             context.show(format!("{prefix} released"), &response)
         }
     }

@@ -1,6 +1,6 @@
 //! The `apikeys` commands.
 
-use super::client::{Client, segment};
+use super::client::Client;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
@@ -9,6 +9,7 @@ use super::table::{Cell, Table};
 use super::users::role_name;
 use clap::{Args, Subcommand};
 use quorumscale_api::apikeys::ListedApiKey;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::ApiKey;
 use quorumscale_state::Role;
 use serde::Deserialize;
@@ -92,7 +93,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             if !args.owner.is_empty() {
                 body["owner"] = args.owner.as_str().into();
             }
-            let response: CreatedKey = context.client()?.post("creating API key", "/api/v1/apikey", &body).await?;
+            let response: CreatedKey = context.client()?.send("creating API key", V1::createApiKey, &body).await?;
             context.show(response.api_key.clone(), &response.api_key)
         }
         Command::Expire(selector) => {
@@ -100,7 +101,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
                 KeyRef::Prefix(prefix) => json!({ "prefix": prefix }),
                 KeyRef::Id(id) => json!({ "id": id.to_string() }),
             };
-            let response: Value = context.client()?.post("expiring API key", "/api/v1/apikey/expire", &body).await?;
+            let response: Value = context.client()?.send("expiring API key", V1::expireApiKey, &body).await?;
             context.show("Key expired", &response)
         }
         Command::Delete(selector) => delete(context, &selector).await,
@@ -119,13 +120,13 @@ impl Selector {
 }
 
 pub(super) async fn keys(client: &Client) -> Result<Vec<ApiKey>, Error> {
-    let response: KeyList = client.get("listing API keys", "/api/v1/apikey").await?;
+    let response: KeyList = client.call("listing API keys", V1::listApiKeys).await?;
     Ok(response.api_keys)
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let KeyList::<ListedApiKey> { api_keys: keys } =
-        context.client()?.get("listing API keys", "/api/v1/apikey").await?;
+        context.client()?.call("listing API keys", V1::listApiKeys).await?;
     let mut table = Table::new(&["ID", "Prefix", "Expiration", "Created", "Role", "Owner", "Last used"]);
     for ListedApiKey { key, suspended } in &keys {
         table.row(vec![
@@ -171,6 +172,6 @@ async fn delete(context: &mut Context<'_>, selector: &Selector) -> Result<(), Er
             key.ok_or_else(missing)?.prefix
         }
     };
-    let response: Value = client.delete("deleting API key", &format!("/api/v1/apikey/{}", segment(&prefix))).await?;
+    let response: Value = client.call("deleting API key", V1::deleteApiKey.at([&prefix])).await?;
     context.show("Key deleted", &response)
 }

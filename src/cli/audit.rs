@@ -2,7 +2,6 @@
 
 mod stream;
 
-use super::client::with_query;
 use super::context::Context;
 use super::error::Error;
 use super::identifier::{self, Identifier};
@@ -10,6 +9,7 @@ use super::table::{Column, FittedTable};
 use super::{go_format, nodes, users};
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
+use quorumscale_api::route::{Route, V1};
 use quorumscale_api::types::AuditRecord;
 use quorumscale_config::duration;
 use serde::Deserialize;
@@ -113,7 +113,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 }
 
 async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
-    let response: Response = context.client()?.get("reading the audit log", &filter.path(context).await?).await?;
+    let response: Response = context.client()?.call("reading the audit log", filter.route(context).await?).await?;
     if filter.search.is_some() && response.q.is_none() {
         return Err(Error::needs_upgrade("--search"));
     }
@@ -136,7 +136,7 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
 }
 
 impl Filter {
-    async fn path(&self, context: &Context<'_>) -> Result<String, Error> {
+    async fn route(&self, context: &Context<'_>) -> Result<Route, Error> {
         let (since, until) = (time("--since", &self.since, Duration::ZERO)?, time("--until", &self.until, DAY)?);
         if since.zip(until).is_some_and(|(since, until)| since > until) {
             let Self { since, until, .. } = self;
@@ -162,7 +162,7 @@ impl Filter {
             ("until", &until),
             ("before", &before),
         ];
-        Ok(with_query("/api/v1/audit", parameters))
+        Ok(V1::listChanges.filters(parameters))
     }
 }
 

@@ -6,6 +6,7 @@ use super::context::Context;
 use super::error::Error;
 use super::users;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::{Route, V1};
 use quorumscale_api::types::Node;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -64,12 +65,12 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::List => list::run(context).await,
         Command::Register(args) => {
             let body = json!({ "user": args.user, "authId": args.auth_id });
-            let registered = context.client()?.post("registering node", "/api/v1/auth/register", &body).await;
+            let registered = context.client()?.send("registering node", V1::authRegister, &body).await;
             let response: RegisteredNode = users::explain_unknown(context, &args.user, false, registered).await?;
             show_registered(context, &response.node)
         }
-        Command::Approve(selector) => decide(context, "approve", "Auth request approved", selector).await,
-        Command::Reject(selector) => decide(context, "reject", "Auth request rejected", selector).await,
+        Command::Approve(selector) => decide(context, V1::authApprove, "Auth request approved", selector).await,
+        Command::Reject(selector) => decide(context, V1::authReject, "Auth request rejected", selector).await,
     }
 }
 
@@ -77,9 +78,8 @@ pub(super) fn show_registered(context: &mut Context<'_>, node: &Node) -> Result<
     context.show(format!("Node {} registered", node.given_name), node)
 }
 
-async fn decide(context: &mut Context<'_>, verb: &str, done: &str, selector: Selector) -> Result<(), Error> {
+async fn decide(context: &mut Context<'_>, route: Route, done: &str, selector: Selector) -> Result<(), Error> {
     let body = json!({ "authId": selector.auth_id });
-    let response: Value =
-        context.client()?.post("updating auth request", &format!("/api/v1/auth/{verb}"), &body).await?;
+    let response: Value = context.client()?.send("updating auth request", route, &body).await?;
     context.show(done, &response)
 }

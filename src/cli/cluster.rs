@@ -16,6 +16,7 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_cluster::{ClusterStatus, Rotation, Verification};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -171,7 +172,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::TransferLeader(selector) => {
             let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
             let body = json!({ "id": selector.id });
-            let response: Leader = client.post("transferring leadership", "/api/v1/cluster/leader", &body).await?;
+            let response: Leader = client.send("transferring leadership", V1::transferLeader, &body).await?;
             let preferred = get_status(&client).await.ok().and_then(|status| status.preferred_leader);
             if let Some(id) = preferred.filter(|id| *id != response.leader) {
                 let unset = format!("{} settings unset cluster.preferred_leader", context.invocation());
@@ -192,7 +193,7 @@ impl Selector {
 }
 
 async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
-    let status: ClusterStatus = client.get("getting cluster status", "/api/v1/cluster").await?;
+    let status: ClusterStatus = client.call("getting cluster status", V1::getCluster).await?;
     match super::tailnets::is_hosted(&status) {
         true => Err(Error::message("only a cluster operator can see the replicas: run \"cluster status\" instead")),
         false => Ok(status),
@@ -201,7 +202,7 @@ async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
 
 /// Shows the status. Fails if the cluster cannot write or clients cannot join, so that scripts notice.
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
-    let full: backup_status::FullStatus = context.client()?.get("getting cluster status", "/api/v1/cluster").await?;
+    let full: backup_status::FullStatus = context.client()?.call("getting cluster status", V1::getCluster).await?;
     if super::tailnets::is_hosted(&full.status) {
         return super::tailnets::show_status(context, &full.status);
     }
@@ -228,7 +229,7 @@ async fn members(context: &mut Context<'_>) -> Result<(), Error> {
 /// Compares the replicas. Fails if they differ, or if a replica could not be compared.
 async fn verify(context: &mut Context<'_>) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(VERIFY_TIMEOUT);
-    let verification: Verification = client.get("verifying the replicas", "/api/v1/cluster/verify").await?;
+    let verification: Verification = client.call("verifying the replicas", V1::verifyCluster).await?;
     let text = show::verification(&verification, context.terminal.style());
     context.show(text.trim_end_matches('\n'), &verification)?;
     if verification.equal { Ok(()) } else { Err(Error::Shown) }
@@ -241,7 +242,7 @@ async fn add(context: &mut Context<'_>, id: Option<u64>, address: Option<String>
     let client = context.client()?.with_min_timeout(CATCH_UP_TIMEOUT);
     context.eprintln(&format!("Adding replica {id} at {address} and waiting for it to catch up ..."));
     let response: Value =
-        client.post("adding replica", "/api/v1/cluster/member", &json!({ "id": id, "address": address })).await?;
+        client.send("adding replica", V1::addMember, &json!({ "id": id, "address": address })).await?;
     let text = format!(
         "Replica {id} added; it does not vote yet. Next: run \"{} cluster promote {id}\"",
         context.invocation()
@@ -251,8 +252,8 @@ async fn add(context: &mut Context<'_>, id: Option<u64>, address: Option<String>
 
 async fn promote(context: &mut Context<'_>, id: u64) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
-    let path = format!("/api/v1/cluster/member/{id}/promote");
-    let response: Value = client.post("promoting replica", &path, &json!({})).await?;
+    let route = V1::promoteMember.at([&id]);
+    let response: Value = client.send("promoting replica", route, &json!({})).await?;
     context.show(format!("Replica {id} votes"), &response)
 }
 
@@ -266,13 +267,13 @@ async fn remove(context: &mut Context<'_>, id: u64) -> Result<(), Error> {
     if !context.confirm(&format!("Do you want to remove replica {id}?")) {
         return context.show("Replica not removed", &json!({ "Result": "Replica not removed" }));
     }
-    let response: Value = client.delete("removing replica", &format!("/api/v1/cluster/member/{id}")).await?;
+    let response: Value = client.call("removing replica", V1::removeMember.at([&id])).await?;
     context.show(format!("Replica {id} removed"), &response)
 }
 
 async fn rotate_secret(context: &mut Context<'_>) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
-    let rotation: Rotation = client.post("rotating the secret", "/api/v1/cluster/secret", &json!({})).await?;
+    let rotation: Rotation = client.send("rotating the secret", V1::rotateSecret, &json!({})).await?;
     let pending: Vec<String> = rotation.pending.iter().map(u64::to_string).collect();
     let next = match pending.as_slice() {
         [] => "Next: on each replica, remove cluster.previous_secret_path and restart the server".to_owned(),

@@ -8,6 +8,7 @@ use super::nodes;
 use super::table::{Table, TableStyle};
 use clap::Args;
 use quorumscale_api::connectivity::{NatType, NodeConnectivity, OnlineStatus, RelayedNodes};
+use quorumscale_api::route::V1;
 
 pub(super) const EXAMPLES: &[&str] = &["connectivity", "connectivity laptop"];
 
@@ -25,12 +26,12 @@ pub(super) async fn run(context: &mut Context<'_>, args: Connectivity) -> Result
     let (client, style) = (context.client()?, context.terminal.style());
     let upgrade = |error| suggest_upgrade(error, "connectivity");
     let Some(node) = args.node else {
-        let path = format!("/api/v1/connectivity?limit={LISTED_NODES}");
-        let relayed: RelayedNodes = client.get(ACTION, &path).await.map_err(upgrade)?;
+        let route = V1::listRelayedNodes.param("limit", LISTED_NODES);
+        let relayed: RelayedNodes = client.call(ACTION, route).await.map_err(upgrade)?;
         return context.show(list(&relayed, style), &relayed);
     };
-    let path = format!("/api/v1/node/{}/connectivity", nodes::id_of(context, &node).await?);
-    let connectivity: NodeConnectivity = client.get(ACTION, &path).await.map_err(upgrade)?;
+    let route = V1::getNodeConnectivity.at([&nodes::id_of(context, &node).await?]);
+    let connectivity: NodeConnectivity = client.call(ACTION, route).await.map_err(upgrade)?;
     context.show(describe(&connectivity, style), &connectivity)
 }
 

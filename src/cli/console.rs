@@ -3,6 +3,7 @@
 use super::context::Context;
 use super::error::Error;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::ConsoleLink;
 use serde_json::json;
 use std::time::Duration;
@@ -25,7 +26,7 @@ pub(super) struct Console {
 pub(super) async fn run(context: &mut Context<'_>, args: &Console) -> Result<(), Error> {
     let body = json!({"role": super::apikeys::wire_role(&args.role), "owner": args.owner});
     let client = context.client()?.with_min_timeout(TIMEOUT);
-    let link: ConsoleLink = client.post("creating a sign-in link", "/api/v1/console/links", &body).await?;
+    let link: ConsoleLink = client.send("creating a sign-in link", V1::createConsoleLink, &body).await?;
     context.show(link.url.clone(), &link)?;
     if context.format == super::output::Format::Human {
         context.eprintln("Open this link in a browser within five minutes. It works once.");

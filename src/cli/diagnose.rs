@@ -5,6 +5,7 @@ use super::error::Error;
 use super::table::{Color, TableStyle, paint, sanitize, wrap};
 use clap::Args;
 use quorumscale_admin::diagnose::{Diagnosis, Finding, FindingStatus, Reachability, Stage};
+use quorumscale_api::route::V1;
 use serde_json::json;
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: Diagnose) -> Result<(),
     let body =
         json!({ "source": args.source, "destination": args.destination, "protocol": args.proto.unwrap_or_default() });
     let client = context.client()?.with_min_timeout(TIME_LIMIT);
-    let response = client.post("diagnosing the connection", "/api/v1/diagnose", &body).await;
+    let response = client.send("diagnosing the connection", V1::diagnose, &body).await;
     let diagnosis: Diagnosis = response.map_err(|error| suggest_upgrade(error, "diagnose"))?;
     context.show(render(&diagnosis, context.terminal.style()), &diagnosis)?;
     if args.exit_code && diagnosis.verdict != Reachability::Reachable { Err(Error::Shown) } else { Ok(()) }

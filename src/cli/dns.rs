@@ -1,11 +1,11 @@
 //! The `dns` commands.
 
-use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::nodes::warn_about_peer_dns;
 use super::table::Table;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{Dns, DnsRecord};
 use serde_json::{Value, json};
 
@@ -121,7 +121,7 @@ async fn records(context: &mut Context<'_>, command: Records) -> Result<(), Erro
     let client = context.client()?;
     match command {
         Records::List => {
-            let Dns { records, .. } = client.get("listing records", "/api/v1/dns").await?;
+            let Dns { records, .. } = client.call("listing records", V1::getDns).await?;
             let mut table = Table::new(&["Name", "Type", "Value", "Public", "Source"]);
             for record in &records {
                 warn(context, record);
@@ -132,19 +132,14 @@ async fn records(context: &mut Context<'_>, command: Records) -> Result<(), Erro
         }
         Records::Add { record: Record { name, kind, value }, public, any_domain } => {
             let body = json!({ "name": name, "type": kind, "value": value, "public": public, "anyDomain": any_domain });
-            let added: DnsRecord = client.post("adding the record", "/api/v1/dns/records", &body).await?;
+            let added: DnsRecord = client.send("adding the record", V1::addDnsRecord, &body).await?;
             warn(context, &added);
             let label = if added.public { "Public record" } else { "Record" };
             context.show(format!("{label} added: {} {} {}", added.name, added.kind, added.value), &added)
         }
         Records::Remove(Record { name, kind, value }) => {
-            let path = format!(
-                "/api/v1/dns/records?name={}&type={}&value={}",
-                segment(&name),
-                segment(&kind),
-                segment(&value)
-            );
-            context.show("Records removed", &client.delete::<Value>("removing records", &path).await?)
+            let route = V1::removeDnsRecords.param("name", &name).param("type", &kind).param("value", &value);
+            context.show("Records removed", &client.call::<Value>("removing records", route).await?)
         }
     }
 }
@@ -156,11 +151,10 @@ fn warn(context: &mut Context<'_>, record: &DnsRecord) {
 }
 
 async fn nameservers(context: &mut Context<'_>, command: Nameservers) -> Result<(), Error> {
-    const PATH: &str = "/api/v1/dns/nameservers";
     let client = context.client()?;
     match command {
         Nameservers::List => {
-            let Dns { nameservers, .. } = client.get("listing name servers", "/api/v1/dns").await?;
+            let Dns { nameservers, .. } = client.call("listing name servers", V1::getDns).await?;
             let mut table = Table::new(&["Domain", "Address", "With exit node", "Source"]);
             for server in &nameservers {
                 let domain = if server.domain.is_empty() { "(all)" } else { &server.domain };
@@ -174,28 +168,28 @@ async fn nameservers(context: &mut Context<'_>, command: Nameservers) -> Result<
         }
         Nameservers::Add { server: Nameserver { address, domain }, use_with_exit_node } => {
             let body = json!({ "address": address, "domain": domain, "useWithExitNode": use_with_exit_node });
-            let added: Value = client.post("adding the name server", PATH, &body).await?;
+            let added: Value = client.send("adding the name server", V1::addNameserver, &body).await?;
             if domain.is_empty() {
                 warn_about_peer_dns(context, &client).await;
             }
             context.show("Name server added", &added)
         }
         Nameservers::Remove(Nameserver { address, domain }) => {
-            let path = format!("{PATH}?address={}&domain={}", segment(&address), segment(&domain));
-            context.show("Name server removed", &client.delete::<Value>("removing name servers", &path).await?)
+            let route = V1::removeNameservers.param("address", &address).param("domain", &domain);
+            context.show("Name server removed", &client.call::<Value>("removing name servers", route).await?)
         }
     }
 }
 
 async fn set_domain(context: &mut Context<'_>, domain: &str) -> Result<(), Error> {
     let client = context.client()?;
-    let Dns { base_domain, .. } = client.get("reading the domain", "/api/v1/dns").await?;
+    let Dns { base_domain, .. } = client.call("reading the domain", V1::getDns).await?;
     if !context.confirm(&format!(
         "Names in {base_domain:?} will stop resolving immediately. Move all nodes and records to {domain:?}?"
     )) {
         return context.show("Domain not changed", &json!({ "Result": "Domain not changed" }));
     }
-    let response: Value = client.put("changing the domain", "/api/v1/dns/domain", &json!({ "domain": domain })).await?;
+    let response: Value = client.send("changing the domain", V1::setBaseDomain, &json!({ "domain": domain })).await?;
     context.show(
         "Domain changed. If the replicas' configuration files set dns.base_domain, remove it or change it there, too.",
         &response,

@@ -2,9 +2,10 @@
 
 use super::context::Context;
 use super::error::Error;
-use super::oauth_clients::{Changes, KEYS, SCOPE_HELP, find, key_path, warn_about_scopes};
+use super::oauth_clients::{Changes, SCOPE_HELP, find, warn_about_scopes};
 use super::table::Table;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::{CURRENT_TAILNET, V2};
 use quorumscale_api::types::TailnetKey;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -125,7 +126,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             const ACTION: &str = "deleting federated identity";
             let _: Value = find(context, ACTION, &id, KEY_TYPE).await?;
             context.require_confirmation(&format!("Delete federated identity {id}? Its tokens will stop working."))?;
-            let _: Value = context.client()?.delete(ACTION, &key_path(&id)).await?;
+            let _: Value = context.client()?.call(ACTION, V2::deleteKey.at([&CURRENT_TAILNET, &id])).await?;
             context.show(format!("Federated identity {id} deleted"), &json!({ "id": id }))
         }
     }
@@ -142,7 +143,10 @@ async fn create(context: &mut Context<'_>, args: Create) -> Result<(), Error> {
         custom_claim_rules: parse_claims(&args.claim)?,
         ..Identity::default()
     };
-    let created: Identity = context.client()?.post("creating federated identity", KEYS, &wanted.request()).await?;
+    let created: Identity = context
+        .client()?
+        .send("creating federated identity", V2::createKey.at([&CURRENT_TAILNET]), &wanted.request())
+        .await?;
     created.show(context, "created")
 }
 
@@ -162,12 +166,14 @@ async fn update(context: &mut Context<'_>, args: Update) -> Result<(), Error> {
         custom_claim_rules: claims.unwrap_or(current.custom_claim_rules),
         ..Identity::default()
     };
-    let updated: Identity = context.client()?.put(ACTION, &key_path(&id), &wanted.request()).await?;
+    let updated: Identity =
+        context.client()?.send(ACTION, V2::updateKey.at([&CURRENT_TAILNET, &id]), &wanted.request()).await?;
     updated.show(context, "updated")
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let response: KeyList = context.client()?.get("listing federated identities", KEYS).await?;
+    let response: KeyList =
+        context.client()?.call("listing federated identities", V2::listKeys.at([&CURRENT_TAILNET])).await?;
     let identities: Vec<_> = response.keys.into_iter().filter(|identity| identity.key.key_type == KEY_TYPE).collect();
     let mut table = Table::new(&["ID", "Issuer", "Subject", "Claims", "Audience", "Scopes", "Tags", "Description"]);
     for Identity { key, issuer, subject, audience, custom_claim_rules, .. } in &identities {

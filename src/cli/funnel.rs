@@ -6,6 +6,7 @@ mod show;
 use super::context::Context;
 use super::error::Error;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{FunnelNodeList, FunnelStatus};
 use serde_json::json;
 
@@ -17,8 +18,6 @@ pub(super) const EXAMPLES: &[&str] = &[
     "funnel status",
     "funnel list",
 ];
-
-const FUNNEL: &str = "/api/v1/funnel";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -64,18 +63,17 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 
 async fn disable(context: &mut Context<'_>) -> Result<(), Error> {
     let client = context.client()?;
-    let before: FunnelStatus = client.get("reading the Funnel status", FUNNEL).await?;
+    let before: FunnelStatus = client.call("reading the Funnel status", V1::getFunnel).await?;
     if before.published > 0 {
         let nodes = show::node_count(before.published);
         context.require_confirmation(&format!("Disable Funnel? {nodes} will no longer be public."))?;
     }
-    let status: FunnelStatus = client.post("disabling Funnel", &format!("{FUNNEL}/disable"), &json!({})).await?;
+    let status: FunnelStatus = client.send("disabling Funnel", V1::disableFunnel, &json!({})).await?;
     context.show("Funnel is disabled.", &status)
 }
 
 async fn status(context: &mut Context<'_>, stale: bool) -> Result<(), Error> {
-    let query = if stale { "?stale=true" } else { "" };
-    let status = context.client()?.get("reading the Funnel status", &format!("{FUNNEL}{query}")).await;
+    let status = context.client()?.call("reading the Funnel status", V1::getFunnel.stale(stale)).await;
     let status: FunnelStatus = status.map_err(|error| error.suggest_stale(stale))?;
     context.show(show::status(context, &status), &status)
 }
@@ -83,7 +81,7 @@ async fn status(context: &mut Context<'_>, stale: bool) -> Result<(), Error> {
 async fn list(context: &mut Context<'_>, stale: bool) -> Result<(), Error> {
     let filters: &[(&str, &str)] = if stale { &[("stale", "true")] } else { &[] };
     let split = |page: FunnelNodeList| (page.nodes, page.total);
-    let nodes = context.client()?.get_all("listing Funnel nodes", &format!("{FUNNEL}/nodes"), filters, split).await;
+    let nodes = context.client()?.get_all("listing Funnel nodes", V1::listFunnelNodes, filters, split).await;
     let nodes = nodes.map_err(|error| error.suggest_stale(stale))?;
     context.show(show::nodes(context, &nodes), &nodes)
 }

@@ -4,11 +4,10 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] = &["id-tokens show", "id-tokens rotate-key"];
-
-const PATH: &str = "/api/v1/id-tokens";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -29,10 +28,10 @@ enum Command {
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     let client = context.client()?;
     let issuer: Value = match group.command {
-        Command::Show => client.get("reading the ID token issuer", PATH).await?,
+        Command::Show => client.call("reading the ID token issuer", V1::getIdTokenIssuer).await?,
         Command::RotateKey => {
             context.require_confirmation("Replace the signing key? Existing ID tokens will become invalid.")?;
-            client.post("rotating the signing key", &format!("{PATH}/rotate-key"), &json!({})).await?
+            client.send("rotating the signing key", V1::rotateIdTokenKey, &json!({})).await?
         }
     };
     let text = |pointer: &str| issuer.pointer(pointer).and_then(Value::as_str).unwrap_or_default();

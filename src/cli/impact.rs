@@ -4,6 +4,7 @@ use super::context::Context;
 use super::error::Error;
 use super::table::sanitize;
 use quorumscale_admin::impact::Impact;
+use quorumscale_api::route::V1;
 use serde_json::json;
 
 #[derive(Debug, clap::Args)]
@@ -20,7 +21,7 @@ impl Preview {
             return Ok(true);
         }
         let body = json!({ "targets": [target] });
-        let impact: Impact = match context.client()?.post("checking the consequences", "/api/v1/impact", &body).await {
+        let impact: Impact = match context.client()?.send("checking the consequences", V1::previewImpact, &body).await {
             Err(error) if self.dry_run => return Err(error.suggest_upgrade("--dry-run")),
             // Older servers have no preview.
             impact => impact.unwrap_or_default(),

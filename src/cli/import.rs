@@ -5,6 +5,7 @@ use super::error::Error;
 use super::table::{Table, TableStyle};
 use clap::{Args, Subcommand};
 use quorumscale_api::import::{self, MAX_IMPORT};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::error_text::few;
 use quorumscale_api::types::{ImportAnswer, ImportRequest, PrivateKeyText};
 use quorumscale_import::headscale::{self, HeadscaleData, Sources};
@@ -93,7 +94,7 @@ async fn import(context: &mut Context<'_>, args: Headscale) -> Result<(), Error>
     let mut request = request(&data)?;
     context.eprintln("Validating the import with the cluster ...");
     let client = context.client()?.with_min_timeout(TIMEOUT);
-    let checked: ImportAnswer = client.post("checking the import", "/api/v1/import", &request).await?;
+    let checked: ImportAnswer = client.send("checking the import", V1::import, &request).await?;
     let mut outcome = Outcome {
         result: "Nothing to do: the same was imported before",
         source: data.import.source.clone(),
@@ -116,7 +117,7 @@ async fn import(context: &mut Context<'_>, args: Headscale) -> Result<(), Error>
     }
     context.eprintln("Importing ...");
     request.dry_run = false;
-    let imported: ImportAnswer = client.post("importing", "/api/v1/import", &request).await?;
+    let imported: ImportAnswer = client.send("importing", V1::import, &request).await?;
     if imported.applied {
         outcome.result = "Imported";
         outcome.notes.extend(imported.notes.into_iter().filter(|note| !data.report.notes.contains(note)));

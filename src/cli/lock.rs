@@ -4,20 +4,19 @@ mod show;
 
 pub(super) use show::sign_commands;
 
-use super::client::{Client, with_query};
+use super::client::Client;
 use super::context::Context;
 use super::error::Error;
 use super::identifier::{self, Identifier};
 use super::nodes;
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
+use quorumscale_api::route::V1;
 use quorumscale_api::shares::ShareList;
 use quorumscale_api::types::{Empty, LockEnabled, LockStatus, Machine, MachineList};
 use serde_json::json;
 
 pub(super) const EXAMPLES: &[&str] = &["lock status", "lock allow-init --node 1", "lock allow-init --revoke"];
-
-const CONSENT: &str = "/api/v1/lock/consent";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -68,11 +67,11 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 
 async fn status(context: &mut Context<'_>, stale: bool) -> Result<(), Error> {
     const ACTION: &str = "reading the state of tailnet lock";
-    let (client, stale) = (context.client()?, ("stale", if stale { "true" } else { "" }));
-    let status: LockStatus = client.get(ACTION, &with_query("/api/v1/lock", &[stale])).await?;
-    let first_page = with_query("/api/v1/machines", &[("status", "locked-out"), ("sort", "id"), stale]);
+    let client = context.client()?;
+    let status: LockStatus = client.call(ACTION, V1::getLockStatus.stale(stale)).await?;
+    let first_page = V1::searchNodes.filters(&[("status", "locked-out"), ("sort", "id")]).stale(stale);
     let locked_out =
-        if status.locked_out > 0 { client.get(ACTION, &first_page).await? } else { MachineList::default() };
+        if status.locked_out > 0 { client.call(ACTION, first_page).await? } else { MachineList::default() };
     let entry = |Machine { node, sign_command, .. }: &Machine| json!({"id": node.id, "name": node.given_name, "signCommand": sign_command});
     let mut payload = json!(status);
     payload["lockedOutNodes"] = locked_out.machines.iter().map(entry).collect();
@@ -84,12 +83,12 @@ async fn allow(context: &mut Context<'_>, node: Option<&Identifier>) -> Result<(
         Some(node) => json!({"node": nodes::id_of(context, node).await?.to_string()}),
         None => json!({}),
     };
-    let status: LockStatus = context.client()?.post("allowing initialization", CONSENT, &body).await?;
+    let status: LockStatus = context.client()?.send("allowing initialization", V1::allowLockInit, &body).await?;
     if node.is_none() {
         context.warn("the first node to use this consent chooses the trusted keys: use --node to allow only one node");
     }
     // The consent has been given, so an error here must not fail the command.
-    let shares = context.client()?.get::<ShareList>("listing shares", "/api/v1/shares").await;
+    let shares = context.client()?.call::<ShareList>("listing shares", V1::listShares).await;
     if shares.is_ok_and(|shares| !shares.guests.is_empty()) {
         context
             .warn("enabling the lock disconnects the nodes that are shared with other tailnets: see \"shares list\"");
@@ -98,7 +97,7 @@ async fn allow(context: &mut Context<'_>, node: Option<&Identifier>) -> Result<(
 }
 
 async fn revoke(context: &mut Context<'_>) -> Result<(), Error> {
-    let response: Empty = context.client()?.delete("withdrawing consent", CONSENT).await?;
+    let response: Empty = context.client()?.call("withdrawing consent", V1::revokeLockInit).await?;
     context.show("Consent withdrawn. No node can enable tailnet lock.", &response)
 }
 
@@ -111,7 +110,7 @@ pub(super) fn client_command_hint(name: &str) -> Option<String> {
 /// Returns the instructions for signing a new auth key, if the lock is enabled. Errors are ignored, because the key
 /// has been created and must be shown.
 pub(super) async fn auth_key_hint(client: &Client, key: &str) -> Option<String> {
-    let lock: LockEnabled = client.get("reading the state of tailnet lock", "/api/v1/lock/enabled").await.ok()?;
+    let lock: LockEnabled = client.call("reading the state of tailnet lock", V1::isLockEnabled).await.ok()?;
     // The client recognizes an auth key only by Tailscale's prefix, which the server accepts too.
     let rest = key.strip_prefix("hskey-").filter(|_| lock.enabled)?;
     Some(format!(

@@ -23,6 +23,7 @@ pub(super) use wireguard::warn_about_peer_dns;
 use super::context::Context;
 use super::error::Error;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{Node, WireguardConfig};
 use serde::Deserialize;
 
@@ -178,8 +179,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Attributes(group) => attributes::run(context, group).await,
         Command::AddWireguard(args) => wireguard::add(context, &args).await,
         Command::WireguardConfig(selector) => {
-            let path = selector.path(context, "/wireguard").await?;
-            let response: WireguardConfig = context.client()?.get("getting node", &path).await?;
+            let route = V1::getWireguardConfig.at([&selector.id(context).await?]);
+            let response: WireguardConfig = context.client()?.call("getting node", route).await?;
             context.show(&response.config, &response)
         }
     }

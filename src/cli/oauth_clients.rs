@@ -6,6 +6,7 @@ use super::go_format;
 use super::table::Table;
 use super::tags;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::{CURRENT_TAILNET, V2};
 use quorumscale_api::types::TailnetKey;
 use quorumscale_state::Scope;
 use serde::Deserialize;
@@ -16,9 +17,6 @@ pub(super) const EXAMPLES: &[&str] = &[
     "oauth-clients create --scope auth_keys --tag tag:ci --description runners",
     "oauth-clients update --id CLIENT_ID --scope auth_keys:read",
 ];
-
-/// The API path for all types of keys.
-pub(super) const KEYS: &str = "/api/v2/tailnet/-/keys";
 
 const KEY_TYPE: &str = "client";
 
@@ -131,7 +129,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
                 return Err(Error::message("--id is required"));
             }
             let _: Value = find(context, ACTION, &id, KEY_TYPE).await?;
-            let _: Value = context.client()?.delete(ACTION, &key_path(&id)).await?;
+            let _: Value = context.client()?.call(ACTION, V2::deleteKey.at([&CURRENT_TAILNET, &id])).await?;
             context.show(format!("OAuth client {id} deleted"), &json!({ "id": id }))
         }
     }
@@ -145,7 +143,8 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
     let body = json!({
         "keyType": KEY_TYPE, "scopes": args.scope, "tags": args.tag, "description": args.description,
     });
-    let client: TailnetKey = context.client()?.post("creating OAuth client", KEYS, &body).await?;
+    let client: TailnetKey =
+        context.client()?.send("creating OAuth client", V2::createKey.at([&CURRENT_TAILNET]), &body).await?;
     tags::warn_if_undefined(context, &args.tag).await;
     let secret = client.key.as_deref().unwrap_or_default();
     let summary = format!("OAuth client {} created.\nSecret (shown once, store it now): {secret}", client.id);
@@ -160,12 +159,13 @@ async fn update(context: &mut Context<'_>, Update { id, changes }: Update) -> Re
     let current = find(context, ACTION, &id, KEY_TYPE).await?;
     let TailnetKey { scopes, tags, description, .. } = changes.apply(context, current);
     let body = json!({"keyType": KEY_TYPE, "scopes": scopes, "tags": tags, "description": description});
-    let client: TailnetKey = context.client()?.put(ACTION, &key_path(&id), &body).await?;
+    let client: TailnetKey = context.client()?.send(ACTION, V2::updateKey.at([&CURRENT_TAILNET, &id]), &body).await?;
     context.show(format!("OAuth client {id} updated"), &client)
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let response: KeyList = context.client()?.get("listing OAuth clients", KEYS).await?;
+    let response: KeyList =
+        context.client()?.call("listing OAuth clients", V2::listKeys.at([&CURRENT_TAILNET])).await?;
     let clients: Vec<TailnetKey> = response.keys.into_iter().filter(|key| key.key_type == KEY_TYPE).collect();
     let mut table = Table::new(&["ID", "Scopes", "Tags", "Description", "Created"]);
     for client in &clients {
@@ -180,10 +180,6 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     context.show(table.render(context.terminal.style()), &clients)
 }
 
-pub(super) fn key_path(id: &str) -> String {
-    format!("{KEYS}/{}", super::client::segment(id))
-}
-
 /// Returns the key with this ID, which must have this type. All types share one path, so a request could otherwise
 /// revoke an API key or an auth key by mistake.
 pub(super) async fn find<T: DeserializeOwned>(
@@ -192,7 +188,7 @@ pub(super) async fn find<T: DeserializeOwned>(
     id: &str,
     key_type: &str,
 ) -> Result<T, Error> {
-    let key: Value = context.client()?.get(action, &key_path(id)).await?;
+    let key: Value = context.client()?.call(action, V2::getKey.at([&CURRENT_TAILNET, &id])).await?;
     let other = match key["keyType"].as_str().unwrap_or_default() {
         found if found == key_type => {
             return serde_json::from_value(key).map_err(|error| Error::message(format!("{action}: {error}")));

@@ -8,6 +8,7 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::PolicyComparison;
 use quorumscale_policy::Diagnostic;
 use quorumscale_util::text_file;
@@ -112,23 +113,23 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::Get(bypass) => {
             bypass.warn(context);
-            let response: Policy = context.client()?.get("getting policy", "/api/v1/policy").await?;
+            let response: Policy = context.client()?.call("getting policy", V1::getPolicy).await?;
             // The policy is already a document, so print it verbatim in every output format.
             context.terminal.print(&(response.policy + "\n"))
         }
         Command::Set(args) => {
             let body = args.body(context)?;
-            let accepted: Accepted = context.client()?.put("setting policy", "/api/v1/policy", &body).await?;
+            let accepted: Accepted = context.client()?.send("setting policy", V1::setPolicy, &body).await?;
             warn(context, &accepted.warnings);
             context.terminal.print("Policy updated.\n")
         }
         Command::Check(args) => {
             let body = args.file.body(context)?;
-            let accepted: Accepted = context.client()?.post("checking policy", "/api/v1/policy/check", &body).await?;
+            let accepted: Accepted = context.client()?.send("checking policy", V1::checkPolicy, &body).await?;
             warn(context, &accepted.warnings);
             context.terminal.print("Policy is valid\n")?;
             if args.access {
-                let comparison = context.client()?.post("comparing policies", "/api/v1/policy/compare", &body).await?;
+                let comparison = context.client()?.send("comparing policies", V1::comparePolicy, &body).await?;
                 context.terminal.print(&access_changes(&comparison))?;
             }
             Ok(())

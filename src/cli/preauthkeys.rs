@@ -9,6 +9,7 @@ use super::identifier::Identifier;
 use super::table::Cell;
 use super::{tags, users};
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::PreAuthKey;
 use quorumscale_config::duration;
 use serde::Deserialize;
@@ -88,13 +89,12 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Create(args) => create(context, &args).await,
         Command::Expire(selector) => {
             let body = json!({ "id": selector.checked()?.to_string() });
-            let response: Value =
-                context.client()?.post("expiring auth key", "/api/v1/preauthkey/expire", &body).await?;
+            let response: Value = context.client()?.send("expiring auth key", V1::expirePreAuthKey, &body).await?;
             context.show("Key expired", &response)
         }
         Command::Delete(selector) => {
-            let path = format!("/api/v1/preauthkey?id={}", selector.checked()?);
-            let response: Value = context.client()?.delete("deleting auth key", &path).await?;
+            let route = V1::deletePreAuthKey.param("id", selector.checked()?);
+            let response: Value = context.client()?.call("deleting auth key", route).await?;
             context.show("Key deleted", &response)
         }
     }
@@ -133,7 +133,7 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
     if !args.description.is_empty() {
         body["description"] = args.description.as_str().into();
     }
-    let response: KeyResponse = client.post("creating auth key", "/api/v1/preauthkey", &body).await?;
+    let response: KeyResponse = client.send("creating auth key", V1::createPreAuthKey, &body).await?;
     let key = &response.pre_auth_key;
     if let Some(user) = key.user.as_ref().filter(|user| user.disabled && key.acl_tags.is_empty()) {
         let (name, id, program) = (&user.name, &user.id, context.invocation());

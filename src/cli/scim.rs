@@ -1,17 +1,15 @@
 //! The `scim` commands.
 
-use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::output::Format;
 use super::table::{Table, sanitize};
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::scim::{ScimConnection, ScimConnections, ScimToken};
 use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] = &["scim connect example.com", "scim list", "scim disconnect example.com"];
-
-const PATH: &str = "/api/v1/scim";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -53,14 +51,14 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Disconnect { domain } => {
             context.require_confirmation(&format!("Stop provisioning {domain:?}, and remove its groups?"))?;
             let response: Value =
-                context.client()?.delete("disconnecting SCIM", &format!("{PATH}/{}", segment(&domain))).await?;
+                context.client()?.call("disconnecting SCIM", V1::disconnectScim.at([&domain])).await?;
             context.show(format!("Disconnected {domain}"), &response)
         }
     }
 }
 
 async fn connect(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
-    let new: ScimToken = context.client()?.post("connecting SCIM", PATH, &body).await?;
+    let new: ScimToken = context.client()?.send("connecting SCIM", V1::connectScim, &body).await?;
     context.show(&new.token, &new)?;
     if context.format == Format::Human {
         context.eprintln(&format!("Enter this token and the URL {} in your identity provider.", new.url));
@@ -70,7 +68,8 @@ async fn connect(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let ScimConnections { connections } = context.client()?.get("listing SCIM connections", PATH).await?;
+    let ScimConnections { connections } =
+        context.client()?.call("listing SCIM connections", V1::listScimConnections).await?;
     let mut table = Table::new(&["Domain", "Token", "Users", "Groups", "Issuer", "Linked by"]);
     for ScimConnection { domain, issuer, link_by, has_token, users, groups } in &connections {
         let token = if *has_token { "valid" } else { "revoked" };

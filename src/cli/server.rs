@@ -7,6 +7,7 @@ use super::error::Error;
 use super::machine;
 use crate::server::check_files;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::VersionInfo;
 use quorumscale_api::types::error_text::scrub;
 use quorumscale_config::Notice;
@@ -76,7 +77,7 @@ pub(super) async fn configtest(context: &mut Context<'_>) -> Result<(), Error> {
 
 /// Succeeds if the server can read and write.
 pub(super) async fn health(context: &mut Context<'_>) -> Result<(), Error> {
-    let response: Value = context.client()?.get("checking health", "/api/v1/health").await?;
+    let response: Value = context.client()?.call("checking health", V1::health).await?;
     context.show("", &response)
 }
 

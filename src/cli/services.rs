@@ -2,11 +2,11 @@
 
 mod show;
 
-use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::nodes::NodeSelector;
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{Service, ServiceList};
 use serde_json::{Value, json};
 
@@ -21,8 +21,6 @@ pub(super) const EXAMPLES: &[&str] = &[
     "services rebalance web",
     "services delete web",
 ];
-
-const SERVICES: &str = "/api/v1/services";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -131,19 +129,9 @@ struct Host {
 }
 
 impl Selector {
-    fn path(&self, suffix: &str) -> String {
-        format!("{SERVICES}/{}{suffix}", segment(&self.name))
-    }
-
     /// Returns the name with its prefix.
     fn full_name(&self) -> String {
         format!("svc:{}", self.name.strip_prefix("svc:").unwrap_or(&self.name))
-    }
-}
-
-impl Consistency {
-    fn query(&self) -> &'static str {
-        if self.stale { "?stale=true" } else { "" }
     }
 }
 
@@ -169,16 +157,17 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     let style = show::Style { program: context.invocation(), table: context.terminal.style() };
     match group.command {
         Command::Create { service, fields } => {
-            let created = client.post("creating service", SERVICES, &fields.body(Some(&service.name))).await?;
+            let created = client.send("creating service", V1::createService, &fields.body(Some(&service.name))).await?;
             context.show(style.created(&created), &created)
         }
         Command::List(consistency) => {
-            let listed = client.get("listing services", &format!("{SERVICES}{}", consistency.query())).await;
+            let listed = client.call("listing services", V1::listServices.stale(consistency.stale)).await;
             let list: ServiceList = listed.map_err(|error| error.suggest_stale(consistency.stale))?;
             context.show(style.list(&list), &list.services)
         }
         Command::Get { service, consistency } => {
-            let found = client.get("getting service", &service.path(consistency.query())).await;
+            let found =
+                client.call("getting service", V1::getService.at([&service.name]).stale(consistency.stale)).await;
             let found = found.map_err(|error| error.suggest_stale(consistency.stale))?;
             context.show(style.details(&found), &found)
         }
@@ -189,14 +178,16 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
                     "nothing to change: use --ports, --tags, --comment, --display-name, --ipv4 or --new-name",
                 ));
             }
-            let updated: Service = client.patch("updating service", &service.path(""), &body).await?;
+            let updated: Service =
+                client.send("updating service", V1::updateService.at([&service.name]), &body).await?;
             context.show(style.with_notes(format!("Service {} updated", updated.name), &updated), &updated)
         }
         Command::Approve(host) => decide(context, &style, &host, Decision::Approve).await,
         Command::Reject(host) => decide(context, &style, &host, Decision::Reject).await,
         Command::ResetHost(host) => decide(context, &style, &host, Decision::Reset).await,
         Command::Rebalance(service) => {
-            let result: Service = client.post("rebalancing service", &service.path("/rebalance"), &json!({})).await?;
+            let result: Service =
+                client.send("rebalancing service", V1::rebalanceService.at([&service.name]), &json!({})).await?;
             context.show(style.rebalanced(&result), &result)
         }
         Command::Delete { service, preview } => {
@@ -205,7 +196,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
                 return Ok(());
             }
             context.require_confirmation(&format!("Delete service {name}? Its clients will lose access."))?;
-            let _: Value = client.delete("deleting service", &service.path("")).await?;
+            let _: Value = client.call("deleting service", V1::deleteService.at([&service.name])).await?;
             context.show(format!("Service {name} deleted"), &json!({ "name": name }))
         }
     }
@@ -220,13 +211,13 @@ enum Decision {
 
 async fn decide(context: &mut Context<'_>, style: &show::Style, host: &Host, decision: Decision) -> Result<(), Error> {
     let (operation, action, result) = match decision {
-        Decision::Approve => ("approve", "approving host", "approved as a host of"),
-        Decision::Reject => ("reject", "rejecting host", "rejected as a host of"),
-        Decision::Reset => ("reset", "resetting host", "now follows autoApprovers for"),
+        Decision::Approve => (V1::approveServiceHost, "approving host", "approved as a host of"),
+        Decision::Reject => (V1::rejectServiceHost, "rejecting host", "rejected as a host of"),
+        Decision::Reset => (V1::resetServiceHost, "resetting host", "now follows autoApprovers for"),
     };
     let id = host.node.id(context).await?.to_string();
-    let path = host.service.path(&format!("/hosts/{id}/{operation}"));
-    let service: Service = context.client()?.post(action, &path, &json!({})).await?;
+    let route = operation.at([&host.service.name, &id]);
+    let service: Service = context.client()?.send(action, route, &json!({})).await?;
     let mut lines = vec![format!("Node {id} {result} {}", service.name)];
     if decision == Decision::Approve {
         let approved = service.hosts.iter().find(|host| host.node_id == id);

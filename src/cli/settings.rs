@@ -7,6 +7,7 @@ use super::go_format;
 use super::nodes::warn_about_peer_dns;
 use super::table::{Cell, Color, Table};
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::settings::{SettingEntry, SettingList, SettingsImport};
 use quorumscale_api::types::error_text::map_quoted;
 use quorumscale_config::settings::{Setting, ValueSource};
@@ -24,7 +25,6 @@ pub(super) const EXAMPLES: &[&str] = &[
     "settings import --dry-run",
 ];
 
-const PATH: &str = "/api/v1/settings";
 /// A change also waits for a new identity provider to respond.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The maximum number of characters of a value shown in a table.
@@ -104,11 +104,11 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 async fn fetch(context: &mut Context<'_>) -> Result<SettingList, Error> {
     const ACTION: &str = "reading the settings";
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
-    let refusal = match client.get(ACTION, PATH).await {
+    let refusal = match client.call(ACTION, V1::listSettings).await {
         Err(refusal @ Error::Api(_)) => refusal,
         result => return result,
     };
-    let list = client.get(ACTION, &format!("{PATH}?stale=true")).await.map_err(|_| refusal)?;
+    let list = client.call(ACTION, V1::listSettings.stale(true)).await.map_err(|_| refusal)?;
     context.eprintln("Warning: this replica cannot reach a quorum, so its values may be out of date");
     Ok(list)
 }
@@ -159,7 +159,8 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
     for question in disruptions(&client, &values).await? {
         context.require_confirmation(&question)?;
     }
-    let mut list: SettingList = client.patch("changing settings", PATH, &json!({ "values": values })).await?;
+    let mut list: SettingList =
+        client.send("changing settings", V1::changeSettings, &json!({ "values": values })).await?;
     list.settings.retain(|entry| values.contains_key(&entry.key));
     context.show(table(&list.settings).render(context.terminal.style()).trim_end(), &list.settings)?;
     warn(context, &list.warnings);
@@ -178,7 +179,7 @@ async fn disruptions(client: &Client, values: &Map<String, Value>) -> Result<Vec
         );
     }
     if let Some(new) = values.get("cluster.virtual_ip") {
-        let status: Value = client.get("getting cluster status", "/api/v1/cluster").await?;
+        let status: Value = client.call("getting cluster status", V1::getCluster).await?;
         let current = status["client_access"]["virtual_ip"].as_str().filter(|current| new != current);
         if let Some(current) = current.filter(|_| status["nodes"] != 0) {
             questions.push(format!(
@@ -193,7 +194,7 @@ async fn disruptions(client: &Client, values: &Map<String, Value>) -> Result<Vec
 async fn import(context: &mut Context<'_>, dry_run: bool) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
     let result: SettingsImport =
-        client.post("importing settings", &format!("{PATH}/import"), &json!({ "dryRun": dry_run })).await?;
+        client.send("importing settings", V1::importSettings, &json!({ "dryRun": dry_run })).await?;
     let lines = |keys: &[String]| keys.iter().map(|key| format!("\n  {key}")).collect::<String>();
     let replica = result.replica;
     let mut text = match (result.imported.is_empty(), dry_run) {

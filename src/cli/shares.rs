@@ -1,6 +1,5 @@
 //! The `shares` commands.
 
-use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::identifier::{self, Identifier};
@@ -8,13 +7,12 @@ use super::table::{Cell, Table, sanitize};
 use super::{nodes, relative_time, users};
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
+use quorumscale_api::route::V1;
 use quorumscale_api::shares::{GuestNode, ReceivedShare, SentShare, ShareList};
 use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] =
     &["shares create laptop --reusable", "shares accept CODE --tailnet lab --user grace", "shares delete 1"];
-
-const PATH: &str = "/api/v1/shares";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -62,7 +60,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Create { node, reusable, exit_node } => {
             let node = nodes::lookup::id_of(context, &node).await?.to_string();
             let body = json!({"nodeId": node, "isMultiUse": reusable, "allowsExitNode": exit_node});
-            let share: SentShare = client.post("sharing the node", PATH, &body).await?;
+            let share: SentShare = client.send("sharing the node", V1::createShare, &body).await?;
             context.show(share.code.clone().unwrap_or_default(), &share)?;
             if context.is_on_screen() {
                 context.eprintln(&format!(
@@ -74,11 +72,11 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Accept { code, user } => {
             let body = json!({"code": code, "userId": users::lookup::id_of(context, &user).await?});
-            let share: ReceivedShare = client.post("accepting the share", &format!("{PATH}/accept"), &body).await?;
+            let share: ReceivedShare = client.send("accepting the share", V1::acceptShare, &body).await?;
             context.show(sanitize(&format!("The nodes of {} can now reach {}", share.user, share.node)), &share)
         }
         Command::List => {
-            let list: ShareList = client.get("listing shares", PATH).await?;
+            let list: ShareList = client.call("listing shares", V1::listShares).await?;
             let has_shares = !list.sent.is_empty() || !list.received.is_empty();
             let tables = [has_shares.then(|| shares(&list)), (!list.guests.is_empty()).then(|| guests(&list.guests))];
             let mut parts: Vec<_> =
@@ -93,7 +91,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             context.show(parts.join("\n\n"), &list)
         }
         Command::Delete { id } => {
-            let result: Value = client.delete("ending the share", &format!("{PATH}/{}", segment(&id))).await?;
+            let result: Value = client.call("ending the share", V1::endShare.at([&id])).await?;
             context.show("Share deleted", &result)
         }
     }

@@ -1,6 +1,7 @@
 //! Warns about undefined tags, which the API accepts so that a script can create a key before the policy.
 
 use super::context::Context;
+use quorumscale_api::route::V1;
 use quorumscale_policy::Policy;
 use quorumscale_state::Tag;
 use serde_json::Value;
@@ -17,6 +18,6 @@ pub(super) async fn warn_if_undefined(context: &mut Context<'_>, tags: &[String]
 }
 
 async fn active_policy(context: &Context<'_>) -> Option<Policy> {
-    let response: Value = context.client().ok()?.get("getting policy", "/api/v1/policy").await.ok()?;
+    let response: Value = context.client().ok()?.call("getting policy", V1::getPolicy).await.ok()?;
     Policy::parse(response["policy"].as_str()?).ok()
 }

@@ -1,11 +1,11 @@
 //! The `tailnets` commands.
 
-use super::client::segment;
 use super::cluster::encryption::EncryptionArgs;
 use super::context::Context;
 use super::error::Error;
 use super::table::{Cell, Table, sanitize};
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_api::tailnets::{TailnetExport, TailnetList, TailnetQuotas, TailnetSummary};
 use quorumscale_cluster::ClusterStatus;
 use quorumscale_cluster::tailnets::export_file;
@@ -26,7 +26,6 @@ pub(super) const EXAMPLES: &[&str] = &[
     "tailnets import lab.tailnet --replace --passphrase-file passphrase",
 ];
 
-const PATH: &str = "/api/v1/tailnets";
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Args)]
@@ -137,10 +136,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::Create { name, domain, quotas } => {
             let body = json!({"name": name, "domain": domain, "quotas": TailnetQuotas::from(quotas)});
-            let new: TailnetSummary = context.client()?.post("creating the tailnet", PATH, &body).await?;
+            let new: TailnetSummary = context.client()?.send("creating the tailnet", V1::createTailnet, &body).await?;
             // The tailnet exists by now, so a server that lacks this operation must not fail the command.
-            let server =
-                context.client()?.get::<serde_json::Value>("reading the URL", "/api/v1/auth/server").await.ok();
+            let server = context.client()?.call::<serde_json::Value>("reading the URL", V1::getLoginServer).await.ok();
             let login =
                 server.and_then(|it| Some(format!("\n\nClients log in at {}/t/{}", it["url"].as_str()?, new.name)));
             let login = login.unwrap_or_default();
@@ -178,7 +176,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Delete { name } => {
             let tailnet = confirm(context, "Delete", &name).await?;
-            let _: Value = context.client()?.delete("deleting the tailnet", &path(&tailnet.id)).await?;
+            let _: Value = context.client()?.call("deleting the tailnet", V1::deleteTailnet.at([&tailnet.id])).await?;
             let undo = format!("{} trash restore tailnet:{}", context.invocation(), tailnet.name);
             context.show(format!("Moved {} to the trash. To undo this, run \"{undo}\".", tailnet.name), &tailnet)
         }
@@ -187,12 +185,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     }
 }
 
-fn path(name: &str) -> String {
-    format!("{PATH}/{}", segment(name))
-}
-
 async fn update(context: &Context<'_>, name: &str, body: Value) -> Result<TailnetSummary, Error> {
-    context.client()?.patch("changing the tailnet", &path(name), &body).await
+    context.client()?.send("changing the tailnet", V1::updateTailnet.at([&name]), &body).await
 }
 
 /// Shows how many nodes an action disconnects, and asks for confirmation.
@@ -209,7 +203,7 @@ fn mebibytes(bytes: Option<u64>) -> String {
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let TailnetList { tailnets } = context.client()?.get("listing tailnets", PATH).await?;
+    let TailnetList { tailnets } = context.client()?.call("listing tailnets", V1::listTailnets).await?;
     let mut table = Table::new(&["ID", "Name", "Domain", "Status", "Users", "Nodes", "Online", "Stored (MiB)"]);
     for tailnet in &tailnets {
         let quotas = tailnet.quotas.unwrap_or_default();
@@ -249,7 +243,7 @@ async fn export(context: &mut Context<'_>, name: &str, file: &Path, encryption: 
         return Err(Error::message(format!("{} already exists: choose another file", file.display())));
     }
     let key = encryption.new_key(context)?;
-    let export: TailnetExport = client.get("exporting the tailnet", &format!("{}/export", path(name))).await?;
+    let export: TailnetExport = client.call("exporting the tailnet", V1::exportTailnet.at([&name])).await?;
     let content = Sensitive::new(json!(export).to_string());
     let failed = |error| Error::message(format!("writing {}: {error}", file.display()));
     let written = export_file::write(File::create_new(file).map_err(failed)?, content.as_bytes(), &key);
@@ -276,7 +270,7 @@ async fn import(
         context.require_confirmation(&format!("Discard all changes to the tailnet {name} since {time}?"))?;
     }
     let body = json!({"export": export, "name": name, "replace": replace});
-    let tailnet: TailnetSummary = client.post("importing the tailnet", "/api/v1/import/tailnet", &body).await?;
+    let tailnet: TailnetSummary = client.send("importing the tailnet", V1::importTailnet, &body).await?;
     let text = format!(
         "Imported {} (users: {}, nodes: {}).\nClients that joined after the export must log in again. So must all \
          clients if the export is from another cluster.",

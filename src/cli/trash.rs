@@ -6,12 +6,12 @@ use super::relative_time;
 use super::table::{Table, sanitize};
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
+use quorumscale_api::route::V1;
 use quorumscale_api::trash::{TrashList, TrashResult};
 use serde_json::json;
 
 pub(super) const EXAMPLES: &[&str] = &["trash list", "trash restore user:bob", "trash purge --all"];
 
-const TRASH: &str = "/api/v1/trash";
 /// The number of items that a summary names.
 const MAX_NAMED: usize = 5;
 
@@ -57,7 +57,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let TrashList { deletions } = context.client()?.get("listing the trash", TRASH).await?;
+    let TrashList { deletions } = context.client()?.call("listing the trash", V1::listTrash).await?;
     let mut table = Table::new(&["Deletion", "ID", "Name", "Address", "Deleted", "By", "Purged"]);
     for deletion in &deletions {
         let [deleted, purged] =
@@ -73,8 +73,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
 }
 
 pub(super) async fn restore(context: &mut Context<'_>, targets: &[String]) -> Result<(), Error> {
-    let result =
-        context.client()?.post("restoring", &format!("{TRASH}/restore"), &json!({ "targets": targets })).await?;
+    let result = context.client()?.send("restoring", V1::restoreTrash, &json!({ "targets": targets })).await?;
     context.show(summary("Restored", &result), &result)
 }
 
@@ -88,8 +87,8 @@ async fn purge(context: &mut Context<'_>, targets: &[String]) -> Result<(), Erro
     };
     context.require_confirmation(&format!("Permanently erase {}?", sanitize(&selection)))?;
     let result = match targets {
-        [] => context.client()?.delete("purging", TRASH).await?,
-        _ => context.client()?.post("purging", &format!("{TRASH}/purge"), &json!({ "targets": targets })).await?,
+        [] => context.client()?.call("purging", V1::emptyTrash).await?,
+        _ => context.client()?.send("purging", V1::purgeTrash, &json!({ "targets": targets })).await?,
     };
     context.show(summary("Erased", &result), &result)
 }

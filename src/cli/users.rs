@@ -6,7 +6,6 @@ mod people;
 
 pub(super) use lookup::{explain_unknown, id_of, preferred_id};
 
-use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
@@ -17,6 +16,7 @@ use filter::Filter;
 use http::StatusCode;
 use jiff::Timestamp;
 use lookup::{Selector, find_one};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{ApiKey, User, UserRole, UserRoles};
 use quorumscale_state::Role;
 use serde::Deserialize;
@@ -143,7 +143,7 @@ async fn create(context: &mut Context<'_>, args: Create) -> Result<(), Error> {
     let body = json!({
         "name": name, "displayName": args.display_name, "email": args.email, "pictureUrl": args.picture_url
     });
-    let response: UserResponse = context.client()?.post("creating user", "/api/v1/user", &body).await?;
+    let response: UserResponse = context.client()?.send("creating user", V1::createUser, &body).await?;
     context.show("User created", &response.user)
 }
 
@@ -175,14 +175,14 @@ async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, prev
     if !preview.proceeds(context, format!("user:{}", user.id)).await? {
         return Ok(());
     }
-    let (nodes, query) = if *with_nodes { ("nodes and ", "?withNodes=true") } else { ("", "") };
+    let nodes = if *with_nodes { "nodes and " } else { "" };
     let question =
         format!("Do you want to remove the user {:?} ({}) and any associated {nodes}preauthkeys?", user.name, user.id);
     if !context.confirm(&question) {
         return context.show("User not destroyed", &json!({ "Result": "User not destroyed" }));
     }
-    let path = format!("/api/v1/user/{}{query}", segment(&user.id));
-    let response: Value = client.delete("destroying user", &path).await.map_err(|error| match &error {
+    let route = V1::deleteUser.at([&user.id]).flag("withNodes", *with_nodes);
+    let response: Value = client.call("destroying user", route).await.map_err(|error| match &error {
         Error::Api(response) if response.status == StatusCode::CONFLICT && !with_nodes => {
             Error::message(format!("{error}; delete the nodes first, or add --with-nodes"))
         }
@@ -194,16 +194,15 @@ async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, prev
 async fn rename(context: &mut Context<'_>, args: Rename) -> Result<(), Error> {
     let client = context.client()?;
     let user = find_one(context, &client, &args.selector).await?;
-    let path = format!("/api/v1/user/{}/rename/{}", segment(&user.id), segment(&args.new_name));
-    let response: UserResponse = client.post("renaming user", &path, &json!({})).await?;
+    let route = V1::renameUser.at([&user.id, &args.new_name]);
+    let response: UserResponse = client.send("renaming user", route, &json!({})).await?;
     context.show("User renamed", &response.user)
 }
 
 async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), Error> {
     let client = context.client()?;
     let User { id, name, email, .. } = find_one(context, &client, selector).await?;
-    let response: UserResponse =
-        client.post("disabling user", &format!("/api/v1/user/{id}/disable"), &json!({})).await?;
+    let response: UserResponse = client.send("disabling user", V1::disableUser.at([&id]), &json!({})).await?;
     let program = context.invocation();
     let mut text = format!("User {name} is disabled. To undo this, run \"{program} users enable --identifier {id}\".");
     // Scripts may depend on these keys. Until all replicas run 0.4.0, they also stay valid.
@@ -226,12 +225,12 @@ async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), E
 async fn enable(context: &mut Context<'_>, selector: &Selector) -> Result<(), Error> {
     let client = context.client()?;
     let User { id, name, .. } = find_one(context, &client, selector).await?;
-    let response: UserResponse = client.post("enabling user", &format!("/api/v1/user/{id}/enable"), &json!({})).await?;
+    let response: UserResponse = client.send("enabling user", V1::enableUser.at([&id]), &json!({})).await?;
     context.show(format!("User {name} is enabled"), &response.user)
 }
 
 async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
-    let UserRoles { users } = context.client()?.get("listing roles", "/api/v1/roles").await?;
+    let UserRoles { users } = context.client()?.call("listing roles", V1::listUserRoles).await?;
     let mut table = Table::new(&["ID", "Username", "Role", "Groups", "Status", "Refreshed"]);
     for user in &users {
         table.row(vec![
@@ -266,6 +265,6 @@ async fn set_role(context: &mut Context<'_>, selector: &Selector, role: &str) ->
     let client = context.client()?;
     let user = find_one(context, &client, selector).await?;
     let response: Value =
-        client.put("setting the role", &format!("/api/v1/roles/{}", user.id), &json!({ "role": role })).await?;
+        client.send("setting the role", V1::setUserRole.at([&user.id]), &json!({ "role": role })).await?;
     context.show(format!("User {} has the role {}", user.name, role_name(role)), &response)
 }

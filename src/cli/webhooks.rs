@@ -5,6 +5,7 @@ use super::error::Error;
 use super::go_format::table_time;
 use super::table::{Cell, Color, Table};
 use clap::{Args, Subcommand};
+use quorumscale_api::route::{CURRENT_TAILNET, V2};
 use quorumscale_api::types::{Webhook, WebhookDeliveries, WebhookList, WebhookStatus};
 use serde_json::{Value, json};
 
@@ -17,8 +18,6 @@ pub(super) const EXAMPLES: &[&str] = &[
     "webhooks rotate -i 1",
     "webhooks delete -i 1",
 ];
-
-const WEBHOOKS: &str = "/api/v2/tailnet/-/webhooks";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -89,47 +88,44 @@ struct Selector {
     id: u64,
 }
 
-impl Selector {
-    fn path(&self, suffix: &str) -> String {
-        format!("/api/v2/webhooks/{}{suffix}", self.id)
-    }
-}
-
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     let client = context.client()?;
     match group.command {
         Command::List => {
-            let WebhookList { webhooks } = client.get("listing webhooks", WEBHOOKS).await?;
+            let WebhookList { webhooks } =
+                client.call("listing webhooks", V2::listWebhooks.at([&CURRENT_TAILNET])).await?;
             context.show(webhook_table(&webhooks).render(context.terminal.style()), &webhooks)
         }
         Command::Create(Create { url, provider, subscriptions }) => {
             let body = json!({"endpointUrl": url, "providerType": provider, "subscriptions": subscriptions.events});
-            let webhook = client.post("creating webhook", WEBHOOKS, &body).await?;
+            let webhook = client.send("creating webhook", V2::createWebhook.at([&CURRENT_TAILNET]), &body).await?;
             show_change(context, "created", &webhook)
         }
         Command::Update(Update { webhook, subscriptions }) => {
             let body = json!({"subscriptions": subscriptions.events});
-            let webhook = client.patch("updating webhook", &webhook.path(""), &body).await?;
+            let webhook = client.send("updating webhook", V2::updateWebhook.at([&webhook.id]), &body).await?;
             show_change(context, "updated", &webhook)
         }
         Command::Test(webhook) => {
-            let _: Value = client.post("testing webhook", &webhook.path("/test"), &json!({})).await?;
+            let _: Value = client.send("testing webhook", V2::testWebhook.at([&webhook.id]), &json!({})).await?;
             let (id, program) = (webhook.id, context.invocation());
             let summary = format!("Test event queued. To see the result, run: {program} webhooks deliveries -i {id}");
             context.show(summary, &json!({"endpointId": id.to_string()}))
         }
         Command::Deliveries(webhook) => {
-            let response: WebhookDeliveries = client.get("listing deliveries", &webhook.path("/deliveries")).await?;
+            let response: WebhookDeliveries =
+                client.call("listing deliveries", V2::listWebhookDeliveries.at([&webhook.id])).await?;
             context.show(delivery_table(&response).render(context.terminal.style()), &response.deliveries)
         }
         Command::Rotate(webhook) => {
-            let webhook = client.post("rotating webhook secret", &webhook.path("/rotate"), &json!({})).await?;
+            let webhook =
+                client.send("rotating webhook secret", V2::rotateWebhookSecret.at([&webhook.id]), &json!({})).await?;
             show_change(context, "has a new secret", &webhook)
         }
         Command::Delete(webhook) => {
             let id = webhook.id;
             context.require_confirmation(&format!("Delete webhook {id}? Undelivered events will be discarded."))?;
-            let _: Value = client.delete("deleting webhook", &webhook.path("")).await?;
+            let _: Value = client.call("deleting webhook", V2::deleteWebhook.at([&webhook.id])).await?;
             context.show(format!("Webhook {id} deleted"), &json!({ "endpointId": id.to_string() }))
         }
     }

@@ -5,11 +5,10 @@ use crate::cli::error::Error;
 use crate::cli::go_format;
 use crate::cli::table::{Cell, Table};
 use clap::{Args, Subcommand};
+use quorumscale_api::route::{CURRENT_TAILNET, V2};
 use quorumscale_api::types::ZERO_TIME;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-
-const STREAM: &str = "/api/v2/tailnet/-/logging/configuration/stream";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -125,7 +124,9 @@ async fn set(context: &mut Context<'_>, mut request: Value, batching: Batching) 
     request["compressionFormat"] = batching.compression.into();
     let client = context.client()?;
     client.must_be_private()?;
-    let config: Value = client.put("configuring the log stream", STREAM, &request).await?;
+    let config: Value = client
+        .send("configuring the log stream", V2::setLogStreamingConfiguration.at([&CURRENT_TAILNET]), &request)
+        .await?;
     let (destination, program) = (destination(&config), context.invocation());
     let summary =
         format!("Streaming the audit log to {destination}\nRun \"{program} audit stream status\" to check delivery.");
@@ -135,13 +136,13 @@ async fn set(context: &mut Context<'_>, mut request: Value, batching: Batching) 
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     const ACTION: &str = "reading the log stream";
     let client = context.client()?;
-    let config: Value = match client.get(ACTION, STREAM).await {
+    let config: Value = match client.call(ACTION, V2::getLogStreamingConfiguration.at([&CURRENT_TAILNET])).await {
         Err(Error::Tailscale { status: 404, .. }) => {
             return context.show("No log stream is configured.", &json!({"configuration": null, "status": null}));
         }
         result => result?,
     };
-    let status: Value = client.get(ACTION, &format!("{STREAM}/status")).await?;
+    let status: Value = client.call(ACTION, V2::getLogStreamingStatus.at([&CURRENT_TAILNET])).await?;
     let table = status_table(&config, &status).render(context.terminal.style());
     context.show(table, &json!({"configuration": config, "status": status}))
 }
@@ -178,7 +179,8 @@ fn status_table(config: &Value, status: &Value) -> Table {
 
 async fn delete(context: &mut Context<'_>) -> Result<(), Error> {
     context.require_confirmation("Stop streaming the audit log? Pending entries will not be sent.")?;
-    let _: Value = context.client()?.delete("deleting the log stream", STREAM).await?;
+    let _: Value =
+        context.client()?.call("deleting the log stream", V2::disableLogStreaming.at([&CURRENT_TAILNET])).await?;
     context.show("Log stream deleted", &json!({"deleted": true}))
 }
 

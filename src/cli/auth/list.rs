@@ -5,6 +5,7 @@ use crate::cli::error::Error;
 use crate::cli::table::{Cell, Column, FittedTable};
 use crate::cli::{go_format, relative_time};
 use jiff::Timestamp;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{PendingAuth, PendingAuthList};
 
 const COLUMNS: &[Column] = &[
@@ -20,7 +21,7 @@ const COLUMNS: &[Column] = &[
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     // Headscale 0.29 has no such command.
     context.older_json = false;
-    let PendingAuthList { pending, .. } = context.client()?.get("listing pending logins", "/api/v1/auth").await?;
+    let PendingAuthList { pending, .. } = context.client()?.call("listing pending logins", V1::listPendingAuth).await?;
     if pending.is_empty() && context.is_on_screen() {
         return context.show("No logins or SSH checks are pending.", &pending);
     }

@@ -4,9 +4,10 @@ use super::{ApiRequest, Client, ErrorResponse, NoResponse, RequestError, Respons
 use crate::cli::client::connect::AnyStream;
 use crate::cli::error::Error;
 use bytes::Bytes;
-use http::{Method, Request, StatusCode};
+use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
+use quorumscale_api::route::Route;
 use quorumscale_util::http_client::{ConnectionGuard, exchange};
 use std::future::Future;
 
@@ -38,12 +39,12 @@ impl Download {
 impl Client {
     /// Starts downloading secret data, which requires the socket or a private connection. With several servers, uses
     /// the first one that responds.
-    pub(in crate::cli) async fn download(&self, action: &'static str, path: &str) -> Result<Download, Error> {
+    pub(in crate::cli) async fn download(&self, action: &'static str, route: Route) -> Result<Download, Error> {
         self.check_tailnet().await?;
-        let tailnet = self.tailnet.as_ref();
+        let (tailnet, path) = (self.tailnet.as_ref(), &route.uri());
         let api_request = ApiRequest {
             action,
-            method: Method::GET,
+            method: route.method(),
             path,
             body: None,
             idempotency_key: None,

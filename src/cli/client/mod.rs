@@ -16,6 +16,7 @@ use bytes::Bytes;
 use connect::{AnyStream, Connector};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt, Full, Limited};
+use quorumscale_api::route::{Route, V1, V2};
 use quorumscale_config::CliConfig;
 use quorumscale_util::http_client;
 use serde::Serialize;
@@ -26,7 +27,6 @@ use tokio::time::Instant;
 
 pub(super) use error::{ErrorResponse, RequestError};
 pub(super) use paging::PAGE_SIZE;
-pub(super) use url::{segment, with_query};
 
 /// The size limit of a response, enough for about 50,000 nodes in JSON.
 const MAX_RESPONSE: usize = 64 << 20;
@@ -109,9 +109,9 @@ impl Client {
 
     /// Fails on an older server, which would ignore the tailnet and change the default one.
     async fn check_tailnet(&self) -> Result<(), Error> {
+        const ACTION: &str = "selecting the tailnet";
         let check = async || {
-            let status: serde_json::Value =
-                self.send("selecting the tailnet", Method::GET, "/api/v1/cluster", None).await?;
+            let status: serde_json::Value = parse(ACTION, &self.request(ACTION, V1::getCluster, None).await?)?;
             status
                 .get("tailnet")
                 .map(drop)
@@ -137,64 +137,28 @@ impl Client {
         }
     }
 
-    pub(super) async fn get<T: DeserializeOwned>(&self, action: &'static str, path: &str) -> Result<T, Error> {
-        self.call(action, Method::GET, path, None::<&()>).await
-    }
-
-    pub(super) async fn delete<T: DeserializeOwned>(&self, action: &'static str, path: &str) -> Result<T, Error> {
-        self.call(action, Method::DELETE, path, None::<&()>).await
-    }
-
-    pub(super) async fn post<T: DeserializeOwned>(
-        &self,
-        action: &'static str,
-        path: &str,
-        body: &impl Serialize,
-    ) -> Result<T, Error> {
-        self.call(action, Method::POST, path, Some(body)).await
-    }
-
-    pub(super) async fn put<T: DeserializeOwned>(
-        &self,
-        action: &'static str,
-        path: &str,
-        body: &impl Serialize,
-    ) -> Result<T, Error> {
-        self.call(action, Method::PUT, path, Some(body)).await
-    }
-
-    pub(super) async fn patch<T: DeserializeOwned>(
-        &self,
-        action: &'static str,
-        path: &str,
-        body: &impl Serialize,
-    ) -> Result<T, Error> {
-        self.call(action, Method::PATCH, path, Some(body)).await
-    }
-
-    async fn call<T: DeserializeOwned>(
-        &self,
-        action: &'static str,
-        method: Method,
-        path: &str,
-        body: Option<&impl Serialize>,
-    ) -> Result<T, Error> {
-        let body = body.map(serde_json::to_vec).transpose();
-        let body = body.map_err(|error| Error::message(format!("{action}: {error}")))?.map(Bytes::from);
-        if let Some(body) = &body {
-            private_keys::reject(action, body)?;
-        }
+    /// Calls an operation without a request body.
+    pub(super) async fn call<T: DeserializeOwned>(&self, action: &'static str, route: Route) -> Result<T, Error> {
         self.check_tailnet().await?;
-        self.send(action, method, path, body).await
+        parse(action, &self.request(action, route, None).await?)
     }
 
-    async fn send<T: DeserializeOwned>(
+    /// Calls an operation with a JSON body.
+    pub(super) async fn send<T: DeserializeOwned>(
         &self,
         action: &'static str,
-        method: Method,
-        path: &str,
-        body: Option<Bytes>,
+        route: Route,
+        body: &impl Serialize,
     ) -> Result<T, Error> {
+        let body = serde_json::to_vec(body).map_err(|error| Error::message(format!("{action}: {error}")))?;
+        private_keys::reject(action, &body)?;
+        self.check_tailnet().await?;
+        parse(action, &self.request(action, route, Some(body.into())).await?)
+    }
+
+    /// Returns the body of a successful response.
+    async fn request(&self, action: &'static str, route: Route, body: Option<Bytes>) -> Result<Bytes, Error> {
+        let (method, path) = (route.method(), &route.uri());
         let is_write = method != Method::GET;
         let idempotency_key = is_write.then(|| hex::encode(rand::random::<[u8; 16]>()));
         let api_request = ApiRequest {
@@ -212,14 +176,12 @@ impl Client {
         };
         if !reply.status.is_success() {
             let response = ErrorResponse::new(&reply);
-            return Err(match path.starts_with("/api/v2") {
+            return Err(match path.starts_with(V2::ROOT) {
                 true => Error::Tailscale { status: reply.status.as_u16(), response },
                 false => Error::Api(response),
             });
         }
-        let text = if reply.body.is_empty() { b"null" as &[u8] } else { &reply.body };
-        serde_json::from_slice(text)
-            .map_err(|error| Error::message(format!("{action}: the server returned an invalid API response: {error}")))
+        Ok(reply.body)
     }
 
     async fn send_to_socket(&self, socket: &Path, api_request: &ApiRequest<'_>) -> Result<Response, Error> {
@@ -344,6 +306,11 @@ impl NoResponse {
     fn maybe_applied(cause: RequestError) -> Self {
         Self { cause, may_be_received: true }
     }
+}
+
+fn parse<T: DeserializeOwned>(action: &str, body: &[u8]) -> Result<T, Error> {
+    serde_json::from_slice(if body.is_empty() { b"null" } else { body })
+        .map_err(|error| Error::message(format!("{action}: the server returned an invalid API response: {error}")))
 }
 
 async fn exchange(stream: AnyStream, request: Request<Full<Bytes>>) -> Result<Response, NoResponse> {

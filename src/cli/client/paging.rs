@@ -1,7 +1,8 @@
 //! Reads lists that the server returns in pages.
 
-use super::{Client, with_query};
+use super::Client;
 use crate::cli::error::Error;
+use quorumscale_api::route::Route;
 use serde::de::DeserializeOwned;
 
 /// The largest page that the server returns.
@@ -12,15 +13,14 @@ impl Client {
     pub(in crate::cli) async fn get_all<Page: DeserializeOwned, Item>(
         &self,
         action: &'static str,
-        path: &str,
+        route: Route,
         filters: &[(&str, &str)],
         split: fn(Page) -> (Vec<Item>, usize),
     ) -> Result<Vec<Item>, Error> {
         let mut all = Vec::new();
         loop {
-            let (limit, offset) = (PAGE_SIZE.to_string(), all.len().to_string());
-            let paging = [("limit", limit.as_str()), ("offset", offset.as_str())];
-            let (items, total) = split(self.get(action, &with_query(path, &[filters, &paging[..]].concat())).await?);
+            let page = route.clone().filters(filters).param("limit", PAGE_SIZE).param("offset", all.len());
+            let (items, total) = split(self.call(action, page).await?);
             let is_last = items.is_empty() || all.len() + items.len() >= total;
             all.extend(items);
             if is_last {

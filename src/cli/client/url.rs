@@ -59,26 +59,6 @@ impl Url {
     }
 }
 
-/// Escapes a string for use as a path segment or query value.
-pub(in crate::cli) fn segment(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => escaped.push(byte.into()),
-            other => escaped += &format!("%{other:02X}"),
-        }
-    }
-    // A segment of only dots would be interpreted as a relative path.
-    if !escaped.is_empty() && escaped.bytes().all(|b| b == b'.') { escaped.replace('.', "%2E") } else { escaped }
-}
-
-/// Appends the parameters that have a value to a path.
-pub(in crate::cli) fn with_query(path: &str, parameters: &[(&str, &str)]) -> String {
-    let present = parameters.iter().filter(|(_, value)| !value.is_empty());
-    let query: Vec<String> = present.map(|(name, value)| format!("{name}={}", segment(value))).collect();
-    if query.is_empty() { path.into() } else { format!("{path}?{}", query.join("&")) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,14 +91,6 @@ mod tests {
         for address in ["ftp://a", "http://", "https://a b", "http://a?x=1", "http://me@a"] {
             assert!(parse(address).is_err(), "{address}");
         }
-    }
-
-    #[test]
-    fn path_segments_are_escaped() {
-        assert_eq!(segment("a/b?c d%"), "a%2Fb%3Fc%20d%25");
-        assert_eq!(segment("ü"), "%C3%BC");
-        assert_eq!(segment(".."), "%2E%2E");
-        assert_eq!(segment("a.b"), "a.b");
     }
 
     #[test]

@@ -5,6 +5,7 @@ use crate::cli::error::Error;
 use crate::cli::suggest;
 use crate::cli::table::{Cell, Column, FittedTable};
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_cluster::activity::{Activity, ActivityPoint, ActivityRange};
 use std::collections::BTreeSet;
 
@@ -23,8 +24,7 @@ pub(super) struct Period {
 }
 
 pub(super) async fn show(context: &mut Context<'_>, Period { range }: &Period) -> Result<(), Error> {
-    let fetched =
-        context.client()?.get("reading the activity", &format!("/api/v1/cluster/activity?range={range}")).await;
+    let fetched = context.client()?.call("reading the activity", V1::getClusterActivity.param("range", range)).await;
     let activity: Activity = fetched.map_err(|error| error.suggest_upgrade("\"cluster activity\""))?;
     let series = |value: fn(&ActivityPoint) -> Option<f64>| activity.points.iter().map(value).collect::<Vec<_>>();
     let mut table = FittedTable::new(COLUMNS);

@@ -5,6 +5,7 @@ use crate::cli::error::Error;
 use crate::cli::go_format::{self, table_time};
 use crate::cli::table::{Cell, Color, Table, TableStyle};
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{ClusterEvent, ClusterEventList};
 use quorumscale_config::duration::display_prometheus;
 use std::time::Duration;
@@ -17,8 +18,8 @@ pub(super) struct Events {
 }
 
 pub(super) async fn list(context: &mut Context<'_>, args: &Events) -> Result<(), Error> {
-    let path = format!("/api/v1/cluster/events?limit={}", args.limit);
-    let list: ClusterEventList = context.client()?.get("listing cluster events", &path).await?;
+    let route = V1::listClusterEvents.param("limit", args.limit);
+    let list: ClusterEventList = context.client()?.call("listing cluster events", route).await?;
     let text = render(&list, context.terminal.style());
     context.show(text.trim_end_matches('\n'), &list)
 }

@@ -6,10 +6,9 @@ use super::super::go_format;
 use super::super::table::Table;
 use super::{CHANGE_TIMEOUT, client_access, get_status};
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{InvitationList, NewInvitation};
 use serde_json::{Value, json};
-
-const PATH: &str = "/api/v1/cluster/invitation";
 
 #[derive(Debug, Args)]
 pub(super) struct Invite {
@@ -27,7 +26,7 @@ pub(super) async fn invite(context: &mut Context<'_>, args: &Invite) -> Result<(
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
     client.must_be_private()?;
     let body = json!({ "replaces": args.replace, "oneMore": args.one_more });
-    let invitation: NewInvitation = client.post("inviting a replica", PATH, &body).await?;
+    let invitation: NewInvitation = client.send("inviting a replica", V1::createInvitation, &body).await?;
     if let Some(dead) = invitation.replaces {
         context.eprintln(&format!(
             "Replica {dead} is unreachable, so the new replica will replace it unless it recovers first. Use \
@@ -48,7 +47,7 @@ pub(super) async fn invite(context: &mut Context<'_>, args: &Invite) -> Result<(
 }
 
 pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let InvitationList { invitations } = context.client()?.get("listing invitations", PATH).await?;
+    let InvitationList { invitations } = context.client()?.call("listing invitations", V1::listInvitations).await?;
     let mut table = Table::new(&["ID", "Expiration", "Replaces", "Accepted by", "Address"]);
     let number = |number: Option<u64>| number.map_or("-".into(), |number| number.to_string());
     for invitation in &invitations {
@@ -64,7 +63,7 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
 }
 
 pub(super) async fn revoke(context: &mut Context<'_>, id: u64) -> Result<(), Error> {
-    let path = format!("{PATH}/{id}");
-    let response: Value = context.client()?.delete("revoking invitation", &path).await?;
+    let route = V1::revokeInvitation.at([&id]);
+    let response: Value = context.client()?.call("revoking invitation", route).await?;
     context.show(format!("Invitation {id} revoked"), &response)
 }

@@ -7,6 +7,7 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::table::{Table, TableStyle};
 use clap::{Args, Subcommand};
+use quorumscale_api::route::V1;
 use quorumscale_cluster::backup::{Backup, BackupWriter, Contents, Restore, RestoreTarget, inspect};
 use quorumscale_state::ReplicaId;
 use serde_json::json;
@@ -111,7 +112,7 @@ async fn save(context: &mut Context<'_>, file: &File, stale: bool) -> Result<(),
     let key = file.encryption.new_key(context)?;
     let client = context.client()?.with_min_timeout(CHUNK_TIMEOUT);
     let mut writer = BackupWriter::begin(path, key).map_err(backup_error)?;
-    let from = if stale { "/api/v1/cluster/snapshot?stale=true" } else { "/api/v1/cluster/snapshot" };
+    let from = V1::getBackup.stale(stale);
     let mut download = client.download("saving the backup", from).await.map_err(|error| error.suggest_stale(stale))?;
     let (mut bytes, mut last_progress) = (0, Instant::now());
     while let Some(chunk) =

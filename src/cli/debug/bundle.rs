@@ -4,6 +4,7 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::table::sanitize;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::debug_bundle::DebugBundle;
 use serde_json::json;
 use std::io::{ErrorKind, Write};
@@ -22,7 +23,7 @@ pub(super) struct Bundle {
 
 pub(super) async fn run(context: &mut Context<'_>, args: Bundle) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(TIMEOUT);
-    let bundle = client.get("collecting the debug bundle", "/api/v1/cluster/debug-bundle").await;
+    let bundle = client.call("collecting the debug bundle", V1::getDebugBundle).await;
     let bundle: DebugBundle = bundle.map_err(|error| error.suggest_upgrade("\"debug bundle\""))?;
     let (mut included, mut missing) = (Vec::new(), Vec::new());
     for replica in &bundle.replicas {

@@ -4,6 +4,7 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::{go_format, users};
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::Node;
 use serde::Deserialize;
 use serde_json::json;
@@ -34,7 +35,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: CreateNode) -> Result<(
     let body = json!({
         "name": args.name, "user": args.user, "key": args.key, "routes": args.route.concat()
     });
-    let created = context.client()?.post("creating node", "/api/v1/debug/node", &body).await;
+    let created = context.client()?.send("creating node", V1::debugCreateNode, &body).await;
     let response: CreatedNode = users::explain_unknown(context, &args.user, false, created).await?;
     context.show("Node created", &response.node)
 }

@@ -4,6 +4,7 @@ use super::swarm::{CreatedKey, KEY_CONCURRENCY, create_key};
 use crate::cli::client::Client;
 use crate::cli::error::Error;
 use futures::{StreamExt, TryStreamExt};
+use quorumscale_api::route::V1;
 use quorumscale_swarm::AuthKeys;
 use quorumscale_swarm::fleet::{self, FleetOwner};
 use serde_json::{Value, json};
@@ -12,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Sets the fleet's policy, and creates its users and a key for each owner. Returns the created keys and the key to use
 /// for each node.
 pub(super) async fn prepare(client: &Client, nodes: usize) -> Result<(Vec<CreatedKey>, AuthKeys), Error> {
-    let status: Value = client.get("getting cluster status", "/api/v1/cluster").await?;
+    let status: Value = client.call("getting cluster status", V1::getCluster).await?;
     if status["nodes"] != 0 {
         return Err(Error::message(format!(
             "--policy fleet replaces the policy and requires an empty cluster, but this one has {} nodes",
@@ -24,7 +25,7 @@ pub(super) async fn prepare(client: &Client, nodes: usize) -> Result<(Vec<Create
         let body = match &owner {
             FleetOwner::Tag(tag) => json!({ "aclTags": [tag], "reusable": true }),
             FleetOwner::User(name) => {
-                let created: Value = client.post("creating user", "/api/v1/user", &json!({ "name": name })).await?;
+                let created: Value = client.send("creating user", V1::createUser, &json!({ "name": name })).await?;
                 json!({ "user": created["user"]["id"], "reusable": true })
             }
         };
@@ -38,5 +39,5 @@ pub(super) async fn prepare(client: &Client, nodes: usize) -> Result<(Vec<Create
 }
 
 pub(super) async fn set_policy(client: &Client, text: String) -> Result<(), Error> {
-    client.put::<Value>("setting the policy", "/api/v1/policy", &json!({ "policy": text })).await.map(drop)
+    client.send::<Value>("setting the policy", V1::setPolicy, &json!({ "policy": text })).await.map(drop)
 }

@@ -9,6 +9,7 @@ use crate::cli::identifier::{self, Identifier};
 use crate::cli::{go_format, users};
 use clap::Args;
 use futures::{StreamExt, TryStreamExt};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::PreAuthKey;
 use quorumscale_config::duration;
 use quorumscale_swarm::{AuthKeys, Dialer, ExtraPhases, LastPhase, Plan, Progress, Report, SPARES, Server};
@@ -284,7 +285,7 @@ pub(super) async fn create_key(client: &Client, mut body: Value) -> Result<Creat
     }
     body["ephemeral"] = true.into();
     body["expiration"] = json!(crate::cli::preauthkeys::from_now(KEY_LIFETIME)?);
-    let KeyResponse { pre_auth_key } = client.post("creating auth key", "/api/v1/preauthkey", &body).await?;
+    let KeyResponse { pre_auth_key } = client.send("creating auth key", V1::createPreAuthKey, &body).await?;
     Ok(CreatedKey { id: pre_auth_key.id, key: pre_auth_key.key })
 }
 
@@ -309,8 +310,8 @@ async fn clean_up(
         return Ok(());
     };
     let delete = |key: &CreatedKey| {
-        let path = format!("/api/v1/preauthkey?id={}", key.id);
-        async move { client.delete::<Value>("deleting auth key", &path).await.map(drop) }
+        let route = V1::deletePreAuthKey.param("id", &key.id);
+        async move { client.call::<Value>("deleting auth key", route).await.map(drop) }
     };
     let deletions: Vec<_> = keys.iter().map(delete).collect();
     let deleted: Vec<Result<(), Error>> =

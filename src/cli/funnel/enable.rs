@@ -1,6 +1,6 @@
 //! `funnel enable`, which sets up the requirements and follows the ingresses until they are ready.
 
-use super::{FUNNEL, show};
+use super::show;
 use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -9,6 +9,7 @@ use crate::cli::impact::Preview;
 use crate::cli::output::Format;
 use crate::cli::table::sanitize;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::settings::SettingList;
 use quorumscale_api::types::{FunnelCheck, FunnelCheckKind, FunnelCheckState, FunnelStatus, IngressState};
 use quorumscale_config::duration;
@@ -56,7 +57,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: Enable) -> Result<(), E
         .map_err(|_| Error::message(format!("invalid --wait {wait:?}: expected a duration such as 5m, or 0")))?;
     let client = context.client()?;
     let body = setup(context, &client, &args).await?;
-    let Enabled { status, notes } = client.post("enabling Funnel", &format!("{FUNNEL}/enable"), &body).await?;
+    let Enabled { status, notes } = client.send("enabling Funnel", V1::enableFunnel, &body).await?;
     notes.iter().for_each(|note| context.eprintln(&sanitize(note)));
     if wait.is_zero() {
         return context.show(show::status(context, &status), &status);
@@ -82,7 +83,7 @@ async fn setup(context: &mut Context<'_>, client: &Client, args: &Enable) -> Res
         return Ok(json!({}));
     }
     // An older server would ignore the fields.
-    let SettingList { settings, .. } = client.get("reading the settings", "/api/v1/settings").await?;
+    let SettingList { settings, .. } = client.call("reading the settings", V1::listSettings).await?;
     let value = |key: &str| settings.iter().find(|setting| setting.key == key).map(|setting| &setting.value);
     if value("funnel.addresses").is_none() {
         return Err(Error::message("the server's release cannot set up Funnel's requirements: upgrade all replicas"));
@@ -123,7 +124,7 @@ async fn follow(
             return Ok(status);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
-        let polled = client.get("reading the Funnel status", FUNNEL).await;
+        let polled = client.call("reading the Funnel status", V1::getFunnel).await;
         status = polled.inspect_err(|_| context.warn("Funnel is enabled, but its status is unknown"))?;
     }
 }

@@ -3,6 +3,7 @@
 use super::super::context::Context;
 use super::super::error::Error;
 use crate::cli::client::Client;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::InvitationList;
 use quorumscale_cluster::{ClusterStatus, MemberStatus};
 use quorumscale_settings::INITIAL_SETTINGS;
@@ -43,7 +44,7 @@ pub(in crate::cli) async fn welcome(context: &mut Context<'_>) -> Result<(), Err
     let (mut last_progress, mut explained) = (None::<Instant>, false);
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let status: ClusterStatus = match client.get("getting cluster status", "/api/v1/cluster").await {
+        let status: ClusterStatus = match client.call("getting cluster status", V1::getCluster).await {
             Ok(status) => status,
             Err(error) if started.elapsed() > START_TIMEOUT => return Err(error),
             Err(_) => continue,
@@ -90,7 +91,7 @@ async fn finish(
     }
     let mut has_users = true;
     if status.members.len() == 1 {
-        let users = client.get::<serde_json::Value>("listing users", "/api/v1/user").await;
+        let users = client.call::<serde_json::Value>("listing users", V1::listUsers).await;
         has_users = users.is_ok_and(|list| list["users"][0].is_object());
     }
     let url = status.client_access.as_ref().map_or(config.server_url.as_str(), |access| &access.server_url);
@@ -103,7 +104,7 @@ async fn await_replacement(context: &mut Context<'_>, client: &Client, mut statu
     let deadline = Instant::now() + REPLACE_TIMEOUT;
     let replaced = loop {
         // A leader change can make the request fail.
-        match client.get::<InvitationList>("listing invitations", "/api/v1/cluster/invitation").await {
+        match client.call::<InvitationList>("listing invitations", V1::listInvitations).await {
             Ok(list) => {
                 let mut own = list.invitations.into_iter().filter(|found| found.replica == Some(status.answered_by));
                 break own.find_map(|invitation| invitation.replaces);
@@ -134,7 +135,7 @@ async fn await_replacement(context: &mut Context<'_>, client: &Client, mut statu
 /// Returns the status after a pause, or the previous one if the server does not respond.
 async fn refresh(client: &Client, previous: ClusterStatus) -> ClusterStatus {
     tokio::time::sleep(INTERVAL).await;
-    client.get("getting cluster status", "/api/v1/cluster").await.unwrap_or(previous)
+    client.call("getting cluster status", V1::getCluster).await.unwrap_or(previous)
 }
 
 /// Returns true if nothing in the status is likely to change within moments.

@@ -1,7 +1,7 @@
 //! The `nodes attributes` commands.
 
-use super::lookup::{NodeSelector, node_path};
-use crate::cli::client::{Client, segment};
+use super::lookup::NodeSelector;
+use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;
@@ -9,6 +9,7 @@ use crate::cli::table::{Cell, Color, Table};
 use clap::{Args, Subcommand};
 use http::StatusCode;
 use jiff::Timestamp;
+use quorumscale_api::route::{Route, V1};
 use quorumscale_api::types::{NodeAttribute, NodeAttributes};
 use quorumscale_config::duration;
 use quorumscale_state::{PostureName, Time};
@@ -66,8 +67,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Set(args) => set(context, &args).await,
         Command::Delete { name, selector } => {
-            let path = path(context, &selector, &name).await?;
-            let response: Value = context.client()?.delete("deleting attribute", &path).await?;
+            let route = route(context, V1::deleteNodeAttribute, &selector, &name).await?;
+            let response: Value = context.client()?.call("deleting attribute", route).await?;
             context.show(format!("Attribute {name} deleted"), &response)
         }
     }
@@ -98,7 +99,7 @@ pub(super) fn assignment(attribute: &NodeAttribute) -> String {
 }
 
 async fn list(client: &Client, id: u64) -> Result<Vec<NodeAttribute>, Error> {
-    let response: NodeAttributes = client.get("listing attributes", &node_path(id, "/attributes")).await?;
+    let response: NodeAttributes = client.call("listing attributes", V1::listNodeAttributes.at([&id])).await?;
     Ok(response.attributes)
 }
 
@@ -106,8 +107,8 @@ async fn set(context: &mut Context<'_>, args: &Set) -> Result<(), Error> {
     let value = if args.string { json!(args.value) } else { typed(&args.value) };
     let expiry = args.expiry.as_deref().map(expiry).transpose()?;
     let body = json!({ "value": value, "expiry": expiry.map(|time| time.to_string()), "comment": args.comment });
-    let path = path(context, &args.selector, &args.name).await?;
-    let response: NodeAttributes = context.client()?.put("setting attribute", &path, &body).await?;
+    let route = route(context, V1::setNodeAttribute, &args.selector, &args.name).await?;
+    let response: NodeAttributes = context.client()?.send("setting attribute", route, &body).await?;
     let stored = response.attributes.into_iter().find(|attribute| attribute.name == args.name);
     let stored = stored.ok_or_else(|| Error::message(format!("{} was set, but has already expired", args.name)))?;
     if !args.string && stored.value.is_string() && args.value.parse::<f64>().is_ok_and(f64::is_finite) {
@@ -119,9 +120,14 @@ async fn set(context: &mut Context<'_>, args: &Set) -> Result<(), Error> {
     context.show(line(&stored), &stored)
 }
 
-async fn path(context: &Context<'_>, selector: &NodeSelector, name: &str) -> Result<String, Error> {
+async fn route(
+    context: &Context<'_>,
+    operation: Route<2>,
+    selector: &NodeSelector,
+    name: &str,
+) -> Result<Route, Error> {
     let name = name.parse::<PostureName>().map_err(|error| Error::message(error.to_string()))?;
-    selector.path(context, &format!("/attributes/{}", segment(name.as_str()))).await
+    Ok(operation.at([&selector.id(context).await?, &name.as_str()]))
 }
 
 /// Infers the type of a value. Text such as `007` or `1.10` stays a string, because a number would lose digits.

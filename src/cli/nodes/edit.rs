@@ -1,13 +1,13 @@
 //! The commands that change a node's name, addresses or owner.
 
 use super::{NodeResponse, NodeSelector};
-use crate::cli::client::segment;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::table::sanitize;
 use crate::cli::{go_format, users};
 use clap::Args;
+use quorumscale_api::route::V1;
 use serde_json::{Value, json};
 
 #[derive(Debug, Args)]
@@ -53,14 +53,14 @@ pub(super) async fn rename(context: &mut Context<'_>, args: &Rename) -> Result<(
             Err(Error::message(format!("--reset cannot be combined with the name {name:?}: use only one of them")))
         }
         (None, true) => {
-            let path = args.selector.path(context, "/reset_name").await?;
-            let NodeResponse { node } = context.client()?.post("resetting the name", &path, &json!({})).await?;
+            let route = V1::resetNodeName.at([&args.selector.id(context).await?]);
+            let NodeResponse { node } = context.client()?.send("resetting the name", route, &json!({})).await?;
             context.show(format!("Node {} follows its host name again", node.given_name), &node)
         }
         (None | Some(""), false) => Err(Error::message("missing argument NEW_NAME: specify the node's new name")),
         (Some(name), false) => {
-            let path = args.selector.path(context, &format!("/rename/{}", segment(name))).await?;
-            let NodeResponse { node } = context.client()?.post("renaming node", &path, &json!({})).await?;
+            let route = V1::renameNode.at([&args.selector.id(context).await?, &name]);
+            let NodeResponse { node } = context.client()?.send("renaming node", route, &json!({})).await?;
             context.show("Node renamed", &node)
         }
     }
@@ -78,7 +78,7 @@ pub(super) async fn set_ip(context: &mut Context<'_>, args: &SetIp) -> Result<()
     }
     let NodeResponse { node } = context
         .client()?
-        .post("setting addresses", &args.selector.path(context, "/ip").await?, &Value::Object(body))
+        .send("setting addresses", V1::setNodeAddresses.at([&args.selector.id(context).await?]), &Value::Object(body))
         .await?;
     context.show(format!("Node {} has the addresses {}", node.given_name, node.ip_addresses.join(", ")), &node)
 }
@@ -87,22 +87,22 @@ pub(super) async fn backfill_ips(context: &mut Context<'_>) -> Result<(), Error>
     if !context.confirm("Are you sure that you want to assign/remove IPs to/from nodes?") {
         return Ok(());
     }
-    let path = "/api/v1/node/backfillips?confirmed=true";
-    let response: Value = context.client()?.post("backfilling IPs", path, &json!({})).await?;
+    let route = V1::backfillNodeIPs.param("confirmed", true);
+    let response: Value = context.client()?.send("backfilling IPs", route, &json!({})).await?;
     context.show("Node IPs backfilled successfully", &response)
 }
 
 pub(super) async fn tag(context: &mut Context<'_>, args: &Tag) -> Result<(), Error> {
-    let path = args.selector.path(context, "/tags").await?;
+    let route = V1::setTags.at([&args.selector.id(context).await?]);
     let body = json!({ "tags": args.tags.concat() });
-    let NodeResponse { node } = context.client()?.post("setting tags", &path, &body).await?;
+    let NodeResponse { node } = context.client()?.send("setting tags", route, &body).await?;
     context.show("Node updated", &node)
 }
 
 pub(super) async fn set_owner(context: &mut Context<'_>, args: &SetOwner) -> Result<(), Error> {
-    let path = args.selector.path(context, "/user").await?;
+    let route = V1::setNodeOwner.at([&args.selector.id(context).await?]);
     let body = json!({ "user": users::id_of(context, &args.user).await? });
-    let moved = context.client()?.post("changing the owner", &path, &body).await;
+    let moved = context.client()?.send("changing the owner", route, &body).await;
     let NodeResponse { node } = moved.map_err(|error| error.suggest_upgrade("\"nodes set-owner\""))?;
     let owner = node.user.as_ref().map_or("", super::labels::user_name);
     context.show(sanitize(&format!("Node {} now belongs to {owner}", node.given_name)), &node)

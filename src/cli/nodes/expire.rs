@@ -5,6 +5,7 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;
 use clap::Args;
+use quorumscale_api::route::V1;
 use serde_json::json;
 
 #[derive(Debug, Args)]
@@ -38,7 +39,7 @@ async fn expire(context: &mut Context<'_>, args: &Expire) -> Result<(), Error> {
         (json!({ "expiry": when.to_string() }), done)
     };
     let response: NodeResponse =
-        context.client()?.post("expiring node", &args.selector.path(context, "/expire").await?, &body).await?;
+        context.client()?.send("expiring node", V1::expireNode.at([&args.selector.id(context).await?]), &body).await?;
     context.show(done, &response.node)
 }
 
@@ -48,7 +49,7 @@ async fn enable_expiry(context: &mut Context<'_>, args: &Expire) -> Result<(), E
     }
     let NodeResponse { node } = context
         .client()?
-        .post("enabling key expiry", &args.selector.path(context, "/enable_expiry").await?, &json!({}))
+        .send("enabling key expiry", V1::enableNodeExpiry.at([&args.selector.id(context).await?]), &json!({}))
         .await?;
     let result = match node.expiry.as_deref().and_then(|time| time.parse::<jiff::Timestamp>().ok()) {
         Some(time) if time > jiff::Timestamp::now() => format!("the key expires at {time:.0}"),

@@ -1,12 +1,12 @@
 //! The `nodes get` command.
 
-use super::lookup::node_path;
 use super::wireguard::PeerSettings;
 use super::{NodeResponse, NodeSelector, attributes, description, health, labels, show};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use clap::Args;
 use jiff::Timestamp;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{Machine, MachineDetails, NodeAttribute, NodeHealth, NodeHealthStatus};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -50,16 +50,16 @@ pub(super) struct Relay {
 pub(super) async fn run(context: &mut Context<'_>, args: &Get) -> Result<(), Error> {
     let (client, id) = (context.client()?, args.selector.id(context).await?);
     let is_detailed = args.details || context.is_on_screen();
-    let NodeResponse { node } = client.get(ACTION, &node_path(id, "")).await?;
+    let NodeResponse { node } = client.call(ACTION, V1::getNode.at([&id])).await?;
     let mut machine = labels::without_details(node);
     if is_detailed {
-        match client.get::<MachineDetails>(ACTION, &node_path(id, "/details")).await {
+        match client.call::<MachineDetails>(ACTION, V1::getNodeDetails.at([&id])).await {
             Ok(details) => machine = details.machine,
             Err(error) if error.is_not_found() && !args.details => {}
             Err(error) => return Err(error.suggest_upgrade("--details")),
         }
     }
-    let connection = client.get(ACTION, &node_path(id, "/connection")).await?;
+    let connection = client.call(ACTION, V1::getNodeConnection.at([&id])).await?;
     let health = if machine.node.online { health::fetch(&client, id).await } else { None };
     if let Some(NodeHealth { status: NodeHealthStatus::Unavailable, message, .. }) = &health {
         context.warn(&format!("the node's health is unknown: {message}"));

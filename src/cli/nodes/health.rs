@@ -1,7 +1,7 @@
 //! A node's health warnings in `nodes get`.
 
-use super::lookup::node_path;
 use crate::cli::client::Client;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{HealthWarning, NodeHealth};
 use std::time::Duration;
 
@@ -10,8 +10,8 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Returns a node's health, or `None` if the server is too slow or too old. The rest of `nodes get` doesn't depend on it.
 pub(super) async fn fetch(client: &Client, id: u64) -> Option<NodeHealth> {
-    let path = node_path(id, "/health");
-    tokio::time::timeout(TIME_LIMIT, client.get("getting the node's health", &path)).await.ok()?.ok()
+    let route = V1::getNodeHealth.at([&id]);
+    tokio::time::timeout(TIME_LIMIT, client.call("getting the node's health", route)).await.ok()?.ok()
 }
 
 /// Describes each warning on one line. The server has already removed control characters from the node's text.

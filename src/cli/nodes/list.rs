@@ -1,14 +1,14 @@
 //! The `nodes list` command.
 
-use super::lookup::MACHINES;
 use super::{NodeList, labels, show, summary};
-use crate::cli::client::{PAGE_SIZE, with_query};
+use crate::cli::client::PAGE_SIZE;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::{go_format, suggest, users};
 use clap::Args;
 use jiff::Timestamp;
 use quorumscale_api::MachinePage;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{MachineList, MachineProperty, MachineStatus, Node};
 use quorumscale_state::tagged_devices;
 use std::num::NonZeroUsize;
@@ -66,10 +66,6 @@ impl List {
             }
         }
         Ok(filters)
-    }
-
-    fn stale_parameter(&self) -> (&str, &str) {
-        ("stale", if self.stale { "true" } else { "" })
     }
 
     fn limit(&self) -> usize {
@@ -138,11 +134,8 @@ async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)
         let limit = (args.limit() - list.machines.len()).min(PAGE_SIZE).to_string();
         let after = list.machines.last().map_or("", |machine| machine.node.id.as_str());
         let paging = [("status", status), ("sort", "id"), ("limit", limit.as_str()), ("after", after)];
-        let path = with_query(
-            MACHINES,
-            &[&[("userId", user.as_str()), args.stale_parameter()][..], filters, &paging[..]].concat(),
-        );
-        let MachinePage { list: page, multiple_connections, former_url } = client.get("listing nodes", &path).await?;
+        let route = V1::searchNodes.filters(&[("userId", &user)]).stale(args.stale).filters(filters).filters(&paging);
+        let MachinePage { list: page, multiple_connections, former_url } = client.call("listing nodes", route).await?;
         all.multiple_connections.extend(multiple_connections);
         all.former_url.extend(former_url);
         let is_last = page.machines.is_empty() || page.machines.len() >= page.total;
@@ -156,8 +149,8 @@ async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)
 
 /// Reads Headscale's list, which every server has.
 async fn fetch_unpaged(context: &Context<'_>, args: &List) -> Result<MachinePage, Error> {
-    let path = with_query("/api/v1/node", &[("user", args.user.as_str()), args.stale_parameter()]);
-    let listed = context.client()?.get("listing nodes", &path).await;
+    let route = V1::listNodes.filters(&[("user", args.user.as_str())]).stale(args.stale);
+    let listed = context.client()?.call("listing nodes", route).await;
     let NodeList { mut nodes } = users::explain_unknown(context, &args.user, args.stale, listed).await?;
     nodes.retain(|node| node.awaits_approval || !args.pending);
     let total = nodes.len();

@@ -4,19 +4,17 @@
 //! report the host name of another.
 
 use super::NodeList;
-use crate::cli::client::{Client, with_query};
+use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::suggest;
 use crate::cli::table::sanitize;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{MachineList, Node};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-
-/// The path of the paged list of nodes, which release 0.2.0 does not have.
-pub(super) const MACHINES: &str = "/api/v1/machines";
 
 const ACTION: &str = "looking up node";
 
@@ -32,15 +30,6 @@ impl NodeSelector {
     pub async fn id(&self, context: &Context<'_>) -> Result<u64, Error> {
         id_of(context, &self.identifier).await
     }
-
-    /// Looks up the node and returns the path of one of its operations.
-    pub(super) async fn path(&self, context: &Context<'_>, suffix: &str) -> Result<String, Error> {
-        Ok(node_path(self.id(context).await?, suffix))
-    }
-}
-
-pub(super) fn node_path(id: u64, suffix: &str) -> String {
-    format!("/api/v1/node/{id}{suffix}")
 }
 
 /// Returns a node's ID. Only a name or an address needs a request.
@@ -71,8 +60,9 @@ pub(in crate::cli) async fn id_of(context: &Context<'_>, node: &Identifier) -> R
 
 async fn find(client: &Client, name: &str) -> Result<Vec<Node>, Error> {
     match search(client, "name", name).await {
+        // Release 0.2.0 does not have the paged list of nodes.
         Err(error) if error.is_not_found() => {
-            let NodeList { mut nodes } = client.get(ACTION, "/api/v1/node").await?;
+            let NodeList { mut nodes } = client.call(ACTION, V1::listNodes).await?;
             nodes.retain(|node| match name.parse::<IpAddr>() {
                 Ok(address) => node.ip_addresses.contains(&address.to_string()),
                 Err(_) => node.given_name.eq_ignore_ascii_case(name),
@@ -84,15 +74,15 @@ async fn find(client: &Client, name: &str) -> Result<Vec<Node>, Error> {
 }
 
 async fn search(client: &Client, filter: &str, text: &str) -> Result<Vec<Node>, Error> {
-    let found: MachineList = client.get(ACTION, &with_query(MACHINES, &[(filter, text), ("limit", "5")])).await?;
+    let found: MachineList = client.call(ACTION, V1::searchNodes.filters(&[(filter, text), ("limit", "5")])).await?;
     Ok(found.machines.into_iter().map(|machine| machine.node).collect())
 }
 
 async fn suggestion(client: &Client, typed: &str) -> Option<String> {
     let mut names = BTreeSet::new();
     for term in suggest::search_terms(typed) {
-        let path = with_query(MACHINES, &[("search", term.as_str()), ("limit", "1000")]);
-        let found: MachineList = client.get(ACTION, &path).await.ok()?;
+        let route = V1::searchNodes.filters(&[("search", term.as_str()), ("limit", "1000")]);
+        let found: MachineList = client.call(ACTION, route).await.ok()?;
         names.extend(found.machines.into_iter().map(|machine| machine.node.given_name));
     }
     suggest::names(typed, &names)

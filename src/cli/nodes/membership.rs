@@ -2,13 +2,13 @@
 
 use super::{NodeResponse, NodeSelector};
 use crate::cli::auth::{RegisteredNode, show_registered};
-use crate::cli::client::segment;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::impact::Preview;
 use crate::cli::table::Table;
 use crate::cli::users;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::stranded::StrandedList;
 use serde_json::{Value, json};
 
@@ -44,15 +44,15 @@ pub(super) async fn register(context: &mut Context<'_>, args: &Register) -> Resu
         "Command \"register\" is deprecated, use '{} auth register --auth-id <id> --user <user>' instead",
         context.program
     ));
-    let path = format!("/api/v1/node/register?user={}&key={}", segment(&args.user), segment(&args.key));
-    let registered = context.client()?.post("registering node", &path, &json!({})).await;
+    let route = V1::registerNode.param("user", &args.user).param("key", &args.key);
+    let registered = context.client()?.send("registering node", route, &json!({})).await;
     let response: RegisteredNode = users::explain_unknown(context, &args.user, false, registered).await?;
     show_registered(context, &response.node)
 }
 
 pub(super) async fn approve(context: &mut Context<'_>, Approve { selector, revoke }: &Approve) -> Result<(), Error> {
-    let path = selector.path(context, "/approve").await?;
-    let NodeResponse { node } = context.client()?.post("approving node", &path, &json!({ "revoke": revoke })).await?;
+    let route = V1::approveNode.at([&selector.id(context).await?]);
+    let NodeResponse { node } = context.client()?.send("approving node", route, &json!({ "revoke": revoke })).await?;
     let done = match revoke {
         true => format!("has no access until you run \"{} nodes approve -i {}\"", context.invocation(), node.id),
         false => "approved".into(),
@@ -61,8 +61,8 @@ pub(super) async fn approve(context: &mut Context<'_>, Approve { selector, revok
 }
 
 pub(super) async fn reject(context: &mut Context<'_>, selector: &NodeSelector) -> Result<(), Error> {
-    let path = selector.path(context, "/reject").await?;
-    let rejected = context.client()?.post("rejecting node", &path, &json!({})).await;
+    let route = V1::rejectNode.at([&selector.id(context).await?]);
+    let rejected = context.client()?.send("rejecting node", route, &json!({})).await;
     let NodeResponse { node } = rejected.map_err(|error| error.suggest_upgrade("\"nodes reject\""))?;
     let undo = format!("{} nodes approve -i {}", context.invocation(), node.id);
     context.show(format!("Node {} rejected. It has no access until you run \"{undo}\".", node.given_name), &node)
@@ -70,21 +70,20 @@ pub(super) async fn reject(context: &mut Context<'_>, selector: &NodeSelector) -
 
 pub(super) async fn delete(context: &mut Context<'_>, Delete { selector, preview }: &Delete) -> Result<(), Error> {
     let client = context.client()?;
-    let path = selector.path(context, "").await?;
-    let found: NodeResponse = client.get("getting node", &path).await?;
+    let id = selector.id(context).await?;
+    let found: NodeResponse = client.call("getting node", V1::getNode.at([&id])).await?;
     if !preview.proceeds(context, format!("node:{}", found.node.id)).await? {
         return Ok(());
     }
     if !context.confirm(&format!("Do you want to remove the node {}?", found.node.given_name)) {
         return context.show("Node not deleted", &json!({ "Result": "Node not deleted" }));
     }
-    let _: Value = client.delete("deleting node", &path).await?;
+    let _: Value = client.call("deleting node", V1::deleteNode.at([&id])).await?;
     context.show("Node deleted", &json!({ "Result": "Node deleted" }))
 }
 
 pub(super) async fn stranded(context: &mut Context<'_>) -> Result<(), Error> {
-    let StrandedList { clients } =
-        context.client()?.get("listing stranded clients", "/api/v1/cluster/stranded").await?;
+    let StrandedList { clients } = context.client()?.call("listing stranded clients", V1::listStrandedClients).await?;
     if clients.is_empty() {
         return context.show("No clients are stranded.", &clients);
     }

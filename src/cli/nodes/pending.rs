@@ -6,6 +6,7 @@ use crate::cli::output::Format;
 use crate::cli::suggest;
 use crate::cli::table::{Cell, Column, FittedTable};
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{Inbox, InboxItem};
 
 const KINDS: &[&str] = &["login", "ssh", "device", "route", "exit-node", "service-host"];
@@ -43,7 +44,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Pending) -> Result<(),
     let filters =
         [("kind", args.kind.as_deref().unwrap_or_default()), ("rejected", if args.rejected { "true" } else { "" })];
     let split = |page: Inbox| (page.items, page.total);
-    let items = context.client()?.get_all("listing requests", "/api/v1/inbox", &filters, split).await;
+    let items = context.client()?.get_all("listing requests", V1::listInbox, &filters, split).await;
     let items = items.map_err(|error| error.suggest_upgrade("\"nodes pending\""))?;
     if args.kind.is_none() && !args.rejected && context.format == Format::Human {
         mention_locked_out(context).await?;
@@ -59,7 +60,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Pending) -> Result<(),
 
 /// Points out the nodes that need a signature, which an admin cannot approve here.
 async fn mention_locked_out(context: &mut Context<'_>) -> Result<(), Error> {
-    let page: serde_json::Value = context.client()?.get("listing requests", "/api/v1/inbox?limit=1").await?;
+    let page: serde_json::Value = context.client()?.call("listing requests", V1::listInbox.param("limit", 1)).await?;
     if let Some(count @ 1..) = page["lockedOut"].as_u64() {
         let program = context.invocation();
         context.eprintln(&format!(

@@ -1,6 +1,6 @@
 //! The commands that list, approve and reject routes.
 
-use super::lookup::{id_of, node_path};
+use super::lookup::id_of;
 use super::{NodeList, NodeResponse, NodeSelector, show};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -8,6 +8,7 @@ use crate::cli::go_format;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::output::Format;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::Node;
 use quorumscale_api::types::error_text::few;
 use serde_json::json;
@@ -44,8 +45,8 @@ pub(super) struct RejectRoutes {
 pub(super) async fn list(context: &mut Context<'_>, filter: &RouteFilter) -> Result<(), Error> {
     let client = context.client()?;
     let mut nodes = match id_of(context, &filter.identifier).await? {
-        0 => client.get::<NodeList>("listing nodes", "/api/v1/node").await?.nodes,
-        id => match client.get("listing nodes", &node_path(id, "")).await {
+        0 => client.call::<NodeList>("listing nodes", V1::listNodes).await?.nodes,
+        id => match client.call("listing nodes", V1::getNode.at([&id])).await {
             Ok(NodeResponse { node }) => vec![node],
             // The ID is a filter, as in Headscale.
             Err(error) if error.is_not_found() => Vec::new(),
@@ -64,16 +65,16 @@ pub(super) async fn approve(context: &mut Context<'_>, args: &ApproveRoutes) -> 
         return Err(Error::message("--add requires --routes, such as --routes 10.0.0.0/24"));
     }
     let (client, id) = (context.client()?, args.selector.id(context).await?);
-    let before = match client.get(ACTION, &node_path(id, "")).await {
+    let before = match client.call(ACTION, V1::getNode.at([&id])).await {
         Ok(NodeResponse { node }) => Some(node.approved_routes),
         // Only the report needs the earlier routes. The write has its own permission and its own errors.
         Err(Error::Api(response)) if response.status.is_client_error() => None,
         Err(error) => return Err(error),
     };
     let body = json!({ "routes": args.routes.concat() });
-    let path = node_path(id, if args.add { "/routes/approve" } else { "/approve_routes" });
+    let route = if args.add { V1::approveRoutes } else { V1::setApprovedRoutes }.at([&id]);
     let NodeResponse { node } =
-        client.post(ACTION, &path, &body).await.map_err(|error| error.suggest_upgrade("--add"))?;
+        client.send(ACTION, route, &body).await.map_err(|error| error.suggest_upgrade("--add"))?;
     context.show("Node updated", &node)?;
     if let Some(before) = &before
         && context.format == Format::Human
@@ -87,8 +88,8 @@ pub(super) async fn approve(context: &mut Context<'_>, args: &ApproveRoutes) -> 
 
 pub(super) async fn reject(context: &mut Context<'_>, args: &RejectRoutes) -> Result<(), Error> {
     let routes = args.routes.concat();
-    let path = args.selector.path(context, "/routes/reject").await?;
-    let rejected = context.client()?.post("rejecting routes", &path, &json!({ "routes": routes })).await;
+    let route = V1::rejectRoutes.at([&args.selector.id(context).await?]);
+    let rejected = context.client()?.send("rejecting routes", route, &json!({ "routes": routes })).await;
     let NodeResponse { node } = rejected.map_err(|error| error.suggest_upgrade("\"nodes reject-routes\""))?;
     context.show(format!("Rejected {} on node {}", routes.join(", "), node.given_name), &node)
 }

@@ -9,6 +9,7 @@ use crate::cli::error::Error;
 use crate::cli::go_format;
 use crate::cli::table::{Cell, Table};
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::Node;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -144,7 +145,7 @@ pub(super) async fn add(context: &mut Context<'_>, args: &Add) -> Result<(), Err
     }
     let body = json!({ "peers": peers, "replace": args.replace });
     let Added { nodes, warnings } =
-        context.client()?.post("adding WireGuard peers", "/api/v1/wireguard", &body).await?;
+        context.client()?.send("adding WireGuard peers", V1::addWireguardPeers, &body).await?;
     print_notes(context);
     warnings.iter().for_each(|warning| context.warn(warning));
     let (done, id) = match &nodes[..] {
@@ -179,7 +180,7 @@ pub(in crate::cli) async fn warn_about_peer_dns(context: &mut Context<'_>, clien
         warnings: Vec<String>,
     }
     // The change has succeeded, so the command must not fail if an older server lacks this operation.
-    if let Ok(Warnings { warnings }) = client.get("checking WireGuard peers", "/api/v1/wireguard/warnings").await {
+    if let Ok(Warnings { warnings }) = client.call("checking WireGuard peers", V1::listWireguardWarnings).await {
         warnings.iter().for_each(|warning| context.warn(warning));
     }
 }

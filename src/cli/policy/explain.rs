@@ -7,6 +7,7 @@ use super::super::nodes;
 use super::super::table::{Cell, Table, TableStyle};
 use super::read;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_policy::explain::{
     AccessExplanation, AccessVerdict, End, Explanation, NearMiss, Place, RouteApprover, RouteExplanation, RouteUse,
     RuleMatch, ServiceExplanation, SshExplanation, TagExplanation, Trials,
@@ -39,7 +40,7 @@ pub(super) struct ExplainArgs {
 /// Runs the policy's tests, and returns an error if any of them fails.
 pub(super) async fn test(context: &mut Context<'_>, args: TestArgs) -> Result<(), Error> {
     let body = with_policy(json!({}), args.file)?;
-    let trials: Trials = context.client()?.post("testing policy", "/api/v1/policy/test", &body).await?;
+    let trials: Trials = context.client()?.send("testing policy", V1::testPolicy, &body).await?;
     if trials.tests.is_empty() {
         return context.show("The policy has no tests: add \"tests\" or \"sshTests\" to it", &trials);
     }
@@ -70,15 +71,17 @@ async fn name_or_id(context: &Context<'_>, node: &str) -> Result<String, Error> 
 
 pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Result<(), Error> {
     let words: Vec<&str> = args.words.iter().map(String::as_str).collect();
-    let (path, body) = match words.as_slice() {
-        ["ssh", source, destination] => ("ssh", json!({ "source": source, "destination": destination })),
-        ["route", prefix, node] => ("route", json!({ "prefix": prefix, "node": name_or_id(context, node).await? })),
-        ["service", service, node] => {
-            ("service", json!({ "service": service, "node": name_or_id(context, node).await? }))
+    let (operation, body) = match words.as_slice() {
+        ["ssh", source, destination] => (V1::explainSsh, json!({ "source": source, "destination": destination })),
+        ["route", prefix, node] => {
+            (V1::explainRoute, json!({ "prefix": prefix, "node": name_or_id(context, node).await? }))
         }
-        ["tag", tag, user] => ("tag", json!({ "tag": tag, "user": user })),
+        ["service", service, node] => {
+            (V1::explainService, json!({ "service": service, "node": name_or_id(context, node).await? }))
+        }
+        ["tag", tag, user] => (V1::explainTag, json!({ "tag": tag, "user": user })),
         [source, destination] => {
-            ("access", json!({ "source": source, "destination": destination, "protocol": args.proto }))
+            (V1::explainAccess, json!({ "source": source, "destination": destination, "protocol": args.proto }))
         }
         _ => {
             let program = &context.program;
@@ -93,8 +96,7 @@ pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Res
         }
     };
     let body = with_policy(body, args.file)?;
-    let path = format!("/api/v1/policy/explain/{path}");
-    let explanation: Explanation = context.client()?.post("explaining policy", &path, &body).await?;
+    let explanation: Explanation = context.client()?.send("explaining policy", operation, &body).await?;
     let text = match &explanation {
         Explanation::Access(report) => access(report, context.terminal.style()),
         Explanation::Ssh(report) => ssh(report, context.terminal.style()),

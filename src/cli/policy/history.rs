@@ -6,6 +6,7 @@ use super::super::go_format;
 use super::super::output::Format;
 use super::super::table::{Cell, Color, Table, paint};
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{PolicyDiff, PolicyHistory, PolicyOfVersion, PolicyVersion};
 use serde_json::json;
 
@@ -27,11 +28,11 @@ pub(super) struct Versions {
 pub(super) async fn show(context: &mut Context<'_>, selector: Selector) -> Result<(), Error> {
     let client = context.client()?;
     if let Some(version) = selector.version {
-        let path = format!("/api/v1/policy/history/{version}");
-        let policy: PolicyOfVersion = client.get("getting policy version", &path).await?;
+        let route = V1::getPolicyVersion.at([&version]);
+        let policy: PolicyOfVersion = client.call("getting policy version", route).await?;
         return context.show(policy.policy.clone(), &policy);
     }
-    let history: PolicyHistory = client.get("getting policy history", "/api/v1/policy/history").await?;
+    let history: PolicyHistory = client.call("getting policy history", V1::listPolicies).await?;
     let text = table(&history.versions).render(context.terminal.style());
     context.show(text.trim_end_matches('\n'), &history.versions)
 }
@@ -55,12 +56,9 @@ fn table(versions: &[PolicyVersion]) -> Table {
 }
 
 pub(super) async fn diff(context: &mut Context<'_>, versions: Versions) -> Result<(), Error> {
-    let query: Vec<String> = [("from", versions.from), ("to", versions.to)]
-        .into_iter()
-        .filter_map(|(name, version)| version.map(|version| format!("{name}={version}")))
-        .collect();
-    let path = format!("/api/v1/policy/diff?{}", query.join("&"));
-    let diff: PolicyDiff = context.client()?.get("comparing policies", &path).await?;
+    let [from, to] = [versions.from, versions.to].map(|version| version.map(|it| it.to_string()).unwrap_or_default());
+    let route = V1::diffPolicies.filters(&[("from", &from), ("to", &to)]);
+    let diff: PolicyDiff = context.client()?.call("comparing policies", route).await?;
     if diff.diff.is_empty() {
         return context.show(format!("Versions {} and {} are the same", diff.from, diff.to), &diff);
     }
@@ -85,6 +83,6 @@ pub(super) async fn rollback(context: &mut Context<'_>, selector: Selector) -> R
     };
     let body = json!({ "version": version.to_string() });
     let client = context.client()?;
-    let policy: PolicyOfVersion = client.post("rolling back policy", "/api/v1/policy/rollback", &body).await?;
+    let policy: PolicyOfVersion = client.send("rolling back policy", V1::rollBackPolicy, &body).await?;
     context.show(format!("Restored policy version {version} as version {}.", policy.version), &policy)
 }

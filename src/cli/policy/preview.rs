@@ -5,6 +5,7 @@ use super::super::error::Error;
 use super::super::table::{Cell, Table};
 use super::read;
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_policy::explain::PreviewMatch;
 use serde::Deserialize;
 use serde_json::json;
@@ -26,8 +27,7 @@ struct Preview {
 
 pub(super) async fn run(context: &mut Context<'_>, args: PreviewArgs) -> Result<(), Error> {
     let body = json!({ "subject": args.subject, "policy": args.file.as_deref().map(read).transpose()? });
-    let Preview { matches } =
-        context.client()?.post("previewing policy", "/api/v1/policy/explain/rules", &body).await?;
+    let Preview { matches } = context.client()?.send("previewing policy", V1::previewRules, &body).await?;
     if matches.is_empty() {
         return context.show(format!("No rule applies to {}", args.subject), &matches);
     }

@@ -7,6 +7,7 @@ use crate::cli::table::{Cell, Column, FittedTable, Table};
 use crate::cli::{go_format, relative_time, suggest};
 use clap::Args;
 use jiff::Timestamp;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{AuthKeyDetails, AuthKeyList, PreAuthKey};
 use serde::Deserialize;
 
@@ -56,7 +57,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &List) -> Result<(), Er
             return context.show(table.render(context.terminal, notes.into_iter().collect()), &keys);
         }
         Some(keys) => keys.into_iter().map(|details| details.key).collect(),
-        None => context.client()?.get::<KeyList>(ACTION, "/api/v1/preauthkey").await?.pre_auth_keys,
+        None => context.client()?.call::<KeyList>(ACTION, V1::listPreAuthKeys).await?.pre_auth_keys,
     };
     context.show(headscale_table(&keys).render(context.terminal.style()), &keys)
 }
@@ -70,7 +71,7 @@ async fn search(context: &Context<'_>, args: &List) -> Result<Option<Vec<AuthKey
     let filters =
         [("q", args.search.as_deref().unwrap_or_default()), ("status", args.status.as_deref().unwrap_or_default())];
     let split = |page: AuthKeyList| (page.keys, page.total);
-    match context.client()?.get_all(ACTION, "/api/v1/preauthkey/search", &filters, split).await {
+    match context.client()?.get_all(ACTION, V1::searchPreAuthKeys, &filters, split).await {
         Ok(keys) => Ok(Some(keys.into_iter().rev().collect())),
         Err(error) if error.is_not_found() && !is_required => Ok(None),
         Err(error) => Err(error.suggest_upgrade("--search, --status or --details")),

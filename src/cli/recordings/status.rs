@@ -4,11 +4,12 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format::table_time;
 use crate::cli::table::{Cell, Table, sanitize};
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{AuditRecord, Recorder, RecorderState, RecordingRule, RecordingStatus};
 
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let client = context.client()?;
-    let status = client.get("reading the status of session recording", "/api/v1/session-recording").await;
+    let status = client.call("reading the status of session recording", V1::getSessionRecording).await;
     let status: RecordingStatus = status.map_err(|error| error.suggest_upgrade("session recording"))?;
     let render = |table: Table| table.render(context.terminal.style()).trim_end().to_owned();
     let mut parts = if status.rules.iter().all(|rule| rule.recorder_tags.is_empty()) {

@@ -1,11 +1,12 @@
 //! The filters of `users list`.
 
 use super::lookup::{find, find_named};
-use crate::cli::client::{Client, segment};
+use crate::cli::client::Client;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::{go_format, suggest};
 use clap::Args;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::User;
 use serde::Deserialize;
 
@@ -42,20 +43,20 @@ impl Filter {
         match (self.exact(client).await?, self.searched(client).await?) {
             (Some(exact), Some(searched)) => Ok(exact.into_iter().filter(|user| searched.contains(user)).collect()),
             (Some(users), None) | (None, Some(users)) => Ok(users),
-            (None, None) => find(client, "").await,
+            (None, None) => find(client, V1::listUsers).await,
         }
     }
 
     /// Applies the first of Headscale's filters that is set.
     async fn exact(&self, client: &Client) -> Result<Option<Vec<User>>, Error> {
-        let query = match &self.identifier {
+        let route = match &self.identifier {
             Identifier::Name(name) => return find_named(client, name).await.map(Some),
-            Identifier::Id(id @ 1..) => format!("?id={id}"),
-            _ if !self.name.is_empty() => format!("?name={}", segment(&self.name)),
-            _ if !self.email.is_empty() => format!("?email={}", segment(&self.email)),
+            Identifier::Id(id @ 1..) => V1::listUsers.param("id", id),
+            _ if !self.name.is_empty() => V1::listUsers.param("name", &self.name),
+            _ if !self.email.is_empty() => V1::listUsers.param("email", &self.email),
             _ => return Ok(None),
         };
-        find(client, &query).await.map(Some)
+        find(client, route).await.map(Some)
     }
 
     /// Applies the other filters, if any is set.
@@ -66,8 +67,7 @@ impl Filter {
         if filters.iter().all(|(_, value)| value.is_empty()) {
             return Ok(None);
         }
-        let found =
-            client.get_all("listing users", "/api/v1/user/search", &filters, |page: Page| (page.users, page.total));
+        let found = client.get_all("listing users", V1::searchUsers, &filters, |page: Page| (page.users, page.total));
         let found = found.await.map_err(|error| error.suggest_upgrade("--search, --role or --status"))?;
         Ok(Some(found.into_iter().map(|found| found.user).collect()))
     }

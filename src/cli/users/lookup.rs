@@ -1,12 +1,13 @@
 //! Finds the user that a command's flags select.
 
-use crate::cli::client::{Client, segment};
+use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::suggest;
 use crate::cli::table::sanitize;
 use clap::Args;
+use quorumscale_api::route::{Route, V1};
 use quorumscale_api::types::User;
 use quorumscale_api::types::error_text::few;
 use serde::Deserialize;
@@ -33,7 +34,9 @@ pub(super) async fn find_one(context: &Context<'_>, client: &Client, selector: &
     let name = selector.name.as_str();
     let user = match (&selector.identifier, name) {
         (Identifier::Name(text), _) => only_named(context, find_named(client, text).await?, text).await?,
-        (Identifier::Id(id @ 1..), _) => only(context, find(client, &format!("?id={id}")).await?, &id.to_string())?,
+        (Identifier::Id(id @ 1..), _) => {
+            only(context, find(client, V1::listUsers.param("id", id)).await?, &id.to_string())?
+        }
         // A script whose ID lookup failed may pass 0, for which the API returns all users. If there were only one user,
         // it would be selected by mistake.
         (Identifier::Id(0), "") => return Err(not_found(context, "0")),
@@ -59,15 +62,15 @@ pub(in crate::cli) async fn id_of(context: &Context<'_>, user: &Identifier) -> R
 
 /// Returns the users with exactly this name, or else with this email address.
 pub(super) async fn find_named(client: &Client, name: &str) -> Result<Vec<User>, Error> {
-    let users = find(client, &format!("?name={}", segment(name))).await?;
+    let users = find(client, V1::listUsers.param("name", name)).await?;
     if users.is_empty() && name.contains('@') {
-        return find(client, &format!("?email={}", segment(name))).await;
+        return find(client, V1::listUsers.param("email", name)).await;
     }
     Ok(users)
 }
 
-pub(super) async fn find(client: &Client, query: &str) -> Result<Vec<User>, Error> {
-    let response: UserList = client.get("listing users", &format!("/api/v1/user{query}")).await?;
+pub(super) async fn find(client: &Client, route: Route) -> Result<Vec<User>, Error> {
+    let response: UserList = client.call("listing users", route).await?;
     Ok(response.users)
 }
 
@@ -98,7 +101,7 @@ pub(in crate::cli) async fn preferred_id(context: &Context<'_>, name: &str, stal
 }
 
 async fn with_name(context: &Context<'_>, name: &str, stale: bool) -> Result<Vec<User>, Error> {
-    find(&context.client()?, &format!("?name={}{}", segment(name), if stale { "&stale=true" } else { "" })).await
+    find(&context.client()?, V1::listUsers.param("name", name).stale(stale)).await
 }
 
 async fn only_named(context: &Context<'_>, users: Vec<User>, name: &str) -> Result<User, Error> {
@@ -121,10 +124,9 @@ async fn suggestion(context: &Context<'_>, typed: &str, stale: bool) -> Option<S
         user: User,
     }
     let (client, mut names) = (context.client().ok()?, BTreeSet::new());
-    let stale = if stale { "&stale=true" } else { "" };
     for term in suggest::search_terms(typed) {
-        let path = format!("/api/v1/user/search?q={}&limit=1000{stale}", segment(&term));
-        let found: UserList<Match> = client.get("listing users", &path).await.ok()?;
+        let route = V1::searchUsers.param("q", &term).param("limit", 1000).stale(stale);
+        let found: UserList<Match> = client.call("listing users", route).await.ok()?;
         names.extend(found.users.into_iter().flat_map(|Match { user }| [user.name, user.email]));
     }
     // Some flags don't accept an email address, even if it is spelled correctly.

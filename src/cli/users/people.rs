@@ -13,10 +13,10 @@ use clap::Subcommand;
 use jiff::Timestamp;
 use quorumscale_api::people::access::AccessRequests;
 use quorumscale_api::people::invites::{UserInvite, UserInvites};
+use quorumscale_api::route::{V1, V2};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-const INVITES: &str = "/api/v1/invites";
 /// The server waits for the mail server.
 const EMAIL_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -95,7 +95,7 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
 
 async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
     let invite: UserInvite =
-        context.client()?.with_min_timeout(EMAIL_TIMEOUT).post("inviting user", INVITES, &body).await?;
+        context.client()?.with_min_timeout(EMAIL_TIMEOUT).send("inviting user", V1::inviteUser, &body).await?;
     context.show(&invite.url, &invite)?;
     invite.email_error.iter().for_each(|error| context.warn(&sanitize(error)));
     if context.format == Format::Human {
@@ -112,7 +112,7 @@ async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let UserInvites { invites } = context.client()?.get("listing invitations", INVITES).await?;
+    let UserInvites { invites } = context.client()?.call("listing invitations", V1::listUserInvites).await?;
     let mut table = Table::new(&["User", "Email", "Role", "Expires"]);
     for UserInvite { user, email, role, expires_at, .. } in &invites {
         let expires = relative_time::short(Some(expires_at), Timestamp::now());
@@ -123,7 +123,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
 }
 
 async fn uninvite(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
-    let UserInvites { invites } = context.client()?.get("listing invitations", INVITES).await?;
+    let UserInvites { invites } = context.client()?.call("listing invitations", V1::listUserInvites).await?;
     let missing =
         || Error::message(format!("{name:?} has no open invitation: see \"{} users invites\"", context.invocation()));
     let invite = invites
@@ -131,30 +131,28 @@ async fn uninvite(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
         .find(|invite| invite.user == name || invite.email.eq_ignore_ascii_case(name))
         .ok_or_else(missing)?;
     let response: Value =
-        context.client()?.delete("revoking the invitation", &format!("{INVITES}/{}", invite.id)).await?;
+        context.client()?.call("revoking the invitation", V1::revokeUserInvite.at([&invite.id])).await?;
     context.show("Invitation revoked", &response)
 }
 
 async fn approve(context: &mut Context<'_>, user: &Identifier) -> Result<(), Error> {
     let (id, client) = (id_of(context, user).await?, context.client()?);
-    let waiting: AccessRequests = client.get("listing unapproved users", "/api/v1/access").await?;
+    let waiting: AccessRequests = client.call("listing unapproved users", V1::listAccessRequests).await?;
     if waiting.unapproved_users.iter().all(|other| other.id != id) {
         return Err(Error::message(format!(
             "user {user} is not waiting for approval: see \"{} access list\"",
             context.invocation()
         )));
     }
-    let response: Value = client.post("approving user", &format!("/api/v2/users/{id}/approve"), &json!({})).await?;
+    let response: Value = client.send("approving user", V2::approveUser.at([&id]), &json!({})).await?;
     context.show(format!("User {user} is approved, and can log in now"), &response)
 }
 
 async fn merge(context: &mut Context<'_>, user: &Identifier, into: &Identifier) -> Result<(), Error> {
     let (from, target) = (id_of(context, user).await?, id_of(context, into).await?);
     context.require_confirmation(&format!("Merge user {user} into user {into}? This cannot be undone."))?;
-    let response: Value = context
-        .client()?
-        .post("merging users", &format!("/api/v1/user/{from}/merge"), &json!({"into": target}))
-        .await?;
+    let response: Value =
+        context.client()?.send("merging users", V1::mergeUser.at([&from]), &json!({"into": target})).await?;
     context.show(format!("Merged user {user} into user {into}"), &response)
 }
 
@@ -166,7 +164,7 @@ async fn set_end_date(context: &mut Context<'_>, user: &Identifier, time: String
         None if time == "never" => time,
         None => return Err(Error::message(format!("{time:?} is not an end date: use 90d, 2030-01-31 or never"))),
     };
-    let path = format!("/api/v1/user/{}/end-date", id_of(context, user).await?);
-    let response: Value = context.client()?.put("setting the end date", &path, &json!({"end": end})).await?;
+    let route = V1::setUserEndDate.at([&id_of(context, user).await?]);
+    let response: Value = context.client()?.send("setting the end date", route, &json!({"end": end})).await?;
     context.show(format!("End date of user {user}: {end}"), &response)
 }

@@ -5,6 +5,7 @@ use crate::nodes::listing::scan;
 use crate::rest::operation::Operation;
 use crate::rest::query::{Query, page_size};
 use crate::rest::request::{self, ReadState};
+use crate::route::operation;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use quorumscale_admin::auth::Permission;
@@ -32,10 +33,11 @@ const NOTABLE_BYTES: u64 = 1_000_000;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/connectivity", "listRelayedNodes", "Lists the nodes with the most relayed traffic", list),
-        Operation::get(
+        operation!(V1::listRelayedNodes, get, "/connectivity", "Lists the nodes with the most relayed traffic", list),
+        operation!(
+            V1::getNodeConnectivity,
+            get,
             "/node/{nodeId}/connectivity",
-            "getNodeConnectivity",
             "Shows a node's network and traffic",
             show,
         )

@@ -4,6 +4,7 @@ use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use axum::extract::State;
 use axum::{Extension, Json};
 use quorumscale_admin::LocalSettings;
@@ -14,7 +15,7 @@ use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::post("/diagnose", "diagnose", "Checks whether a node can reach a destination", diagnose)
+        operation!(V1::diagnose, post, "/diagnose", "Checks whether a node can reach a destination", diagnose)
             .changes_nothing()
             .description(
                 "Checks the name, access, online status, policy, route and client settings, and then asks the source \

@@ -4,6 +4,7 @@ use crate::nodes::listing::scan;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use axum::Json;
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
@@ -13,9 +14,10 @@ use serde::Deserialize;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::post(
+        operation!(
+            V1::previewImpact,
+            post,
             "/impact",
-            "previewImpact",
             "Shows the consequences of a deletion or a new base domain",
             preview,
         )

@@ -9,6 +9,7 @@
 //! | `auth` | authentication, and rate limits for invalid credentials |
 //! | [`gateway`] | the choice of a request's tailnet |
 //! | `routing` | the routers, which serve only declared routes |
+//! | [`route`] | the methods and paths of the operations that the CLI calls |
 //! | `rest` | route declarations, request extractors and validation, and error responses |
 //! | `openapi` | the OpenAPI document, generated from the operations |
 //! | [`types`] | the JSON objects that the server and the CLI share |
@@ -65,6 +66,7 @@ mod openapi;
 pub mod people;
 mod policy;
 mod rest;
+pub mod route;
 mod routing;
 pub mod scim;
 mod services;

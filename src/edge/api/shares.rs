@@ -4,6 +4,7 @@ use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::{ReadState, id};
+use crate::route::operation;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -22,14 +23,14 @@ use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/shares", "listShares", "Lists the shares with other tailnets", list),
-        Operation::post("/shares", "createShare", "Creates an invitation to use a node", create)
+        operation!(V1::listShares, get, "/shares", "Lists the shares with other tailnets", list),
+        operation!(V1::createShare, post, "/shares", "Creates an invitation to use a node", create)
             .audits(&["share.create"])
             .errors(&[404, 409]),
-        Operation::post("/shares/accept", "acceptShare", "Accepts another tailnet's invitation", accept)
+        operation!(V1::acceptShare, post, "/shares/accept", "Accepts another tailnet's invitation", accept)
             .audits(&["share.accept"])
             .errors(&[404, 409]),
-        Operation::delete("/shares/{id}", "endShare", "Ends a share, from either side", end)
+        operation!(V1::endShare, delete, "/shares/{id}", "Ends a share, from either side", end)
             .audits(&["share.revoke", "share.leave"])
             .errors(&[404]),
     ]

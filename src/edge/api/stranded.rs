@@ -2,15 +2,17 @@
 
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use axum::Json;
 use quorumscale_state::restoration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub(crate) fn operations() -> Vec<Operation> {
-    vec![Operation::get(
+    vec![operation!(
+        V1::listStrandedClients,
+        get,
         "/cluster/stranded",
-        "listStrandedClients",
         "Lists the clients that must log in after a restore",
         list,
     )]

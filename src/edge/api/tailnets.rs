@@ -5,6 +5,7 @@ use crate::import::MAX_IMPORT;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -25,23 +26,29 @@ const MAX_QUOTA: u32 = 1_000_000;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/tailnets", "listTailnets", "Lists the tailnets, with their quotas and usage", list),
-        Operation::post("/tailnets", "createTailnet", "Creates a tailnet", create)
+        operation!(V1::listTailnets, get, "/tailnets", "Lists the tailnets, with their quotas and usage", list),
+        operation!(V1::createTailnet, post, "/tailnets", "Creates a tailnet", create)
             .audits(&["tailnet.create"])
             .errors(&[409]),
-        Operation::patch("/tailnets/{name}", "updateTailnet", "Renames or suspends a tailnet, or sets quotas", update)
-            .audits(&["tailnet.suspend", "tailnet.resume", "tailnet.rename", "tailnet.quota"])
-            .errors(&[404, 409]),
-        Operation::delete("/tailnets/{name}", "deleteTailnet", "Moves a tailnet to the trash", delete)
+        operation!(
+            V1::updateTailnet,
+            patch,
+            "/tailnets/{name}",
+            "Renames or suspends a tailnet, or sets quotas",
+            update
+        )
+        .audits(&["tailnet.suspend", "tailnet.resume", "tailnet.rename", "tailnet.quota"])
+        .errors(&[404, 409]),
+        operation!(V1::deleteTailnet, delete, "/tailnets/{name}", "Moves a tailnet to the trash", delete)
             .audits(&["tailnet.delete"])
             .errors(&[404, 409]),
-        Operation::get("/tailnets/{name}/export", "exportTailnet", "Exports a tailnet", export)
+        operation!(V1::exportTailnet, get, "/tailnets/{name}/export", "Exports a tailnet", export)
             .audits(&["tailnet.export"])
             .description("The export is not encrypted, and contains the key for the tailnet's secrets.")
             .needs(Permission::TakeBackups)
             .errors(&[404, 409])
             .expensive(),
-        Operation::post("/import/tailnet", "importTailnet", "Imports an exported tailnet", import)
+        operation!(V1::importTailnet, post, "/import/tailnet", "Imports an exported tailnet", import)
             .audits(&["tailnet.import"])
             .errors(&[409])
             .expensive(),

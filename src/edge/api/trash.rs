@@ -5,6 +5,7 @@ use crate::nodes::listing::scan;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::WriteContext;
@@ -21,16 +22,16 @@ const MAX_TARGETS: usize = 10_000;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/trash", "listTrash", "Lists the deletions that can be undone, newest first", list),
-        Operation::post("/trash/restore", "restoreTrash", "Restores deleted nodes, users or services", restore)
+        operation!(V1::listTrash, get, "/trash", "Lists the deletions that can be undone, newest first", list),
+        operation!(V1::restoreTrash, post, "/trash/restore", "Restores deleted nodes, users or services", restore)
             .audits(&["trash.restore"])
             .description("A name must be unambiguous. If any item has a conflict, nothing is restored.")
             .errors(&[404, 409]),
-        Operation::post("/trash/purge", "purgeTrash", "Permanently erases items in the trash", purge)
+        operation!(V1::purgeTrash, post, "/trash/purge", "Permanently erases items in the trash", purge)
             .audits(&["trash.purge"])
             .description("A name selects all items that had it.")
             .errors(&[404, 409]),
-        Operation::delete("/trash", "emptyTrash", "Permanently erases everything in the trash", empty)
+        operation!(V1::emptyTrash, delete, "/trash", "Permanently erases everything in the trash", empty)
             .audits(&["trash.purge"]),
     ]
 }

@@ -7,6 +7,7 @@ use crate::cli::error::Error;
 use futures::stream::{self, FuturesUnordered};
 use futures::{StreamExt, TryStreamExt};
 use http::StatusCode;
+use quorumscale_api::route::V1;
 use quorumscale_api::types::{ClientUpdate, ClientUpdateStatus};
 use quorumscale_config::duration;
 use quorumscale_state::NodeId;
@@ -41,10 +42,6 @@ pub(super) struct Rollout {
     interrupt_ssh: bool,
 }
 
-fn path(id: NodeId) -> String {
-    format!("/api/v1/node/{id}/client_update")
-}
-
 impl Rollout {
     pub fn new(context: &Context<'_>, pace: Pace, interrupt_ssh: bool) -> Result<Self, Error> {
         let checks = context.client()?.with_min_timeout(CHECK_TIMEOUT);
@@ -54,11 +51,11 @@ impl Rollout {
     /// Starts one node's update.
     pub async fn start(&self, id: NodeId) -> Result<(), Error> {
         let body = json!({ "force": self.interrupt_ssh });
-        self.starts.post::<Value>("updating the client", &path(id), &body).await.map(drop)
+        self.starts.send::<Value>("updating the client", V1::updateNodeClient.at([&id]), &body).await.map(drop)
     }
 
     async fn status(&self, id: NodeId) -> Result<ClientUpdate, Error> {
-        self.checks.get("checking the client", &path(id)).await
+        self.checks.call("checking the client", V1::getNodeClientUpdate.at([&id])).await
     }
 
     /// Marks the nodes that cannot be updated as skipped.

@@ -7,6 +7,7 @@ use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::nodes::id_of;
 use clap::Args;
+use quorumscale_api::route::{CURRENT_TAILNET, V2};
 use quorumscale_state::NodeId;
 use quorumscale_tailcfg::{ClientRelease, one_line};
 use serde::Deserialize;
@@ -85,7 +86,7 @@ impl Selection {
         for node in &self.identifier {
             let id = id_of(context, node).await?;
             if seen.insert(id) {
-                devices.push(client.get("getting node", &format!("/api/v2/device/{id}")).await?);
+                devices.push(client.call("getting node", V2::getDevice.at([&id])).await?);
             }
         }
         Ok(devices)
@@ -98,7 +99,7 @@ impl Selection {
             text.parse::<ClientRelease>().map_err(invalid)
         });
         let limit = limit.transpose()?;
-        let DeviceList { mut devices } = client.get("listing nodes", "/api/v2/tailnet/-/devices").await?;
+        let DeviceList { mut devices } = client.call("listing nodes", V2::listDevices.at([&CURRENT_TAILNET])).await?;
         let filters: [(&str, &Option<String>, Matcher); 3] = [
             ("user", &self.user, |device, user| device.user == user),
             ("tag", &self.tag, |device, tag| device.tags.iter().any(|own| own == tag)),

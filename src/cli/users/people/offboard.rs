@@ -7,6 +7,7 @@ use crate::cli::table::{Table, sanitize};
 use crate::cli::users::id_of;
 use clap::Args;
 use quorumscale_api::people::lifecycle::{Offboarded, UserAsset, UserAssets};
+use quorumscale_api::route::V1;
 use serde_json::json;
 
 #[derive(Debug, Args)]
@@ -34,8 +35,8 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
         (Some(to), false) => Some(id_of(context, to).await?),
         _ => return Err(Error::message("specify both --transfer and --to, or neither")),
     };
-    let path = format!("/api/v1/user/{}", id_of(context, user).await?);
-    let owned: UserAssets = context.client()?.get("listing the user's items", &format!("{path}/assets")).await?;
+    let id = id_of(context, user).await?;
+    let owned: UserAssets = context.client()?.call("listing the user's items", V1::listUserAssets.at([&id])).await?;
     args.check(&args.transfer, &owned.assets, "transferable item")?;
     args.check(&args.revoke, &owned.tagged_nodes, "tagged node")?;
     let plan = match args.plan(&owned) {
@@ -47,7 +48,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
     }
     context.require_confirmation(&format!("{plan}\nOffboard user {user}?"))?;
     let body = json!({"transfer": args.transfer, "to": to, "revoke": args.revoke});
-    let done: Offboarded = context.client()?.post("offboarding user", &format!("{path}/offboard"), &body).await?;
+    let done: Offboarded = context.client()?.send("offboarding user", V1::offboardUser.at([&id]), &body).await?;
     let lines: String = done.results.iter().map(|line| sanitize(line) + "\n").collect();
     context.show(format!("{lines}User {user} is disabled and can no longer sign in."), &done)
 }

@@ -5,6 +5,7 @@ mod resource;
 use crate::rest::operation::Operation;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::request::{RFC_3339, ReadState, id, invalid_param, parse_timestamp};
+use crate::route::operation;
 use crate::types;
 use axum::Json;
 use quorumscale_admin::error::OperationError;
@@ -18,7 +19,7 @@ use serde::{Deserialize, Serialize};
 /// Returns the operations on the audit log.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/audit", "listChanges", "Lists audit log entries", list)
+        operation!(V1::listChanges, get, "/audit", "Lists audit log entries", list)
             .description("Entries are returned newest first. An entry must match all of the given filters."),
     ]
 }

@@ -2,6 +2,7 @@
 
 use crate::Options;
 use crate::rest::operation::Operation;
+use crate::route::operation;
 use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 
 /// Returns the health check operation.
 pub fn operations() -> Vec<Operation> {
-    vec![Operation::get("/health", "health", "Checks whether the cluster can serve requests", health)]
+    vec![operation!(V1::health, get, "/health", "Checks whether the cluster can serve requests", health)]
 }
 
 #[derive(JsonSchema, Serialize)]

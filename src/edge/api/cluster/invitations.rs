@@ -3,6 +3,7 @@
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
 use crate::rest::request::{ReadState, id};
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -17,14 +18,20 @@ use std::sync::Arc;
 /// Returns the operations on invitations.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::post("/cluster/invitation", "createInvitation", "Creates an invitation for a new replica", create)
-            .audits(&["invitation.create"])
-            .description(
-                "Run `quorumscale join TOKEN` on the new server. The token is single-use and is returned only in \
+        operation!(
+            V1::createInvitation,
+            post,
+            "/cluster/invitation",
+            "Creates an invitation for a new replica",
+            create
+        )
+        .audits(&["invitation.create"])
+        .description(
+            "Run `quorumscale join TOKEN` on the new server. The token is single-use and is returned only in \
                  this response. Anyone who has it can join the cluster and obtain the cluster secret.",
-            ),
-        Operation::get("/cluster/invitation", "listInvitations", "Lists invitations, without their tokens", list),
-        Operation::delete("/cluster/invitation/{id}", "revokeInvitation", "Revokes an invitation", revoke)
+        ),
+        operation!(V1::listInvitations, get, "/cluster/invitation", "Lists invitations, without their tokens", list),
+        operation!(V1::revokeInvitation, delete, "/cluster/invitation/{id}", "Revokes an invitation", revoke)
             .audits(&["invitation.revoke"])
             .description("A replica that has already joined with the invitation stays in the cluster."),
     ]

@@ -11,6 +11,7 @@ mod network;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::{Operation, Reach, within};
 use crate::rest::request::{AllowStale, ReadState, id};
+use crate::route::operation;
 use crate::tailnets::CurrentTailnet;
 use crate::{Options, types};
 use axum::body::Body as Bytes;
@@ -31,9 +32,10 @@ use std::sync::Arc;
 /// Returns the operations on the cluster. A change that the cluster refuses returns 409 with the reason.
 pub fn operations() -> Vec<Operation> {
     let in_any_tailnet = [
-        Operation::get(
+        operation!(
+            V1::getCluster,
+            get,
             "/cluster",
-            "getCluster",
             "Shows the health of each replica and the cluster's failure tolerance",
             status,
         )
@@ -47,42 +49,44 @@ pub fn operations() -> Vec<Operation> {
         .description("Each value includes its source."),
     ];
     let others = vec![
-        Operation::get("/cluster/events", "listClusterEvents", "Lists cluster events", history::list)
+        operation!(V1::listClusterEvents, get, "/cluster/events", "Lists cluster events", history::list)
             .description("Includes events that the responding replica has not replicated yet. Works without a quorum."),
-        Operation::get(
+        operation!(
+            V1::getClusterActivity,
+            get,
             "/cluster/activity",
-            "getClusterActivity",
             "Shows the cluster's recent activity",
             activity::show,
         )
         .description("Includes nodes online, write latency and relay traffic. Works without a quorum."),
-        Operation::get("/cluster/debug-bundle", "getDebugBundle", "Collects a debug bundle", debug_bundle::collect)
+        operation!(V1::getDebugBundle, get, "/cluster/debug-bundle", "Collects a debug bundle", debug_bundle::collect)
             .expensive()
             .description(
                 "Contains the status, events, configuration and metrics of every reachable replica, without secrets. \
                  Works without a quorum.",
             ),
-        Operation::get("/cluster/verify", "verifyCluster", "Verifies that all replicas have the same data", verify)
+        operation!(V1::verifyCluster, get, "/cluster/verify", "Verifies that all replicas have the same data", verify)
             .expensive(),
-        Operation::post("/cluster/member", "addMember", "Adds a replica as a learner", add)
+        operation!(V1::addMember, post, "/cluster/member", "Adds a replica as a learner", add)
             .audits(&["replica.add"])
             .description("The request completes when the replica has caught up."),
-        Operation::post("/cluster/member/{id}/promote", "promoteMember", "Promotes a learner to a voter", promote)
+        operation!(V1::promoteMember, post, "/cluster/member/{id}/promote", "Promotes a learner to a voter", promote)
             .audits(&["replica.promote"]),
-        Operation::delete("/cluster/member/{id}", "removeMember", "Permanently removes a replica", remove)
+        operation!(V1::removeMember, delete, "/cluster/member/{id}", "Permanently removes a replica", remove)
             .audits(&["replica.remove"]),
-        Operation::post(
+        operation!(
+            V1::transferLeader,
+            post,
             "/cluster/leader",
-            "transferLeader",
             "Transfers leadership to another replica",
             transfer_leadership,
         )
         .audits(&["leader.transfer"])
         .description("If `id` is omitted, the most up-to-date voter becomes the leader."),
-        Operation::post("/cluster/secret", "rotateSecret", "Switches to the new cluster secret", rotate)
+        operation!(V1::rotateSecret, post, "/cluster/secret", "Switches to the new cluster secret", rotate)
             .audits(&["secret.rotate"])
             .description("All replicas must already be configured to accept the new secret."),
-        Operation::get("/cluster/snapshot", "getBackup", "Downloads an unencrypted backup", backup)
+        operation!(V1::getBackup, get, "/cluster/snapshot", "Downloads an unencrypted backup", backup)
             .audits(&["backup.take"])
             .needs(Permission::TakeBackups)
             .description("The backup contains the server's private keys. Set `stale` to take one without a quorum."),

@@ -17,6 +17,7 @@ use crate::rest::body::{OptionalBody, read_up_to};
 use crate::rest::operation::{Operation, Reach};
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, peer_address};
+use crate::route::operation;
 use crate::{Options, types};
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::{HeaderMap, Uri, header};
@@ -54,9 +55,10 @@ pub fn operations() -> Vec<Operation> {
         Operation::delete("/console/sessions/{id}", "endConsoleSession", "Revokes a console session", end)
             .audits(&["console.signout"])
             .description("The request completes once no replica accepts the credential."),
-        Operation::post(
+        operation!(
+            V1::createConsoleLink,
+            post,
             "/console/links",
-            "createConsoleLink",
             "Creates a single-use sign-in link for the console",
             link,
         )

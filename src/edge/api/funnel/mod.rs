@@ -16,6 +16,7 @@ use crate::Options;
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::Empty;
 use axum::extract::State;
 use axum::{Extension, Json};
@@ -36,18 +37,18 @@ pub const ONLY_DEFAULT: &str = "Funnel is only available in the default tailnet,
 /// Returns the operations on Funnel.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/funnel", "getFunnel", "Shows whether Funnel is ready, and what is missing", show),
-        Operation::post("/funnel/enable", "enableFunnel", "Enables Funnel", enable)
+        operation!(V1::getFunnel, get, "/funnel", "Shows whether Funnel is ready, and what is missing", show),
+        operation!(V1::enableFunnel, post, "/funnel/enable", "Enables Funnel", enable)
             .audits(&["funnel.enable", "settings.set", "policy.set"])
             .description(
                 "The optional fields set up the requirements first. If one of them is invalid, nothing is changed. \
                  The ingresses start in the background. Poll `GET /funnel` until they are ready.",
             )
             .errors(&[409]),
-        Operation::post("/funnel/disable", "disableFunnel", "Disables Funnel", disable)
+        operation!(V1::disableFunnel, post, "/funnel/disable", "Disables Funnel", disable)
             .audits(&["funnel.disable"])
             .description("Closes all connections from the internet. Nodes keep their Funnel configuration."),
-        Operation::get("/funnel/nodes", "listFunnelNodes", "Lists the nodes that run a Funnel", nodes::list),
+        operation!(V1::listFunnelNodes, get, "/funnel/nodes", "Lists the nodes that run a Funnel", nodes::list),
     ]
 }
 

@@ -12,6 +12,7 @@
 use crate::nodes::{NodeAnswer, node_id};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -31,15 +32,27 @@ const MAX_ROUTES: usize = 1000;
 /// Returns the operations that decide a node's requests.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::post("/node/{nodeId}/reject", "rejectNode", "Rejects a node that is awaiting approval", reject_node)
-            .audits(&["node.reject"])
-            .description("The node stays registered without access, and can be approved later.")
-            .needs(Permission::ManageNodes),
-        Operation::post("/node/{nodeId}/routes/approve", "approveRoutes", "Approves advertised routes", approve_routes)
-            .audits(&["node.routes.approve", "node.routes"])
-            .description("The node's other routes are unchanged.")
-            .needs(Permission::ManageRoutes),
-        Operation::post("/node/{nodeId}/routes/reject", "rejectRoutes", "Rejects advertised routes", reject_routes)
+        operation!(
+            V1::rejectNode,
+            post,
+            "/node/{nodeId}/reject",
+            "Rejects a node that is awaiting approval",
+            reject_node
+        )
+        .audits(&["node.reject"])
+        .description("The node stays registered without access, and can be approved later.")
+        .needs(Permission::ManageNodes),
+        operation!(
+            V1::approveRoutes,
+            post,
+            "/node/{nodeId}/routes/approve",
+            "Approves advertised routes",
+            approve_routes
+        )
+        .audits(&["node.routes.approve", "node.routes"])
+        .description("The node's other routes are unchanged.")
+        .needs(Permission::ManageRoutes),
+        operation!(V1::rejectRoutes, post, "/node/{nodeId}/routes/reject", "Rejects advertised routes", reject_routes)
             .audits(&["node.routes.reject"])
             .description("Revokes any approval, and overrides `autoApprovers` until an admin approves the route.")
             .needs(Permission::ManageRoutes),

@@ -7,6 +7,7 @@ pub mod types;
 use crate::rest::operation::Operation;
 use crate::rest::query::{Query, page_size};
 use crate::rest::request::{ReadState, id, invalid_param};
+use crate::route::operation;
 use axum::Json;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
@@ -19,7 +20,7 @@ use types::{Inbox, InboxKind};
 
 /// Returns the operations that list and decide requests.
 pub fn operations() -> Vec<Operation> {
-    let list = Operation::get("/inbox", "listInbox", "Lists pending or rejected requests for approval", list)
+    let list = operation!(V1::listInbox, get, "/inbox", "Lists pending or rejected requests for approval", list)
         .description("Only admins see logins and SSH checks. Members see only their own unapproved nodes.")
         .needs(Permission::ReadNodes);
     std::iter::once(list).chain(decisions::operations()).collect()

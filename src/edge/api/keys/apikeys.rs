@@ -5,6 +5,7 @@ use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::{ReadState, id};
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -22,14 +23,14 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     const REVOKED: &str = "The request completes once no replica accepts the credential.";
     vec![
-        Operation::get("/apikey", "listApiKeys", "Lists API keys", list),
-        Operation::post("/apikey", "createApiKey", "Creates an API key", create)
+        operation!(V1::listApiKeys, get, "/apikey", "Lists API keys", list),
+        operation!(V1::createApiKey, post, "/apikey", "Creates an API key", create)
             .audits(&["apikey.create"])
             .description("The full key is returned only in this response."),
-        Operation::post("/apikey/expire", "expireApiKey", "Revokes an API key", expire)
+        operation!(V1::expireApiKey, post, "/apikey/expire", "Revokes an API key", expire)
             .audits(&["apikey.expire"])
             .description(REVOKED),
-        Operation::delete("/apikey/{prefix}", "deleteApiKey", "Deletes an API key", destroy)
+        operation!(V1::deleteApiKey, delete, "/apikey/{prefix}", "Deletes an API key", destroy)
             .audits(&["apikey.delete"])
             .description(REVOKED),
         Operation::delete("/apikey/", "deleteApiKeyById", "Deletes an API key by ID", destroy_by_id)

@@ -3,6 +3,7 @@
 use crate::Options;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
@@ -15,10 +16,16 @@ use std::sync::Arc;
 /// Returns the operations on the issuer.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/id-tokens", "getIdTokenIssuer", "Shows the issuer and signing key of ID tokens", show),
-        Operation::post("/id-tokens/rotate-key", "rotateIdTokenKey", "Replaces the key that signs ID tokens", rotate)
-            .audits(&["idtoken.rotate"])
-            .description("The previous key is removed from the published key set immediately."),
+        operation!(V1::getIdTokenIssuer, get, "/id-tokens", "Shows the issuer and signing key of ID tokens", show),
+        operation!(
+            V1::rotateIdTokenKey,
+            post,
+            "/id-tokens/rotate-key",
+            "Replaces the key that signs ID tokens",
+            rotate
+        )
+        .audits(&["idtoken.rotate"])
+        .description("The previous key is removed from the published key set immediately."),
     ]
 }
 

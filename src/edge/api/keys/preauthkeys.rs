@@ -5,6 +5,7 @@ use crate::rest::operation::Operation;
 use crate::rest::query::{Query, UserParam};
 use crate::rest::render;
 use crate::rest::request::{ReadState, id};
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
@@ -21,16 +22,16 @@ use std::sync::Arc;
 /// Returns the operations on auth keys.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/preauthkey", "listPreAuthKeys", "Lists auth keys", list)
+        operation!(V1::listPreAuthKeys, get, "/preauthkey", "Lists auth keys", list)
             .description("`user` is a user ID or name. Members see only their own keys."),
-        Operation::get("/preauthkey/search", "searchPreAuthKeys", "Searches auth keys", super::search::search)
+        operation!(V1::searchPreAuthKeys, get, "/preauthkey/search", "Searches auth keys", super::search::search)
             .description("Includes each key's description and use count. Members see only their own keys."),
-        Operation::post("/preauthkey", "createPreAuthKey", "Creates an auth key", create).audits(&["preauthkey.create"]).description(
+        operation!(V1::createPreAuthKey, post, "/preauthkey", "Creates an auth key", create).audits(&["preauthkey.create"]).description(
             "The full key is returned only in this response. Nodes that register with it get its tags, or belong to \
              its user if it has no tags.",
         ),
-        Operation::post("/preauthkey/expire", "expirePreAuthKey", "Expires an auth key", expire).audits(&["preauthkey.expire"]),
-        Operation::delete("/preauthkey", "deletePreAuthKey", "Deletes an auth key", destroy).audits(&["preauthkey.delete"])
+        operation!(V1::expirePreAuthKey, post, "/preauthkey/expire", "Expires an auth key", expire).audits(&["preauthkey.expire"]),
+        operation!(V1::deletePreAuthKey, delete, "/preauthkey", "Deletes an auth key", destroy).audits(&["preauthkey.delete"])
             .needs(Permission::Administer),
     ]
 }

@@ -12,6 +12,7 @@ use crate::nodes::node_id;
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::{Empty, LockEnabled, LockStatus};
 use axum::Json;
 use axum::extract::State;
@@ -26,15 +27,15 @@ use std::sync::Arc;
 /// Returns the operations on tailnet lock.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/lock", "getLockStatus", "Shows the state of tailnet lock and its trusted keys", show)
+        operation!(V1::getLockStatus, get, "/lock", "Shows the state of tailnet lock and its trusted keys", show)
             .description("`GET /machines?status=locked-out` lists the unsigned nodes, each with its `signCommand`."),
-        Operation::get("/lock/enabled", "isLockEnabled", "Shows whether new nodes need a signature", is_enabled)
+        operation!(V1::isLockEnabled, get, "/lock/enabled", "Shows whether new nodes need a signature", is_enabled)
             .needs(Permission::ReadNodes),
-        Operation::post("/lock/consent", "allowLockInit", "Allows a node to enable tailnet lock", allow)
+        operation!(V1::allowLockInit, post, "/lock/consent", "Allows a node to enable tailnet lock", allow)
             .audits(&["lock.allow"])
             .description("The consent is valid for one `tailscale lock init` within an hour, and replaces any other.")
             .errors(&[404, 409]),
-        Operation::delete("/lock/consent", "revokeLockInit", "Withdraws the consent to enable tailnet lock", revoke)
+        operation!(V1::revokeLockInit, delete, "/lock/consent", "Withdraws the consent to enable tailnet lock", revoke)
             .audits(&["lock.disallow"])
             .errors(&[409]),
     ]

@@ -5,6 +5,7 @@ use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -19,17 +20,18 @@ use std::sync::Arc;
 /// Returns the operations on addresses.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::post("/node/{nodeId}/ip", "setNodeAddresses", "Changes a node's addresses", assign)
+        operation!(V1::setNodeAddresses, post, "/node/{nodeId}/ip", "Changes a node's addresses", assign)
             .audits(&["node.addresses"]),
-        Operation::get("/reservations", "listReservations", "Lists reserved addresses", list),
-        Operation::post(
+        operation!(V1::listReservations, get, "/reservations", "Lists reserved addresses", list),
+        operation!(
+            V1::reserveAddresses,
+            post,
             "/reservations",
-            "reserveAddresses",
             "Reserves addresses so that they are not assigned to new nodes",
             reserve,
         )
         .audits(&["addresses.reserve"]),
-        Operation::delete("/reservations", "releaseAddresses", "Removes a reservation", release)
+        operation!(V1::releaseAddresses, delete, "/reservations", "Removes a reservation", release)
             .audits(&["addresses.release"]),
     ]
 }

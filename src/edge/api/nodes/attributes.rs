@@ -5,6 +5,7 @@ use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::rest::shared::SetAttribute;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -17,11 +18,11 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     const ONE: &str = "/node/{nodeId}/attributes/{attributeKey}";
     vec![
-        Operation::get("/node/{nodeId}/attributes", "listNodeAttributes", "Lists a node's posture attributes", list),
-        Operation::put(ONE, "setNodeAttribute", "Sets a custom posture attribute", set)
+        operation!(V1::listNodeAttributes, get, "/node/{nodeId}/attributes", "Lists a node's posture attributes", list),
+        operation!(V1::setNodeAttribute, put, ONE, "Sets a custom posture attribute", set)
             .audits(&["node.attributes"])
             .description("Replaces the attribute's value, expiry and comment."),
-        Operation::delete(ONE, "deleteNodeAttribute", "Deletes a custom posture attribute", delete)
+        operation!(V1::deleteNodeAttribute, delete, ONE, "Deletes a custom posture attribute", delete)
             .audits(&["node.attributes"]),
     ]
 }

@@ -3,6 +3,7 @@
 use super::{NodeAnswer, node_id};
 use crate::rest::body::OptionalBody;
 use crate::rest::operation::Operation;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -14,9 +15,10 @@ use std::sync::Arc;
 /// Returns the operations that restore a node's defaults.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::post(
+        operation!(
+            V1::enableNodeExpiry,
+            post,
             "/node/{nodeId}/enable_expiry",
-            "enableNodeExpiry",
             "Enables a node's key expiry",
             enable_expiry,
         )
@@ -25,9 +27,10 @@ pub fn operations() -> Vec<Operation> {
             "Restores the expiry time from before expiry was disabled, even if it has passed. A key that never had \
                  one expires after `node.expiry`, counted from now.",
         ),
-        Operation::post(
+        operation!(
+            V1::resetNodeName,
+            post,
             "/node/{nodeId}/reset_name",
-            "resetNodeName",
             "Makes a node's name follow its host name",
             reset_name,
         )

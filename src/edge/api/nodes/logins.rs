@@ -6,6 +6,7 @@ use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::id;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
@@ -21,25 +22,32 @@ use std::sync::Arc;
 /// Returns the operations on pending logins.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::post("/auth/register", "authRegister", "Registers a node that has a pending login", auth_register)
-            .audits(&["login.approve"])
-            .description(
-                "The node belongs to the user, unless it requested tags. In that case, the user must own all of \
+        operation!(
+            V1::authRegister,
+            post,
+            "/auth/register",
+            "Registers a node that has a pending login",
+            auth_register
+        )
+        .audits(&["login.approve"])
+        .description(
+            "The node belongs to the user, unless it requested tags. In that case, the user must own all of \
                  those tags.",
-            )
-            .needs(Permission::RegisterNodes),
-        Operation::post("/auth/approve", "authApprove", "Approves a pending login or SSH session", approve)
+        )
+        .needs(Permission::RegisterNodes),
+        operation!(V1::authApprove, post, "/auth/approve", "Approves a pending login or SSH session", approve)
             .audits(&["login.approve", "ssh.approve"]),
-        Operation::post("/auth/reject", "authReject", "Rejects a pending login or SSH session", reject)
+        operation!(V1::authReject, post, "/auth/reject", "Rejects a pending login or SSH session", reject)
             .audits(&["login.reject", "ssh.reject"]),
-        Operation::post(
+        operation!(
+            V1::registerNode,
+            post,
             "/node/register",
-            "registerNode",
             "Registers a node (legacy form of authRegister)",
             node_register,
         )
         .audits(&["login.approve"]),
-        Operation::post("/debug/node", "debugCreateNode", "Creates a fake pending login", debug_create)
+        operation!(V1::debugCreateNode, post, "/debug/node", "Creates a fake pending login", debug_create)
             .not_audited("a pending login is audited when it is decided")
             .description("For testing only. No client has the node's private keys, so it can never connect."),
     ]

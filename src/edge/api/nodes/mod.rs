@@ -19,6 +19,7 @@ use crate::rest::query::{LegacyParams, Query, UserParam};
 use crate::rest::render;
 use crate::rest::request::ReadState;
 use crate::rest::shared::SetRoutes;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -34,32 +35,35 @@ use std::sync::Arc;
 /// Returns the operations on nodes.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/node", "listNodes", "Lists nodes", list)
+        operation!(V1::listNodes, get, "/node", "Lists nodes", list)
             .description("`user` is a user name. Use `tagged-devices` to list tagged nodes.")
             .needs(Permission::ReadNodes),
-        Operation::get("/node/{nodeId}", "getNode", "Shows a node", show).needs(Permission::ReadNodes),
-        Operation::get(
+        operation!(V1::getNode, get, "/node/{nodeId}", "Shows a node", show).needs(Permission::ReadNodes),
+        operation!(
+            V1::getNodeConnection,
+            get,
             "/node/{nodeId}/connection",
-            "getNodeConnection",
             "Shows a node's replicas, home relay and endpoints",
             connection::show,
         )
         .needs(Permission::ReadNodes),
-        Operation::get("/node/{nodeId}/health", "getNodeHealth", "Shows a node's health warnings", show_health)
+        operation!(V1::getNodeHealth, get, "/node/{nodeId}/health", "Shows a node's health warnings", show_health)
             .description(
                 "Asks the node's client. If it does not report its health, `status` and `message` explain why.",
             )
             .needs(Permission::ReadNodes),
-        Operation::get(
+        operation!(
+            V1::getNodeClientUpdate,
+            get,
             "/node/{nodeId}/client_update",
-            "getNodeClientUpdate",
             "Checks whether a node's client can be updated",
             client_update::show,
         )
         .needs(Permission::ReadNodes),
-        Operation::post(
+        operation!(
+            V1::updateNodeClient,
+            post,
             "/node/{nodeId}/client_update",
-            "updateNodeClient",
             "Starts an update of a node's client",
             client_update::create,
         )
@@ -76,39 +80,46 @@ pub fn operations() -> Vec<Operation> {
             "Lists a node's peers and the ports that are open between them",
             peers::show,
         ),
-        Operation::delete("/node/{nodeId}", "deleteNode", "Deletes a node", destroy)
+        operation!(V1::deleteNode, delete, "/node/{nodeId}", "Deletes a node", destroy)
             .audits(&["node.delete"])
             .needs(Permission::EditNodes),
-        Operation::post("/node/{nodeId}/expire", "expireNode", "Sets a node's key expiry", expire)
+        operation!(V1::expireNode, post, "/node/{nodeId}/expire", "Sets a node's key expiry", expire)
             .audits(&["node.expire"])
             .description("Without a request body, the key expires immediately.")
             .needs(Permission::EditNodes),
-        Operation::post("/node/{nodeId}/rename/{newName}", "renameNode", "Renames a node", rename)
+        operation!(V1::renameNode, post, "/node/{nodeId}/rename/{newName}", "Renames a node", rename)
             .audits(&["node.rename"])
             .needs(Permission::EditNodes),
-        Operation::post("/node/{nodeId}/tags", "setTags", "Replaces a node's tags", set_tags)
+        operation!(V1::setTags, post, "/node/{nodeId}/tags", "Replaces a node's tags", set_tags)
             .audits(&["node.tags"])
             .description(
                 "The policy must define every tag, or the request fails with 409. A tagged node no longer belongs to a \
              user, and its last tag cannot be removed.",
             ),
-        Operation::post(
+        operation!(
+            V1::setApprovedRoutes,
+            post,
             "/node/{nodeId}/approve_routes",
-            "setApprovedRoutes",
             "Replaces the approved routes",
             approve_routes,
         )
         .audits(&["node.routes"])
         .description("Approving either 0.0.0.0/0 or ::/0 approves both, which allows the node to act as an exit node.")
         .needs(Permission::ManageRoutes),
-        Operation::post("/node/{nodeId}/user", "setNodeOwner", "Assigns a node to a user", owner::set)
+        operation!(V1::setNodeOwner, post, "/node/{nodeId}/user", "Assigns a node to a user", owner::set)
             .audits(&["node.owner"])
             .description("The node gets the user's access without a new login. A tagged node loses its tags.")
             .needs(Permission::ChangeOwners),
         Operation::get("/approvals", "listUnapprovedNodes", "Lists nodes that are awaiting approval", list_unapproved),
-        Operation::post("/node/{nodeId}/approve", "approveNode", "Approves a node, or revokes its approval", approve)
-            .audits(&["node.approve", "node.unapprove"]),
-        Operation::post("/node/backfillips", "backfillNodeIPs", "Assigns missing IP addresses to nodes", backfill)
+        operation!(
+            V1::approveNode,
+            post,
+            "/node/{nodeId}/approve",
+            "Approves a node, or revokes its approval",
+            approve
+        )
+        .audits(&["node.approve", "node.unapprove"]),
+        operation!(V1::backfillNodeIPs, post, "/node/backfillips", "Assigns missing IP addresses to nodes", backfill)
             .audits(&["node.backfillips"])
             .description("Use this after adding an IPv4 or IPv6 prefix."),
     ]

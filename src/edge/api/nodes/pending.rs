@@ -5,6 +5,7 @@ use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
@@ -23,13 +24,13 @@ use std::sync::Arc;
 /// register nodes.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/auth", "listPendingAuth", "Lists pending logins and SSH sessions", list)
+        operation!(V1::listPendingAuth, get, "/auth", "Lists pending logins and SSH sessions", list)
             .description("Members see only the login that `authId` identifies.")
             .needs(Permission::RegisterNodes),
         Operation::get("/auth/status", "getAuthStatus", "Shows the decision about a login or SSH session", status)
             .description("The decision is available until the login or session would have expired.")
             .needs(Permission::RegisterNodes),
-        Operation::get("/auth/server", "getLoginServer", "Shows the URL with which clients log in", login_server)
+        operation!(V1::getLoginServer, get, "/auth/server", "Shows the URL with which clients log in", login_server)
             .needs(Permission::OwnSession),
     ]
 }

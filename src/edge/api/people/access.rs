@@ -4,6 +4,7 @@ use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::{ReadState, id};
+use crate::route::operation;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -21,18 +22,25 @@ use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/access", "listAccessRequests", "Lists open access requests and unapproved users", list),
-        Operation::post(
+        operation!(V1::listAccessRequests, get, "/access", "Lists open access requests and unapproved users", list),
+        operation!(
+            V1::approveAccessRequest,
+            post,
             "/access/{id}/approve",
-            "approveAccessRequest",
             "Approves someone else's access request",
             approve,
         )
         .audits(&["access.approve"])
         .errors(&[409]),
-        Operation::delete("/access/{id}", "closeAccessRequest", "Rejects an access request, or ends its access", close)
-            .audits(&["access.reject", "access.revoke"])
-            .errors(&[409]),
+        operation!(
+            V1::closeAccessRequest,
+            delete,
+            "/access/{id}",
+            "Rejects an access request, or ends its access",
+            close
+        )
+        .audits(&["access.reject", "access.revoke"])
+        .errors(&[409]),
         Operation::get("/account/access", "listOwnAccessRequests", "Lists your access requests", list_own)
             .needs(Permission::OwnAccount),
         Operation::post("/account/access", "requestAccess", "Requests membership in a group", create)

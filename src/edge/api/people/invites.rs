@@ -4,6 +4,7 @@ use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -18,11 +19,11 @@ use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/invites", "listUserInvites", "Lists open invitations, with their links", list),
-        Operation::post("/invites", "inviteUser", "Invites a new or existing user to create an account", invite)
+        operation!(V1::listUserInvites, get, "/invites", "Lists open invitations, with their links", list),
+        operation!(V1::inviteUser, post, "/invites", "Invites a new or existing user to create an account", invite)
             .audits(&["user.invite", "account.reset"])
             .errors(&[404]),
-        Operation::delete("/invites/{inviteId}", "revokeUserInvite", "Revokes an invitation", delete)
+        operation!(V1::revokeUserInvite, delete, "/invites/{inviteId}", "Revokes an invitation", delete)
             .audits(&["user.uninvite"]),
     ]
 }

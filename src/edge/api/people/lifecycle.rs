@@ -4,6 +4,7 @@ use crate::Options;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
 use crate::rest::request::{ReadState, id};
+use crate::route::operation;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -18,17 +19,24 @@ use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/user/{id}/assets", "listUserAssets", "Lists everything that a user owns or created", assets),
-        Operation::post(
+        operation!(
+            V1::listUserAssets,
+            get,
+            "/user/{id}/assets",
+            "Lists everything that a user owns or created",
+            assets
+        ),
+        operation!(
+            V1::offboardUser,
+            post,
             "/user/{id}/offboard",
-            "offboardUser",
             "Disables a user, and revokes or transfers their assets",
             offboard,
         )
         .audits(&["user.offboard"]),
-        Operation::post("/user/{id}/merge", "mergeUser", "Moves a user's logins and assets to another user", merge)
+        operation!(V1::mergeUser, post, "/user/{id}/merge", "Moves a user's logins and assets to another user", merge)
             .audits(&["user.merge"]),
-        Operation::put("/user/{id}/end-date", "setUserEndDate", "Sets when a user will be disabled", set_end_date)
+        operation!(V1::setUserEndDate, put, "/user/{id}/end-date", "Sets when a user will be disabled", set_end_date)
             .audits(&["user.end_date"]),
     ]
 }

@@ -5,6 +5,7 @@
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
@@ -24,47 +25,58 @@ use std::sync::Arc;
 /// Returns the operations that test, compare and explain policies.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::post("/policy/test", "testPolicy", "Runs the policy's tests", test)
+        operation!(V1::testPolicy, post, "/policy/test", "Runs the policy's tests", test)
             .changes_nothing()
             .description("Failed tests are reported in a successful response."),
-        Operation::post("/policy/compare", "comparePolicy", "Shows how a proposed policy would change access", compare)
-            .changes_nothing()
-            .description(
-                "Compares the proposed policy with the active one, and summarizes the changes by group, tag and user.",
-            ),
-        Operation::post(
+        operation!(
+            V1::comparePolicy,
+            post,
+            "/policy/compare",
+            "Shows how a proposed policy would change access",
+            compare
+        )
+        .changes_nothing()
+        .description(
+            "Compares the proposed policy with the active one, and summarizes the changes by group, tag and user.",
+        ),
+        operation!(
+            V1::explainAccess,
+            post,
             "/policy/explain/access",
-            "explainAccess",
             "Explains whether a source can reach a destination",
             access,
         )
         .changes_nothing(),
-        Operation::post(
+        operation!(
+            V1::explainSsh,
+            post,
             "/policy/explain/ssh",
-            "explainSsh",
             "Explains whether a source can connect to a destination over SSH",
             ssh,
         )
         .changes_nothing(),
-        Operation::post(
+        operation!(
+            V1::explainRoute,
+            post,
             "/policy/explain/route",
-            "explainRoute",
             "Explains how a route is approved and which nodes can use it",
             route,
         )
         .changes_nothing(),
-        Operation::post(
+        operation!(
+            V1::explainService,
+            post,
             "/policy/explain/service",
-            "explainService",
             "Explains how a service's host is approved and which nodes can use the service",
             service,
         )
         .changes_nothing(),
-        Operation::post("/policy/explain/tag", "explainTag", "Explains whether a user can assign a tag", tag)
+        operation!(V1::explainTag, post, "/policy/explain/tag", "Explains whether a user can assign a tag", tag)
             .changes_nothing(),
-        Operation::post(
+        operation!(
+            V1::previewRules,
+            post,
             "/policy/explain/rules",
-            "previewRules",
             "Lists the rules that apply to a user or a destination",
             rules,
         )

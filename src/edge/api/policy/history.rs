@@ -4,6 +4,7 @@ use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, id};
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -24,11 +25,11 @@ const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
 /// Returns the operations on the policy history.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/policy/history", "listPolicies", "Lists the stored policy versions", history)
+        operation!(V1::listPolicies, get, "/policy/history", "Lists the stored policy versions", history)
             .description("Versions are returned newest first. The first one is active."),
-        Operation::get("/policy/history/{version}", "getPolicyVersion", "Shows a policy version", show),
-        Operation::get("/policy/diff", "diffPolicies", "Shows the diff between two policy versions", diff),
-        Operation::post("/policy/rollback", "rollBackPolicy", "Restores an earlier policy version", rollback)
+        operation!(V1::getPolicyVersion, get, "/policy/history/{version}", "Shows a policy version", show),
+        operation!(V1::diffPolicies, get, "/policy/diff", "Shows the diff between two policy versions", diff),
+        operation!(V1::rollBackPolicy, post, "/policy/rollback", "Restores an earlier policy version", rollback)
             .audits(&["policy.rollback"]),
     ]
 }

@@ -8,6 +8,7 @@ use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::auth::Permission;
@@ -23,9 +24,9 @@ use std::sync::Arc;
 /// Returns the operations on the policy.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/policy", "getPolicy", "Shows the active policy", show),
-        Operation::put("/policy", "setPolicy", "Sets the policy", set).audits(&["policy.set"]),
-        Operation::post("/policy/check", "checkPolicy", "Validates a policy without applying it", check)
+        operation!(V1::getPolicy, get, "/policy", "Shows the active policy", show),
+        operation!(V1::setPolicy, put, "/policy", "Sets the policy", set).audits(&["policy.set"]),
+        operation!(V1::checkPolicy, post, "/policy/check", "Validates a policy without applying it", check)
             .changes_nothing()
             .needs(Permission::ReadPolicy),
     ]

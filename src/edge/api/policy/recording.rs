@@ -7,6 +7,7 @@ use crate::Options;
 use crate::audit::render_record;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::AuditRecord;
 use axum::Json;
 use axum::extract::State;
@@ -26,7 +27,7 @@ const MAX_FAILURES: usize = 20;
 /// Returns the operations on session recording.
 pub fn operations() -> Vec<Operation> {
     let summary = "Shows the SSH session recorders, the rules that use them, and recent failures";
-    let status = Operation::get("/session-recording", "getSessionRecording", summary, show);
+    let status = operation!(V1::getSessionRecording, get, "/session-recording", summary, show);
     std::iter::once(status).chain(playback::operations()).collect()
 }
 

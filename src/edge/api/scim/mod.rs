@@ -17,6 +17,7 @@ use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -32,12 +33,13 @@ use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/scim", "listScimConnections", "Lists the domains that are provisioned through SCIM", list),
-        Operation::post("/scim", "connectScim", "Creates or replaces the SCIM token of a domain", connect)
+        operation!(V1::listScimConnections, get, "/scim", "Lists the domains that are provisioned through SCIM", list),
+        operation!(V1::connectScim, post, "/scim", "Creates or replaces the SCIM token of a domain", connect)
             .audits(&["scim.connect"]),
-        Operation::delete(
+        operation!(
+            V1::disconnectScim,
+            delete,
             "/scim/{domain}",
-            "disconnectScim",
             "Revokes a SCIM token, and removes its groups",
             disconnect,
         )

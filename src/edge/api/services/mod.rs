@@ -16,6 +16,7 @@ use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -35,25 +36,38 @@ use types::{Service, ServiceList};
 pub fn operations() -> Vec<Operation> {
     const ONE: &str = "/services/{service}";
     vec![
-        Operation::get("/services", "listServices", "Lists services and their hosts", list),
-        Operation::post("/services", "createService", "Creates a service", create).audits(&["service.create"]),
-        Operation::get(ONE, "getService", "Shows a service and its hosts", show),
-        Operation::patch(ONE, "updateService", "Changes a service", update)
+        operation!(V1::listServices, get, "/services", "Lists services and their hosts", list),
+        operation!(V1::createService, post, "/services", "Creates a service", create).audits(&["service.create"]),
+        operation!(V1::getService, get, ONE, "Shows a service and its hosts", show),
+        operation!(V1::updateService, patch, ONE, "Changes a service", update)
             .audits(&["service.update", "service.rename"])
             .description("Absent and null fields are unchanged."),
-        Operation::delete(ONE, "deleteService", "Deletes a service", destroy).audits(&["service.delete"]),
-        Operation::post("/services/{service}/rebalance", "rebalanceService", "Spreads clients over hosts", rebalance)
-            .audits(&["service.rebalance"])
-            .description("Clients that move to another host lose their open connections to the service."),
-        Operation::post("/services/{service}/hosts/{nodeId}/approve", "approveServiceHost", "Approves a host", approve)
-            .audits(&["service.approve"])
-            .description("A tagged node can be approved before it advertises the service."),
-        Operation::post("/services/{service}/hosts/{nodeId}/reject", "rejectServiceHost", "Rejects a host", reject)
+        operation!(V1::deleteService, delete, ONE, "Deletes a service", destroy).audits(&["service.delete"]),
+        operation!(
+            V1::rebalanceService,
+            post,
+            "/services/{service}/rebalance",
+            "Spreads clients over hosts",
+            rebalance
+        )
+        .audits(&["service.rebalance"])
+        .description("Clients that move to another host lose their open connections to the service."),
+        operation!(
+            V1::approveServiceHost,
+            post,
+            "/services/{service}/hosts/{nodeId}/approve",
+            "Approves a host",
+            approve
+        )
+        .audits(&["service.approve"])
+        .description("A tagged node can be approved before it advertises the service."),
+        operation!(V1::rejectServiceHost, post, "/services/{service}/hosts/{nodeId}/reject", "Rejects a host", reject)
             .audits(&["service.reject"])
             .description("Revokes any approval, and overrides `autoApprovers`."),
-        Operation::post(
+        operation!(
+            V1::resetServiceHost,
+            post,
             "/services/{service}/hosts/{nodeId}/reset",
-            "resetServiceHost",
             "Removes an admin's approval or rejection, so that `autoApprovers` applies again",
             reset,
         )

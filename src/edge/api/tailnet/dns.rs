@@ -4,6 +4,7 @@ use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::extract::State;
 use axum::{Extension, Json};
@@ -19,15 +20,15 @@ use std::sync::Arc;
 /// Returns the operations on DNS settings.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/dns", "getDns", "Lists DNS records and name servers", show),
-        Operation::post("/dns/records", "addDnsRecord", "Adds a DNS record", add_record).audits(&["dns.record.add"]),
-        Operation::delete("/dns/records", "removeDnsRecords", "Removes the DNS records for a name", remove_records)
+        operation!(V1::getDns, get, "/dns", "Lists DNS records and name servers", show),
+        operation!(V1::addDnsRecord, post, "/dns/records", "Adds a DNS record", add_record).audits(&["dns.record.add"]),
+        operation!(V1::removeDnsRecords, delete, "/dns/records", "Removes the DNS records for a name", remove_records)
             .audits(&["dns.record.remove"]),
-        Operation::post("/dns/nameservers", "addNameserver", "Adds a name server for clients", add_nameserver)
+        operation!(V1::addNameserver, post, "/dns/nameservers", "Adds a name server for clients", add_nameserver)
             .audits(&["dns.nameserver.add"]),
-        Operation::delete("/dns/nameservers", "removeNameservers", "Removes name servers", remove_nameservers)
+        operation!(V1::removeNameservers, delete, "/dns/nameservers", "Removes name servers", remove_nameservers)
             .audits(&["dns.nameserver.remove", "settings.set"]),
-        Operation::put("/dns/domain", "setBaseDomain", "Changes the tailnet's base domain", set_domain)
+        operation!(V1::setBaseDomain, put, "/dns/domain", "Changes the tailnet's base domain", set_domain)
             .audits(&["dns.domain"])
             .description("Records in the old domain move to the new one."),
     ]

@@ -3,6 +3,7 @@
 use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
+use crate::route::operation;
 use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
@@ -22,7 +23,7 @@ pub const MAX_IMPORT: usize = 30 << 20;
 /// Returns `POST /import`, which applies an [`ImportRequest`] to a cluster without nodes, users or auth keys. Repeating
 /// the same import has no effect.
 pub fn operations() -> Vec<Operation> {
-    vec![Operation::post("/import", "import", "Imports the state of another server", import).audits(&["cluster.import"]).expensive().description(
+    vec![operation!(V1::import, post, "/import", "Imports the state of another server", import).audits(&["cluster.import"]).expensive().description(
         "Used by `quorumscale import` of the same release. The format of the content is internal and may change.",
     )]
 }

@@ -4,6 +4,7 @@ use crate::Options;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::{Operation, Reach};
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::WriteContext;
@@ -69,15 +70,16 @@ pub struct SettingsImport {
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/settings", "listSettings", "Lists the tailnet-wide settings and their sources", list),
-        Operation::patch("/settings", "changeSettings", "Sets or unsets tailnet-wide settings", change)
+        operation!(V1::listSettings, get, "/settings", "Lists the tailnet-wide settings and their sources", list),
+        operation!(V1::changeSettings, patch, "/settings", "Sets or unsets tailnet-wide settings", change)
             .audits(&["settings.set", "settings.unset", "dns.nameserver.remove"])
             .description("The change is atomic. Each setting requires the permission for its section.")
             .needs(Permission::ManageSettings)
             .or(Permission::ManageNetwork),
-        Operation::post(
+        operation!(
+            V1::importSettings,
+            post,
             "/settings/import",
-            "importSettings",
             "Imports tailnet-wide settings from this replica's configuration file",
             import,
         )

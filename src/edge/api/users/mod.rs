@@ -8,6 +8,7 @@ use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::{ReadState, id};
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -23,26 +24,26 @@ use std::sync::Arc;
 /// Returns the operations on users.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/user", "listUsers", "Lists users", list)
+        operation!(V1::listUsers, get, "/user", "Lists users", list)
             .description("Only one filter applies, in this order of precedence: `name`, `email`, `id`."),
-        Operation::get("/user/search", "searchUsers", "Searches users", search::search)
+        operation!(V1::searchUsers, get, "/user/search", "Searches users", search::search)
             .description("Returns one page of users, sorted by name, with their roles and numbers of nodes.")
             .needs(Permission::ReadTailnet),
-        Operation::post("/user", "createUser", "Creates a user", create).audits(&["user.create"]),
-        Operation::post("/user/{oldId}/rename/{newName}", "renameUser", "Renames a user", rename)
+        operation!(V1::createUser, post, "/user", "Creates a user", create).audits(&["user.create"]),
+        operation!(V1::renameUser, post, "/user/{oldId}/rename/{newName}", "Renames a user", rename)
             .audits(&["user.rename"]),
-        Operation::post("/user/{id}/disable", "disableUser", "Disables a user", disable)
+        operation!(V1::disableUser, post, "/user/{id}/disable", "Disables a user", disable)
             .audits(&["user.disable"])
             .description(
                 "The user's untagged nodes, auth keys and console sessions lose access, as do the API keys that they \
              own or created in the console.",
             )
             .needs(Permission::ManageUsers),
-        Operation::post("/user/{id}/enable", "enableUser", "Enables a user", enable)
+        operation!(V1::enableUser, post, "/user/{id}/enable", "Enables a user", enable)
             .audits(&["user.enable"])
             .description("Also enables a user who was disabled by the identity provider.")
             .needs(Permission::ManageUsers),
-        Operation::delete("/user/{id}", "deleteUser", "Deletes a user", destroy)
+        operation!(V1::deleteUser, delete, "/user/{id}", "Deletes a user", destroy)
             .audits(&["user.delete"])
             .description("The user must have no nodes, unless `withNodes` is true. Their keys are also deleted.")
             .needs(Permission::ManageUsers),

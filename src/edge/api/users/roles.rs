@@ -3,6 +3,7 @@
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::{self, ReadState};
+use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -18,8 +19,8 @@ use std::sync::Arc;
 /// Returns the operations on roles.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/roles", "listUserRoles", "Lists the roles and groups of all users", list),
-        Operation::put("/roles/{id}", "setUserRole", "Sets the role of a local user", set)
+        operation!(V1::listUserRoles, get, "/roles", "Lists the roles and groups of all users", list),
+        operation!(V1::setUserRole, put, "/roles/{id}", "Sets the role of a local user", set)
             .audits(&["user.access", "user.disable"])
             .description("Users from an identity provider get their role from `oidc.roles`.")
             .needs(Permission::ManageUsers),

@@ -8,6 +8,7 @@ use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, invalid_param};
 use crate::rest::shared::{SetRoutes, StartUpdate};
+use crate::route::operation;
 use crate::{Options, types};
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
@@ -25,9 +26,9 @@ use std::sync::Arc;
 /// Returns the operations on devices.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/tailnet/{tailnet}/devices", "listDevices", "Lists devices", list)
+        operation!(V2::listDevices, get, "/tailnet/{tailnet}/devices", "Lists devices", list)
             .description("A device must match all filters. A list field matches if it contains the value."),
-        Operation::get("/device/{id}", "getDevice", "Shows a device", show),
+        operation!(V2::getDevice, get, "/device/{id}", "Shows a device", show),
         Operation::delete("/device/{id}", "deleteDevice", "Deletes a device", destroy)
             .audits(&["node.delete"])
             .needs(Permission::EditNodes),

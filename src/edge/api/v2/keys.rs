@@ -8,6 +8,7 @@ use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::{Empty, TailnetKey};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -42,13 +43,25 @@ pub fn operations() -> Vec<Operation> {
     let read = |operation: Operation| operation.needs(ReadAuthKeys).or(ReadOauthClients).or(ReadFederation);
     let write = |operation: Operation| operation.needs(ManageAuthKeys).or(ManageOauthClients).or(ManageFederation);
     vec![
-        read(Operation::get(KEYS_PATH, "listKeys", "Lists active keys, OAuth clients and federated identities", list)),
+        read(operation!(
+            V2::listKeys,
+            get,
+            KEYS_PATH,
+            "Lists active keys, OAuth clients and federated identities",
+            list
+        )),
         write(
-            Operation::post(KEYS_PATH, "createKey", "Creates an auth key, OAuth client or federated identity", create)
-                .audits(&["preauthkey.create", "oauthclient.create", "federatedidentity.create"]),
+            operation!(
+                V2::createKey,
+                post,
+                KEYS_PATH,
+                "Creates an auth key, OAuth client or federated identity",
+                create
+            )
+            .audits(&["preauthkey.create", "oauthclient.create", "federatedidentity.create"]),
         ),
-        read(Operation::get(KEY_PATH, "getKey", "Shows a key, OAuth client or federated identity", show)),
-        Operation::put(KEY_PATH, "updateKey", "Updates an OAuth client or federated identity", update)
+        read(operation!(V2::getKey, get, KEY_PATH, "Shows a key, OAuth client or federated identity", show)),
+        operation!(V2::updateKey, put, KEY_PATH, "Updates an OAuth client or federated identity", update)
             .audits(&["oauthclient.update", "federatedidentity.update"])
             .description(
                 "Replaces all editable fields. Existing tokens lose any scopes and tags that are removed. Changing the \
@@ -57,7 +70,7 @@ pub fn operations() -> Vec<Operation> {
             .needs(ManageOauthClients)
             .or(ManageFederation),
         write(
-            Operation::delete(KEY_PATH, "deleteKey", "Revokes a key, OAuth client or federated identity", destroy)
+            operation!(V2::deleteKey, delete, KEY_PATH, "Revokes a key, OAuth client or federated identity", destroy)
                 .audits(&["preauthkey.revoke", "apikey.expire", "oauthclient.delete", "federatedidentity.delete"]),
         ),
     ]

@@ -6,6 +6,7 @@ use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, invalid_param};
+use crate::route::operation;
 use crate::types::{Empty, ZERO_TIME};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -28,7 +29,7 @@ pub fn operations() -> Vec<Operation> {
         Operation::post("/users/{id}/role", "updateUserRole", "Sets the role of a local user", set_role)
             .audits(&["user.access", "user.disable"])
             .description("Users from an identity provider get their role from `oidc.roles`."),
-        Operation::post("/users/{id}/approve", "approveUser", "Approves a user", approve)
+        operation!(V2::approveUser, post, "/users/{id}/approve", "Approves a user", approve)
             .audits(&["user.enable"])
             .description("Admits a new user under `users.approval`. It does not lift a suspension."),
         Operation::post("/users/{id}/suspend", "suspendUser", "Suspends a user", suspend)

@@ -6,6 +6,7 @@ use crate::openapi::{Describe, Draft};
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -27,18 +28,24 @@ pub fn operations() -> Vec<Operation> {
     const ALL: &str = "/tailnet/{tailnet}/webhooks";
     const ONE: &str = "/webhooks/{id}";
     vec![
-        Operation::get(ALL, "listWebhooks", "Lists webhook endpoints", list),
-        Operation::post(ALL, "createWebhook", "Creates a webhook endpoint and returns its secret", create)
+        operation!(V2::listWebhooks, get, ALL, "Lists webhook endpoints", list),
+        operation!(V2::createWebhook, post, ALL, "Creates a webhook endpoint and returns its secret", create)
             .audits(&["webhook.create"]),
         Operation::get(ONE, "getWebhook", "Shows a webhook endpoint", show),
-        Operation::patch(ONE, "updateWebhook", "Replaces a webhook endpoint's subscriptions", update)
+        operation!(V2::updateWebhook, patch, ONE, "Replaces a webhook endpoint's subscriptions", update)
             .audits(&["webhook.update"]),
-        Operation::delete(ONE, "deleteWebhook", "Deletes a webhook endpoint and its undelivered events", destroy)
+        operation!(V2::deleteWebhook, delete, ONE, "Deletes a webhook endpoint and its undelivered events", destroy)
             .audits(&["webhook.delete"]),
-        Operation::post("/webhooks/{id}/test", "testWebhook", "Queues a test event", test).audits(&["webhook.test"]),
-        Operation::post("/webhooks/{id}/rotate", "rotateWebhookSecret", "Replaces a webhook endpoint's secret", rotate)
-            .audits(&["webhook.rotate"]),
-        Operation::get("/webhooks/{id}/deliveries", "listWebhookDeliveries", "Lists recent requests", deliveries)
+        operation!(V2::testWebhook, post, "/webhooks/{id}/test", "Queues a test event", test).audits(&["webhook.test"]),
+        operation!(
+            V2::rotateWebhookSecret,
+            post,
+            "/webhooks/{id}/rotate",
+            "Replaces a webhook endpoint's secret",
+            rotate
+        )
+        .audits(&["webhook.rotate"]),
+        operation!(V2::listWebhookDeliveries, get, "/webhooks/{id}/deliveries", "Lists recent requests", deliveries)
             .description(
                 "Returns the last 10 successful and the last 10 failed requests. Not part of Tailscale's API.",
             ),

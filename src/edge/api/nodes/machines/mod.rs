@@ -11,6 +11,7 @@ use crate::Options;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use axum::Json;
 use axum::extract::{Path, State};
 use query::MachineQuery;
@@ -26,10 +27,10 @@ use types::{MachineDetails, MachinePage};
 /// Returns the operations that search and describe nodes.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/machines", "searchNodes", "Lists one page of nodes, with their details", list)
+        operation!(V1::searchNodes, get, "/machines", "Lists one page of nodes, with their details", list)
             .description("A node must match all of the given filters. Members receive only their own nodes."),
         Operation::get("/machines/summary", "countNodes", "Counts nodes by status, property, system and owner", count),
-        Operation::get("/node/{nodeId}/details", "getNodeDetails", "Shows a node with its details", show),
+        operation!(V1::getNodeDetails, get, "/node/{nodeId}/details", "Shows a node with its details", show),
     ]
 }
 

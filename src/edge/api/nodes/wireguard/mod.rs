@@ -8,6 +8,7 @@ use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::render;
 use crate::rest::request::ReadState;
+use crate::route::operation;
 use crate::{Options, types};
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
@@ -26,7 +27,7 @@ use std::sync::Arc;
 /// Returns the operations on WireGuard peers. Node operations also apply to these peers.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::post("/wireguard", "addWireguardPeers", "Adds plain WireGuard peers as nodes", add)
+        operation!(V1::addWireguardPeers, post, "/wireguard", "Adds plain WireGuard peers as nodes", add)
             .audits(&["node.wireguard"])
             .description("The request is atomic: if any peer is invalid, none is added."),
         Operation::post(
@@ -38,15 +39,17 @@ pub fn operations() -> Vec<Operation> {
         .changes_nothing()
         .description("Changes nothing. Remove the values of `PrivateKey` and `PresharedKey` before you send a file.")
         .errors(&[409]),
-        Operation::get(
+        operation!(
+            V1::listWireguardWarnings,
+            get,
             "/wireguard/warnings",
-            "listWireguardWarnings",
             "Lists the settings of WireGuard peers that clients do not use",
             warnings::list,
         ),
-        Operation::get(
+        operation!(
+            V1::getWireguardConfig,
+            get,
             "/node/{nodeId}/wireguard",
-            "getWireguardConfig",
             "Shows the WireGuard configuration that a peer needs to accept clients",
             config,
         )
