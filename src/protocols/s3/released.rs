@@ -13,8 +13,8 @@ pub struct S3Location {
     pub credentials: S3Credentials,
 }
 
-/// The fields of [`S3Target`] that [`S3Location`] lacks. Callers pass a location from the configuration to a cluster or a
-/// client, and none of the released structs in between can get a field, so the opaque [`S3Url`] has to store these.
+/// The fields of [`S3Target`] that [`S3Location`] lacks. Callers pass a location from the configuration to a cluster or
+/// a client, and none of the released structs in between can get a field, so the opaque [`S3Url`] has to store these.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Extras {
     addressing: AddressingStyle,
