@@ -218,9 +218,14 @@ impl Cluster {
     fn send(&self, envelope: Envelope, ctx: RequestContext) -> BoxFuture<'_, Result<Done, WriteError>> {
         Box::pin(async move {
             let started_at = tokio::time::Instant::now();
-            let _permit = self.wait_for_quota(&envelope).await?;
+            let permit = self.wait_for_quota(&envelope).await?;
+            let before = self.caller.is_some().then(|| self.view());
             let done = self.replica.writer.write(ctx, envelope).await?;
             self.replica.local_status.counters.count_write(started_at.elapsed());
+            drop(permit);
+            if before.is_some_and(|before| self.view().has_revoked_since(&before)) {
+                self.applied_everywhere(Self::REVOKED_EVERYWHERE).await;
+            }
             Ok(done)
         })
     }

@@ -4,9 +4,15 @@
 use crate::{Cluster, RequestContext};
 use quorumscale_state::{AnyCommand, AuditAuthor, Caller, Command, Credential, Envelope, FEATURE_FORMAT, FeatureEdit};
 use std::sync::Arc;
+use std::time::Duration;
 
 #[doc(hidden)]
 impl Cluster {
+    /// How long a replica accepts credentials after confirming that its state is current.
+    pub const MAX_STALENESS: Duration = Duration::from_secs(1);
+    /// How long a caller's revocation waits for a replica that doesn't respond. Includes a margin for clock drift.
+    pub const REVOKED_EVERYWHERE: Duration = Duration::from_millis(1250);
+
     /// Returns a handle whose audited writes are refused once `caller` has lost its rights.
     pub fn acting_as(&self, caller: impl Into<Caller>) -> Self {
         Self { caller: Some(Arc::new(caller.into())), ..self.clone() }

@@ -2,9 +2,10 @@
 
 use crate::auth::Principal;
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, revoke};
+use crate::{Options, WriteContext, write};
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_operations::secret::NewKey;
+use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::{ApiKeyId, Command, Done, Role, STRICT_ACCESS_FORMAT};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,9 +28,8 @@ pub async fn create(
     const ACTION: &str = "creating api key";
     // A user must not be able to outlast their offboarding with a key that has no owner.
     let creator = &principal.operator()?.owner;
-    let inherits = owner.is_empty()
-        && principal.operator()?.user.is_none()
-        && options.cluster.view().user_by_name(creator).is_some();
+    let inherits =
+        owner.is_empty() && principal.operator()?.user.is_none() && principal.user(&options.cluster.view()).is_some();
     let owner = if inherits { creator.clone() } else { owner };
     let user = principal.operator()?.user.filter(|_| options.cluster.supports(STRICT_ACCESS_FORMAT));
     let command = |key: &NewKey| {
@@ -51,11 +51,20 @@ pub async fn create(
 }
 
 pub async fn expire(options: &Options, ctx: WriteContext, action: &str, id: ApiKeyId) -> Result<(), OperationError> {
-    revoke(options, ctx, action, Command::ExpireApiKey { id }).await.map(drop)
+    write(options, ctx, action, Command::ExpireApiKey { id }).await.map(drop)
+}
+
+/// Expires a key and revokes everything that was created with it. Returns what happened to each of those.
+pub async fn revoke_chain(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<Vec<String>, OperationError> {
+    const ACTION: &str = "revoking api key";
+    match crate::edit_people(options, ctx.0, ACTION, PeopleEdit::RevokeChain(id)).await? {
+        Done::Changes(results) => Ok(results),
+        other => Err(unexpected(ACTION, &other)),
+    }
 }
 
 pub async fn delete(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<(), OperationError> {
-    revoke(options, ctx, "getting api key", Command::DeleteApiKey { id }).await.map(drop)
+    write(options, ctx, "getting api key", Command::DeleteApiKey { id }).await.map(drop)
 }
 
 /// Records that keys were used just now.

@@ -1,12 +1,12 @@
 //! Replaces the key that signs ID tokens.
 
 use crate::error::{ErrorKind, OperationError};
-use crate::{Options, WriteContext, revoke};
+use crate::{Options, WriteContext, write};
 use quorumscale_state::Command;
 
 pub async fn rotate_key(options: &Options, ctx: WriteContext) -> Result<(), OperationError> {
     const ACTION: &str = "rotating the signing key";
     let key = quorumscale_operations::id_token::generate_key(&options.cluster, options.server_url.get()).await;
     let key = key.map_err(|error| OperationError::new(ErrorKind::Unavailable, ACTION).because(error))?;
-    revoke(options, ctx, ACTION, Command::PutIdTokenKey { key, replace: true }).await.map(drop)
+    write(options, ctx, ACTION, Command::PutIdTokenKey { key, replace: true }).await.map(drop)
 }

@@ -1,7 +1,7 @@
 //! Imports the complete state of another server.
 
-use crate::formats;
 use crate::error::{ErrorKind, OperationError, unexpected};
+use crate::formats;
 use crate::{Options, PolicyMode, RequestAuthor, WriteContext};
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_policy::Policy;

@@ -4,7 +4,7 @@ use crate::auth::{Principal, now};
 use crate::error::{ErrorKind, OperationError};
 use crate::mail::{self, console_url};
 use crate::secret::{SecretWrite, random_hex, seal};
-use crate::{Options, WriteContext, edit_people, users, revoked_everywhere};
+use crate::{Options, WriteContext, edit_people, revoked_everywhere, users};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::invites::{self, Invite, InviteEdit, NewInvite};
 use quorumscale_state::{RoleError, SecretHash, State as View, User, key_parts};
@@ -127,9 +127,6 @@ pub async fn create(
     let inviter = principal.user(&view).filter(|id| view.user(*id).is_some_and(|user| !user.is_disabled()));
     let edit = InviteEdit::Create { inviter, invites: invites.collect::<Result<_, _>>()? };
     write.commit("inviting user", &format!("{requests:?}"), PeopleEdit::Invite(edit)).await?;
-    if requests.iter().any(|request| request.reset) {
-        revoked_everywhere(options).await;
-    }
     futures::future::try_join_all(ids(&write).into_iter().map(|id| deliver(options, id))).await
 }
 

@@ -36,6 +36,7 @@ pub mod nodes;
 pub mod oauth_clients;
 mod options;
 pub mod policy;
+pub mod provider_move;
 pub mod relays;
 pub mod scim;
 mod secret;
@@ -50,28 +51,21 @@ pub mod users;
 pub mod webhooks;
 pub mod wireguard;
 
-use crate::auth::REVOKED_EVERYWHERE;
 use crate::error::OperationError;
 pub use options::{LocalSettings, Options, PolicyMode, RequestAuthor, WriteContext};
-use quorumscale_cluster::RequestContext;
+use quorumscale_cluster::{Cluster, RequestContext};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::{Command, Done, FeatureEdit};
 
-/// Waits until a revocation made on this replica has taken effect on all replicas.
+/// Waits until a revocation made on this replica has taken effect on all replicas. A write that revokes one of its
+/// own tailnet's credentials does this by itself.
 pub async fn revoked_everywhere(options: &Options) {
-    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
+    options.cluster.applied_everywhere(Cluster::REVOKED_EVERYWHERE).await;
 }
 
 /// Writes a command. `action` names it in an error.
 async fn write(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Done, OperationError> {
     options.cluster.submit(ctx.0, command).await.map_err(|error| OperationError::write(action, error))
-}
-
-/// Writes a command that takes access away, and returns once no replica grants that access.
-async fn revoke(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Done, OperationError> {
-    let done = write(options, ctx, action, command).await?;
-    revoked_everywhere(options).await;
-    Ok(done)
 }
 
 async fn edit_feature(

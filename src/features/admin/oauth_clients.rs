@@ -3,7 +3,7 @@
 use crate::auth::{CLIENT_PREFIX, Principal};
 use crate::auth_keys::check_description;
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, revoke};
+use crate::{Options, WriteContext, write};
 use quorumscale_operations::secret::NewKey;
 use quorumscale_state::{
     Command, Done, FederatedIdentity, FederationEdit, KeyNote, OauthClient, OauthSettings, Scope, State as View, Tag,
@@ -55,7 +55,7 @@ pub async fn update(
     let view = options.cluster.linearizable().await?;
     check_control(options, &view, principal, &id)?;
     check_settings(options, &view, principal, &settings)?;
-    match revoke(options, ctx, ACTION, Command::UpdateOauthClient { id, settings }).await? {
+    match write(options, ctx, ACTION, Command::UpdateOauthClient { id, settings }).await? {
         Done::OauthClient(updated) => Ok(updated),
         other => Err(unexpected(ACTION, &other)),
     }
@@ -68,7 +68,7 @@ pub async fn delete(
     id: String,
 ) -> Result<(), OperationError> {
     check_control(options, &*options.cluster.linearizable().await?, principal, &id)?;
-    revoke(options, ctx, "deleting oauth client", Command::DeleteOauthClient { id }).await.map(drop)
+    write(options, ctx, "deleting oauth client", Command::DeleteOauthClient { id }).await.map(drop)
 }
 
 /// Creates an identity. The issuer is not contacted until a workload presents a token.
@@ -123,7 +123,7 @@ pub async fn update_identity(
     check_settings(options, &view, principal, &settings)?;
     check_defined(options, &view, settings.tags.difference(&current.settings.tags))?;
     let edit = FederationEdit::Update { trust, settings };
-    match revoke(options, ctx, ACTION, Command::EditFederatedIdentity { id, edit }).await? {
+    match write(options, ctx, ACTION, Command::EditFederatedIdentity { id, edit }).await? {
         Done::FederatedIdentity(updated) => Ok(updated),
         other => Err(unexpected(ACTION, &other)),
     }
@@ -138,7 +138,7 @@ pub async fn delete_identity(
 ) -> Result<(), OperationError> {
     check_control(options, &*options.cluster.linearizable().await?, principal, &id)?;
     let command = Command::EditFederatedIdentity { id, edit: FederationEdit::Delete };
-    revoke(options, ctx, "deleting federated identity", command).await.map(drop)
+    write(options, ctx, "deleting federated identity", command).await.map(drop)
 }
 
 /// Returns an identity, or 404.

@@ -6,6 +6,7 @@ use crate::secret::SecretWrite;
 use crate::{Options, WriteContext, edit_people};
 use quorumscale_cluster::WriteError;
 use quorumscale_config::key;
+use quorumscale_operations::providers;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::directory::{self, Directory, DirectoryEdit, LinkBy, Provision};
 use quorumscale_state::{AuditAuthor, Done, FeatureEdit, Origin, Refused, SecretHash};
@@ -19,7 +20,8 @@ pub struct NewConnection {
     domain: String,
     /// The OpenID provider that these users log in with. The default is the current value, or else `oidc.issuer`.
     issuer: Option<String>,
-    /// How logins are matched with provisioned users: `email` (the default) or `external-id`.
+    /// How logins are matched with provisioned users: `email` (the default, which also compares `externalId` with the
+    /// subject) or only by `external-id`.
     link_by: Option<String>,
 }
 
@@ -64,8 +66,14 @@ pub async fn provision(
     token: SecretHash,
     change: Provision,
 ) -> Result<Option<String>, OperationError> {
+    let mut caller = AuditAuthor::Provider.into();
+    if let Provision::PutUser(revision, profile) = &change {
+        let config = options.settings.config(&options.cluster.view());
+        let all = providers::describe(&config.oidc, &[&revision.name, &profile.email]);
+        caller = providers::caller(&options.cluster, AuditAuthor::Provider, &all).unwrap_or(caller);
+    }
     let edit = PeopleEdit::Directory(DirectoryEdit::Provision { token, change: change.into() });
-    match options.cluster.acting_as(AuditAuthor::Provider).submit(origin.into(), FeatureEdit::People(edit)).await {
+    match options.cluster.acting_as(caller).submit(origin.into(), FeatureEdit::People(edit)).await {
         Ok(Done::Changes(id)) => Ok(Some(id.concat())),
         Ok(_) => Ok(Some(String::new())),
         Err(WriteError::Refused(Refused::Stale)) => Ok(None),

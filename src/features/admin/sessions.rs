@@ -4,7 +4,7 @@ use crate::audit::admin_action;
 use crate::auth::outage::{self, Issued};
 use crate::auth::{Authenticator, Caller, PresentedKey, Principal};
 use crate::error::{ErrorKind, OperationError, unexpected};
-use crate::{Options, RequestAuthor, WriteContext, revoke};
+use crate::{Options, RequestAuthor, WriteContext, write};
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_operations::session::{COOKIE, LINK_LIFETIME, NewSession, SESSION_LIFETIME, SESSION_PREFIX};
 use quorumscale_state::{
@@ -119,7 +119,7 @@ pub async fn end(options: &Options, ctx: WriteContext, id: String) -> Result<(),
     if end_outage_session(options, origin_of(&ctx), &id).await {
         return Ok(());
     }
-    revoke(options, ctx, "revoking the session", Command::EndConsoleSession { id }).await.map(drop)
+    write(options, ctx, "revoking the session", Command::EndConsoleSession { id }).await.map(drop)
 }
 
 pub fn no_session() -> OperationError {

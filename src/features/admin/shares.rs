@@ -52,7 +52,6 @@ pub async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<
     let is_own = TailnetId::owning(id) == options.cluster.tailnet();
     let edit = if is_own { ShareEdit::Revoke { id } } else { ShareEdit::Leave { id } };
     write(options, ctx, "ending the share", edit).await?;
-    revoked_everywhere(options).await;
     Ok(())
 }
 

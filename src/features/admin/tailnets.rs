@@ -1,12 +1,12 @@
 //! Creates, changes, exports and deletes hosted tailnets.
 
 use crate::audit::{AdminActions, admin_action};
-use quorumscale_state::SecretHash;
-use crate::auth::{CLIENT_PREFIX, REVOKED_EVERYWHERE};
+use crate::auth::CLIENT_PREFIX;
 use crate::error::{ErrorKind, OperationError, unexpected};
 use crate::{Options, WriteContext, revoked_everywhere, task};
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_cluster::tailnets::OpenTailnets;
+use quorumscale_state::SecretHash;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit};
@@ -123,7 +123,7 @@ async fn write(
     let Done::Changes(ids) = &done else { return Err(unexpected(action, &done)) };
     let id = ids.first().and_then(|id| id.parse().ok()).ok_or_else(|| unexpected(action, &done))?;
     // Replicas route requests by their own state, and a suspension is a revocation.
-    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
+    revoked_everywhere(options).await;
     Ok((TailnetId(id), ids.get(1).cloned()))
 }
 

@@ -1,8 +1,10 @@
 //! Creates, changes and deletes users.
 
+use crate::RequestAuthor;
+use crate::auth::Permission;
 use crate::auth::Principal;
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, edit_people, revoke, revoked_everywhere, write};
+use crate::{Options, WriteContext, edit_people, revoked_everywhere, write};
 use quorumscale_state::people::access::AccessEdit;
 use quorumscale_state::people::offboarding::Offboarding;
 use quorumscale_state::people::{PeopleEdit, person};
@@ -26,6 +28,24 @@ pub async fn rename(options: &Options, ctx: WriteContext, id: UserId, name: Stri
     write_user(options, ctx, "renaming user", Command::RenameUser { id, name }).await
 }
 
+/// Renames a user, and replaces their name in the policy in the same change.
+pub async fn rename_with_policy(
+    options: &Options,
+    principal: &Principal,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    user: UserId,
+    name: String,
+) -> Result<User, OperationError> {
+    const ACTION: &str = "renaming user";
+    principal.require(&[Permission::ManagePolicy])?;
+    crate::policy::refuse_in_file_mode(options)?;
+    match edit_people(options, ctx.0, ACTION, PeopleEdit::Rename { user, name, author: author.0 }).await? {
+        Done::User(user) => Ok(user),
+        other => Err(unexpected(ACTION, &other)),
+    }
+}
+
 /// Disables a user. `verb` and `action` are the API version's words for this, as in "suspend" and "suspending user".
 pub async fn disable(
     options: &Options,
@@ -35,9 +55,7 @@ pub async fn disable(
     user: UserId,
 ) -> Result<User, OperationError> {
     refuse_self(principal, user, verb)?;
-    let user = write_user(options, ctx, action, Command::SetUserDisabled { user, disabled: true }).await?;
-    revoked_everywhere(options).await;
-    Ok(user)
+    write_user(options, ctx, action, Command::SetUserDisabled { user, disabled: true }).await
 }
 
 pub async fn enable(options: &Options, ctx: WriteContext, action: &str, user: UserId) -> Result<User, OperationError> {
@@ -61,7 +79,7 @@ pub async fn delete(
 ) -> Result<(), OperationError> {
     refuse_self(principal, id, "delete")?;
     let command = if with_nodes { Command::DeleteUserWithNodes { id } } else { Command::DeleteUser { id } };
-    revoke(options, ctx, "deleting user", command).await.map(drop)
+    write(options, ctx, "deleting user", command).await.map(drop)
 }
 
 /// Sets the role of a local user.
@@ -75,8 +93,7 @@ pub async fn set_role(options: &Options, ctx: WriteContext, user: &User, role: R
     }
     let access = UserAccess { role, ..user.access.clone() };
     let command = Command::SetUserAccess { user: user.id, access, token: None, used_token: None };
-    // A lower role revokes the sessions and keys that depended on the higher one.
-    revoke(options, ctx, "setting the role", command).await.map(drop)
+    write(options, ctx, "setting the role", command).await.map(drop)
 }
 
 /// Disables a user, and returns what happened to each of their assets.
@@ -89,7 +106,6 @@ pub async fn offboard(
     const ACTION: &str = "offboarding user";
     refuse_self(principal, offboarding.user, "offboard")?;
     let done = edit_people(options, ctx.0, ACTION, PeopleEdit::Offboard(offboarding)).await?;
-    revoked_everywhere(options).await;
     let Done::Changes(results) = done else { return Err(unexpected(ACTION, &done)) };
     Ok(results)
 }

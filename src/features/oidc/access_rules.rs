@@ -53,7 +53,7 @@ pub(super) fn check(claims: &Claims, rules: &Oidc) -> Result<(), AccessDenied> {
     }
     check_groups(claims.known_groups(rules).unwrap_or(&BTreeSet::new()), rules)?;
     if restricts_addresses(rules) {
-        check_address(claims.trusted_email(rules).ok_or(AccessDenied::UnverifiedEmail)?, rules)?;
+        check_address(claims.trusted_address(rules).ok_or(AccessDenied::UnverifiedEmail)?, rules)?;
     }
     if !rules.allowed_domains.is_empty() && is_unmanaged_google_account(claims) {
         tracing::info!(
@@ -79,6 +79,9 @@ pub(super) fn check_known_claims(claims: &Claims, rules: &Oidc) -> Result<(), Ac
     if let Some(groups) = claims.known_groups(rules) {
         check_groups(groups, rules)?;
     }
+    if let Some(address) = claims.trusted_address(rules) {
+        return check_address(address, rules);
+    }
     if !restricts_addresses(rules) || claims.email.is_empty() {
         return Ok(());
     }
@@ -86,11 +89,6 @@ pub(super) fn check_known_claims(claims: &Claims, rules: &Oidc) -> Result<(), Ac
         return Err(AccessDenied::UnverifiedEmail);
     }
     check_address(&claims.email, rules)
-}
-
-/// Returns true if `allowed_domains` or `allowed_users` is set and allows the address.
-pub(super) fn lists_address(address: &str, rules: &Oidc) -> bool {
-    restricts_addresses(rules) && check_address(address, rules).is_ok()
 }
 
 fn restricts_addresses(rules: &Oidc) -> bool {

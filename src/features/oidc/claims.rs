@@ -1,8 +1,8 @@
 //! Parses and validates the claims in ID tokens and UserInfo responses.
 
-use super::identity::provider_id;
 use quorumscale_config::Oidc;
 use quorumscale_jwt::{self as jwt, RegisteredClaims};
+use quorumscale_state::people::provider_id::provider_id;
 use quorumscale_state::{ProviderUser, Time, user_name_fault};
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -206,6 +206,12 @@ impl Claims {
     pub fn trusted_email(&self, rules: &Oidc) -> Option<&str> {
         let is_trusted = self.email_verified == Some(true) || !rules.email_verified_required;
         Some(self.email.as_str()).filter(|email| is_trusted && is_address(email))
+    }
+
+    /// Returns the trusted email address, or else a trusted username. Entra ID verifies only the latter.
+    pub fn trusted_address(&self, rules: &Oidc) -> Option<&str> {
+        let is_trusted = rules.usernames == quorumscale_config::Usernames::Trusted && is_address(&self.username);
+        self.trusted_email(rules).or(is_trusted.then_some(&self.username))
     }
 
     /// Returns the profile to store. Values that are invalid or too long are left out or shortened, and logged.

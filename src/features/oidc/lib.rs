@@ -12,7 +12,6 @@
 //! | `provider`, `grant_error` | discovery, the token endpoint, signing keys and user information |
 //! | `claims` | the user's profile and groups in a token that `quorumscale-jwt` has verified |
 //! | `access_rules` | the `allowed_*` lists |
-//! | `identity`, `addresses` | a user's ID at the provider; the user that an email address belongs to |
 //! | `user_access` | a user's groups and role |
 //! | `refresh`, `refusals`, `refresh_health` | periodic checks with refresh tokens, their failures, and their metrics |
 //! | `role_review` | revokes roles that the settings no longer grant |
@@ -37,13 +36,11 @@
 #![forbid(unsafe_code)]
 
 mod access_rules;
-mod addresses;
 mod claims;
 mod error;
 #[cfg(test)]
 mod fuzz_tests;
 mod grant_error;
-mod identity;
 mod login;
 mod provider;
 mod provider_report;
@@ -66,7 +63,6 @@ pub use login::{
 pub use provider_report::{report_hosted_providers, report_providers};
 pub use role_review::{are_roles_stored, revoke_unlisted_roles};
 
-use addresses::Addresses;
 use provider::{Provider, ProviderClient};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{ClientSecret, WhenUnavailable};
@@ -229,10 +225,6 @@ impl Oidc {
             stopped.run_until_cancelled(reporter.report_refresh_health()).await;
         });
         oidc
-    }
-
-    fn addresses<'a>(&'a self, idp: &'a DiscoveredProvider, state: &'a State) -> Addresses<'a> {
-        Addresses { state, provider: &idp.rules, all_providers: self.providers.iter().map(|it| &it.rules).collect() }
     }
 
     /// Returns true if users must choose between providers.

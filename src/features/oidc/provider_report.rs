@@ -1,8 +1,8 @@
 //! Reports this replica's identity providers, so that the state notices when one is removed.
 
-use super::identity::id_prefixes;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;
+use quorumscale_state::people::provider_id::id_prefixes;
 use quorumscale_state::{FEATURE_FORMAT, InternalCommand, ProviderReport};
 use std::collections::BTreeSet;
 use std::time::Duration;

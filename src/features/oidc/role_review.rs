@@ -1,10 +1,10 @@
 //! Revokes roles as soon as the settings no longer grant them. Higher roles are granted only by a login or a refresh,
 //! which have current claims.
 
-use super::identity::is_from;
 use super::user_access::stored_role;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_config::Oidc;
+use quorumscale_state::people::provider_id::is_from;
 use quorumscale_state::{Command, Origin, Role, State, User, UserAccess, UserId};
 
 /// Returns true if the cluster stores settings that decide roles. Otherwise the replicas' files may disagree.

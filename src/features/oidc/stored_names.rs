@@ -1,10 +1,11 @@
 //! Applies `oidc.trust_usernames` to the names that an earlier release or an import stored.
 
-use super::identity::is_from;
 use super::{DiscoveredProvider, Oidc};
 use quorumscale_cluster::WriteError;
 use quorumscale_config::Usernames;
-use quorumscale_state::{AuditAuthor, Command, Origin, User};
+use quorumscale_state::people::addresses::{has_provisioned_name, numbered_name};
+use quorumscale_state::people::provider_id::is_from;
+use quorumscale_state::{AuditAuthor, Command, Origin, State, User};
 use std::time::Duration;
 
 /// An import, or a replica with an older release, can add such names at any time.
@@ -24,11 +25,12 @@ impl Oidc {
             if !cluster.is_leader() {
                 continue;
             }
+            let view = cluster.view();
             if idp.rules.usernames == Usernames::Untrusted {
                 if let Err(error) = self.rename_unverified_users(idp).await {
                     tracing::warn!(%error, "failed to replace a user name that looks like an address");
                 }
-            } else if !has_warned && let Some(user) = cluster.view().users().find(|user| needs_review(user, idp)) {
+            } else if !has_warned && let Some(user) = view.users().find(|user| needs_review(&view, user, idp)) {
                 has_warned = true;
                 tracing::warn!(
                     provider = idp.rules.name,
@@ -43,9 +45,9 @@ impl Oidc {
     pub(super) async fn rename_unverified_users(&self, idp: &DiscoveredProvider) -> Result<(), WriteError> {
         let cluster = &self.environment.cluster;
         let view = cluster.view();
-        for user in view.users().filter(|user| needs_review(user, idp)) {
+        for user in view.users().filter(|user| needs_review(&view, user, idp)) {
             let origin = Origin::new(format!("oidc {}", idp.rules.issuer), "trust_usernames");
-            let name = self.addresses(idp, &view).numbered_name(user);
+            let name = numbered_name(&view, user.id);
             cluster
                 .acting_as(AuditAuthor::Provider)
                 .submit(origin.into(), Command::RenameUser { id: user.id, name })
@@ -55,6 +57,8 @@ impl Oidc {
     }
 }
 
-fn needs_review(user: &User, idp: &DiscoveredProvider) -> bool {
-    user.has_unverified_address_as_name() && is_from(&user.provider_id, &idp.rules.issuer)
+fn needs_review(state: &State, user: &User, idp: &DiscoveredProvider) -> bool {
+    user.has_unverified_address_as_name()
+        && !has_provisioned_name(state, user)
+        && is_from(&user.provider_id, &idp.rules.issuer)
 }

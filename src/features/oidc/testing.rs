@@ -1,6 +1,5 @@
 //! A fake identity provider, and access to this crate's internals for the login tests in `quorumscale-pages`.
 
-pub use crate::addresses::Addresses;
 pub use crate::provider::Provider;
 pub use crate::refresh::Refresher;
 pub use crate::refresh_health::RefreshHealth;

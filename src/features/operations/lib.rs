@@ -5,5 +5,6 @@
 pub mod audit;
 pub mod id_token;
 pub mod login;
+pub mod providers;
 pub mod secret;
 pub mod session;

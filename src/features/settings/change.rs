@@ -184,6 +184,12 @@ impl TailnetSettings {
         self.plan(view, changes).map(drop)
     }
 
+    /// Returns the consequences of a change that an admin should confirm first.
+    #[doc(hidden)]
+    pub fn consequences(&self, view: &State, changes: &Changes) -> Result<Vec<String>, ChangeError> {
+        self.plan(view, changes).map(|Plan { before, after, .. }| crate::advice::stranded_users(view, &before, &after))
+    }
+
     /// Returns the configuration of this replica with the settings of `view` applied.
     pub fn config(&self, view: &State) -> Config {
         self.resolve(&self.stored(view)).config

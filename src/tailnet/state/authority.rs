@@ -5,6 +5,7 @@
 //! parent or have more permissions.
 
 use super::{ApiKey, ApiKeyId, ConsoleSession, ConsoleSessionKind, Issuer, Role, State, Time, UserId};
+use crate::people::{assets::AssetId, issuance};
 
 /// The permissions of a valid credential, and their source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +46,7 @@ impl State {
     /// Returns the permissions of a session or link. Returns `None` if it has expired, or if its issuer was revoked or
     /// no longer has the session's role.
     pub fn session_authority(&self, session: &ConsoleSession, now: Time) -> Option<Authority> {
-        if session.expires <= now {
+        if session.expires <= now || !issuance::has_admitted_people(self, &AssetId::Session(session.id.clone())) {
             return None;
         }
         let rooted = |role, root, user| Authority { role, root, user, expires: Some(session.expires), depth: 1 };
@@ -70,8 +71,6 @@ impl State {
 
     /// Returns the role of a user who exists, is not disabled, and whose identity provider has not been removed.
     pub(crate) fn active_role(&self, user: UserId) -> Option<Role> {
-        self.user(user)
-            .filter(|user| !user.is_disabled() && self.provider_removal(user).is_none())
-            .map(|user| user.access.role)
+        crate::people::admission::of(self, user).ok()
     }
 }

@@ -1,6 +1,7 @@
 //! The owners of API keys. A key works only while its owner has access.
 
 use super::{ApiKey, State, User, UserId};
+use crate::people::{assets::AssetId, issuance};
 
 impl User {
     /// Returns true if an owner label is this user's name or email address.
@@ -10,14 +11,17 @@ impl User {
 }
 
 impl State {
-    /// Returns the owner of a key. A key without a stored owner gets one when that user changes.
+    /// Returns the owner of a key. Before format 12, a key could lack a stored owner until that user changed.
     pub(crate) fn key_owner(&self, key: &ApiKey) -> Option<UserId> {
         let recorded = self.tables.api_key_owners.get(&key.id.0).map(|user| **user);
-        recorded.or_else(|| Some(self.user_by_name(&key.owner)?.id)).filter(|_| self.has_feature_format())
+        recorded
+            .or_else(|| Some(self.user_by_name(&key.owner).filter(|_| !self.has_join_rules())?.id))
+            .filter(|_| self.has_feature_format())
     }
 
-    /// Returns true if the key's owner is a user who has been disabled or deleted.
+    /// Returns true if a person behind the key is no longer admitted.
     pub(crate) fn has_lost_owner(&self, key: &ApiKey) -> bool {
-        self.key_owner(key).is_some_and(|user| self.user(user).is_none_or(|user| user.is_disabled()))
+        !issuance::has_admitted_people(self, &AssetId::ApiKey(key.id))
+            || self.key_owner(key).is_some_and(|user| self.user(user).is_none_or(|user| user.is_disabled()))
     }
 }

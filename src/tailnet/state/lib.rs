@@ -70,6 +70,7 @@ mod provider;
 mod provider_registry;
 mod record;
 mod refusal;
+mod revocation;
 mod role;
 mod scope;
 mod service;

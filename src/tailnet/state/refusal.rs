@@ -178,6 +178,20 @@ pub(crate) enum UserConflict<'a> {
     SelfMerge(&'a str),
     #[error("both {first} and {second} {problem}")]
     Unmergeable { first: &'a str, second: &'a str, problem: &'a str },
+    #[error(
+        "{address} belongs to the user {user} (ID {id}), who would lose their rules in the policy: use another address"
+    )]
+    AddressOwned { address: &'a str, user: &'a str, id: UserId },
+    #[error("{address} belongs to another identity provider or directory: give this user an address in {domain}")]
+    ForeignAddress { address: &'a str, domain: &'a str },
+    #[error("the policy names {lost}, which would match no one after the merge: replace it with {kept} first")]
+    LosesRules { lost: &'a str, kept: &'a str },
+    #[error("a policy cannot refer to {0:?}: choose a name without colons, commas or asterisks")]
+    UnusableInPolicy(&'a str),
+    #[error("{0} is both the old and the new issuer: change oidc.issuer first, or name another one")]
+    SameProvider(&'a str),
+    #[error("no user comes from {0:?}: find the old issuer in the output of \"quorumscale users list -o json\"")]
+    NoProviderUsers(&'a str),
     #[error("{0} would have no access: transfer to another user")]
     DisabledRecipient(&'a str),
     #[error("{id:?} cannot be selected for {user}: choose from the list of their items")]

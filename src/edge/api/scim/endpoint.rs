@@ -89,15 +89,16 @@ async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Res
         ("PUT" | "PATCH", Some(id)) => {
             let (body, is_patch) = (read(request).await?, method == "PATCH");
             let update = move |all: &Resources| {
-                let (current, version) = all.find(kind, &id)?;
+                let (current, version) = all.find_for_write(kind, &id)?;
                 all.put(kind, Some(version), &if is_patch { patch(current, &body)? } else { body.clone() })
             };
             (200, call.write(kind, Arc::new(update)).await?)
         }
         ("DELETE", Some(id)) => {
             let delete = if kind == Kind::User { Provision::DeleteUser } else { Provision::DeleteGroup };
-            call.write(kind, Arc::new(move |all| Ok(delete(all.find(kind, &id)?.1.0)))).await?;
-            return Ok((204, Value::Null));
+            let existed = resources.find(kind, &id);
+            call.write(kind, Arc::new(move |all| Ok(delete(all.find_for_write(kind, &id)?.1.0)))).await?;
+            return existed.map(|_| (204, Value::Null));
         }
         _ => return Err(not_allowed()),
     };

@@ -26,7 +26,7 @@ use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::scim::{self, NewConnection};
 use quorumscale_config::key;
-use quorumscale_state::people::directory;
+use quorumscale_state::people::{directory, identity};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -61,6 +61,12 @@ pub struct ScimConnection {
     pub has_token: bool,
     pub users: usize,
     pub groups: usize,
+    /// The names of the provisioned users who are not linked to a login yet.
+    #[serde(default)]
+    pub unlinked_users: Vec<String>,
+    /// The names of the provider's users who are in no directory, and whom a deactivation therefore cannot reach.
+    #[serde(default)]
+    pub unprovisioned_users: Vec<String>,
 }
 
 #[derive(Deserialize, JsonSchema, Serialize)]
@@ -81,6 +87,8 @@ async fn list(ReadState(view): ReadState) -> Json<ScimConnections> {
         has_token: connection.token.is_some(),
         users: directory::users(&view, domain).count(),
         groups: directory::groups(&view, domain).count(),
+        unlinked_users: identity::unlinked(&view, domain).map(|(user, _)| user.name.clone()).collect(),
+        unprovisioned_users: identity::unprovisioned(&view, connection).map(|user| user.name.clone()).collect(),
     });
     Json(ScimConnections { connections: connections.collect() })
 }

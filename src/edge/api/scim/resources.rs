@@ -36,6 +36,16 @@ impl Resources {
         found.ok_or_else(|| Error::new(404, format!("no {kind:?} has the ID {id:.100}")))
     }
 
+    /// Like [`Self::find`], but includes users in the trash, whose deactivation must count if they are restored.
+    pub fn find_for_write(&self, kind: Kind, id: &str) -> Result<(Value, (u64, u64)), Error> {
+        self.find(kind, id).or_else(|missing| {
+            let number = id.parse().ok().filter(|_| kind == Kind::User);
+            let record =
+                number.and_then(|id| directory::deleted::record(&self.view, &self.domain, id)).ok_or(missing)?;
+            Ok((self.render(kind, &record), (record.id, record.version)))
+        })
+    }
+
     fn users(&self) -> impl Iterator<Item = &directory::DirectoryUser> {
         directory::users(&self.view, &self.domain).map(|(_, user)| user)
     }

@@ -2,6 +2,8 @@
 
 use super::timestamp;
 use crate::types::{DeviceCapabilities, KeyCapabilities, NewDevices, TailnetKey};
+use quorumscale_state::Issuer;
+use quorumscale_state::people::issuance::person_behind;
 use quorumscale_state::{ApiKey, FederatedIdentity, OauthClient, Owner, PreAuthKey, State as View, Time};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -120,7 +122,7 @@ pub fn client(client: &OauthClient) -> TailnetKey {
 
 /// Converts an API key. Its ID is its prefix, because its numeric ID could also be that of an auth key.
 pub fn api_key(view: &View, key: &ApiKey, now: Time) -> TailnetKey {
-    let user = key.user.or_else(|| Some(view.user_by_name(&key.owner)?.id));
+    let user = person_behind(view, &Issuer::ApiKey(key.id));
     TailnetKey {
         created: timestamp(key.created),
         expires: key.expiration.map(timestamp),

@@ -104,7 +104,7 @@ pub async fn sign_in(
     let edit = |session| AccountEdit::SignIn { user: user.id, proof, session };
     let session = start_session(options, browser, &user, recovery_codes, edit).await?;
     if enrolls {
-        announce(options, &user, browser.ip).await;
+        announce(options, &user, browser.ip);
     }
     Ok(SignInOutcome::Started(session))
 }
@@ -133,7 +133,7 @@ pub async fn add_methods(
     let mut write = SecretWrite::new(options, ctx.0);
     let changes = new.check(options, &me.user, &write.secret("recovery")).await?;
     write.commit(ACTION, &format!("{} {}", new.totp_secret, new.client_data), edit(me, changes)).await?;
-    announce(options, &me.user, me.ip).await;
+    announce(options, &me.user, me.ip);
     let browser = accounts::get(&options.cluster.view(), me.user.id).map(|account| browser_token(options, account));
     Ok(Secrets { recovery_codes: new.recovery_codes(&write.secret("recovery")), browser })
 }
@@ -153,7 +153,7 @@ pub async fn remove_method(
         _ => return Err(OperationError::not_found(format!("you have no passkey with the ID {method:?}"))),
     };
     edit_people(options, ctx.0, ACTION, edit(me, vec![change])).await?;
-    announce(options, &me.user, me.ip).await;
+    announce(options, &me.user, me.ip);
     Ok(())
 }
 
@@ -198,13 +198,12 @@ fn edit(me: &Myself, changes: Vec<MethodChange>) -> PeopleEdit {
     PeopleEdit::Account(AccountEdit::Change { user: me.user.id, changes, session: me.session.id.clone() }.into())
 }
 
-async fn announce(options: &Options, user: &User, ip: IpAddr) {
+fn announce(options: &Options, user: &User, ip: IpAddr) {
     let text = format!(
         "The change came from {ip}. If it wasn't you, ask an admin to reset your account.\n\n{}\n",
         console_url(options, "/account")
     );
     mail::notify(options, user, "Your sign-in methods were changed", &text);
-    revoked_everywhere(options).await;
 }
 
 async fn start_session(

@@ -1,7 +1,7 @@
 //! Verifies API keys, console sessions, OAuth clients and OAuth tokens.
 //!
 //! A replica checks a credential against its own state, which takes microseconds. To reject credentials that were
-//! revoked on another replica, it confirms at least once per [`MAX_STALENESS`] that its state is current. That requires
+//! revoked on another replica, it confirms at least once per [`Cluster::MAX_STALENESS`] that its state is current. That requires
 //! a quorum, so a replica without a quorum rejects all of these credentials; see [`outage`](super::outage).
 
 use super::key_usage::KeyUsage;
@@ -21,12 +21,6 @@ use tokio::sync::{Mutex, Semaphore, watch};
 
 /// The maximum number of concurrent leader queries for unknown credentials.
 const MAX_RECHECKS: usize = 16;
-
-/// How long a replica relies on its own state after confirming that it is current.
-const MAX_STALENESS: Duration = Duration::from_secs(1);
-
-/// The time for a revocation to take effect on every replica: [`MAX_STALENESS`], plus a margin for clock drift.
-pub const REVOKED_EVERYWHERE: Duration = Duration::from_millis(1250);
 
 /// Verifies credentials against the replicated state.
 #[derive(Clone)]
@@ -145,11 +139,11 @@ impl Authenticator {
         if !*self.quorum.borrow() {
             return Err(Unavailable::NoQuorum);
         }
-        if self.cluster.is_fresh(MAX_STALENESS) {
+        if self.cluster.is_fresh(Cluster::MAX_STALENESS) {
             return Ok(());
         }
         let _guard = self.freshness_check.lock().await;
-        if !self.cluster.is_fresh(MAX_STALENESS) {
+        if !self.cluster.is_fresh(Cluster::MAX_STALENESS) {
             self.cluster.linearizable().await?;
         }
         Ok(())

@@ -21,7 +21,7 @@ mod permission;
 mod principal;
 pub mod token;
 
-pub use authenticator::{Authenticator, REVOKED_EVERYWHERE, now, unauthorized};
+pub use authenticator::{Authenticator, now, unauthorized};
 pub use caller::{Caller, Proof};
 pub use credentials::{CLIENT_PREFIX, ClientSecret, PresentedKey};
 pub use myself::Myself;

@@ -4,6 +4,7 @@ use super::Permission;
 use super::token::Grant;
 use crate::error::OperationError;
 use quorumscale_policy::PolicyView;
+use quorumscale_state::people::issuance::person_behind;
 use quorumscale_state::{Issuer, Role, Scope, State, Tag, UserId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -48,10 +49,10 @@ impl Principal {
         }
     }
 
-    /// Returns the user that the credential belongs to, falling back to the user named by its owner label.
+    /// Returns the user that the credential belongs to.
     pub fn user(&self, view: &State) -> Option<UserId> {
         match self {
-            Self::Operator(Operator { user, owner, .. }) => user.or_else(|| Some(view.user_by_name(owner)?.id)),
+            Self::Operator(Operator { user, credential, .. }) => user.or_else(|| person_behind(view, credential)),
             Self::Member(user) => Some(*user),
             Self::OauthClient(_) => None,
         }

@@ -6,7 +6,7 @@ mod setup;
 pub use setup::Setup;
 
 use crate::error::OperationError;
-use crate::{Options, RequestAuthor, WriteContext, revoke, write};
+use crate::{Options, RequestAuthor, WriteContext, write};
 use quorumscale_state::{Command, FunnelEdit};
 
 /// Sets up Funnel's requirements and enables it. Returns notes for the admin.
@@ -23,7 +23,7 @@ pub async fn enable(
 }
 
 pub async fn disable(options: &Options, ctx: WriteContext) -> Result<(), OperationError> {
-    revoke(options, ctx, "disabling Funnel", Command::EditFunnel { edit: FunnelEdit::Disable }).await.map(drop)
+    write(options, ctx, "disabling Funnel", Command::EditFunnel { edit: FunnelEdit::Disable }).await.map(drop)
 }
 
 /// Top-level domains for private networks, in which public CAs don't issue certificates.

@@ -34,6 +34,7 @@
 //!   drops or truncates. During a login, each provider response must arrive within 10 seconds and fit in 1 MiB.
 
 mod confirmation;
+mod profile;
 mod reload;
 mod test_login;
 
@@ -372,32 +373,6 @@ impl Oidc {
             // During a rolling upgrade, users log in without groups.
             Ok(_) | Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => Ok(()),
             Err(error) => Err(error),
-        }
-    }
-
-    /// Creates or updates the user from the provider's claims.
-    async fn admit(&self, idp: &DiscoveredProvider, claims: &Claims, ip: IpAddr) -> Result<User, LoginError> {
-        let mut new = claims.to_user(&idp.rules);
-        let cluster = &self.environment.cluster;
-        let releases = self.addresses(idp, &cluster.view()).settle(&mut new);
-        let write = |command| write(cluster, &new.provider_id, ip, command);
-        for release in releases {
-            write(Command::PutProviderUser(release)).await?;
-        }
-        let namesake = new.name.as_ref().and_then(|name| cluster.view().user_by_name(name).cloned());
-        let shares_name = namesake.is_some_and(|user| user.provider_id.is_empty());
-        let sharing = Command::PutProviderUser(ProviderUser { shares_name, ..new.clone() });
-        let written = match write(sharing).await {
-            // During a rolling upgrade, the user gets a different name instead.
-            Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if shares_name => {
-                write(Command::PutProviderUser(new.clone())).await
-            }
-            written => written,
-        };
-        match written {
-            Ok(Done::User(user)) => Ok(user),
-            Ok(_) => Err(LoginError::ProviderUnavailable),
-            Err(error) => Err(error.into()),
         }
     }
 

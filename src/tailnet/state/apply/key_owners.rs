@@ -1,4 +1,4 @@
-//! Links API keys to their owners by ID, so that the link survives a rename.
+//! Links API keys to their owners as format 11 did. Later formats use `people::issuance`.
 
 use super::super::table::{ApiKeyOwners, Users};
 use super::super::*;

@@ -165,7 +165,7 @@ pub(crate) fn delete(txn: &mut Transaction, id: NodeId) -> Outcome {
 }
 
 /// Deletes a node with its sessions and the other records that refer to it.
-pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
+pub(crate) fn remove(txn: &mut Transaction, id: NodeId) {
     let sessions: Vec<_> = txn.sessions_of(id).collect();
     for session in sessions {
         txn.delete::<Sessions>(&session);

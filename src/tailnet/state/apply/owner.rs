@@ -13,14 +13,17 @@ pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     if node.owner == owner {
         return Ok(Done::Node(id));
     }
-    super::users::check_enabled(txn, user)?;
+    let is_same_person = txn.has_join_rules() && !txn.merged.is_empty();
+    if !is_same_person {
+        super::users::check_enabled(txn, user)?;
+    }
     // A login finds its node by machine and user, so that pair must be unique.
     if let Some(other) = txn.nodes_of_machine(&node.machine_key).find(|other| other.owner == owner) {
         return Err(NodeConflict::SameMachine { user: name, id: other.id, node: &other.given_name }.into());
     }
     let expiry = node.expiry.or_else(|| first_expiry(txn, &node));
     super::login_retry::end(txn, id);
-    if txn.has_feature_format() && !(txn.has_join_rules() && txn.merged.is_some()) {
+    if txn.has_feature_format() && !is_same_person {
         super::posture::clear(txn, id);
     }
     txn.edit_node(id, |node| (node.owner, node.expiry) = (owner, expiry))?;

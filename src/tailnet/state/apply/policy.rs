@@ -17,7 +17,7 @@ pub(super) fn set(txn: &mut Transaction, text: &str, author: &str, expected_vers
 }
 
 /// Replaces the policy and adds the previous one to the history. Unchanged text does not create a new version.
-pub(super) fn put(
+pub(crate) fn put(
     txn: &mut Transaction,
     text: &str,
     author: &str,

@@ -7,7 +7,7 @@ use super::{console, users};
 use crate::refusal::UserConflict;
 
 /// The value of `User::provider` for these users.
-const PROVIDER: &str = "oidc";
+pub(crate) const PROVIDER: &str = "oidc";
 
 /// Creates or updates the user with this provider identity.
 ///
@@ -18,8 +18,18 @@ pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
         let reason = "the provider gave no identity".into();
         return Err(Refused::InvalidUserName { name: String::new(), reason });
     }
-    let existing = txn.user_by_provider_id(&new.provider_id).cloned();
-    let existing = existing.or_else(|| people::directory::link(txn, new).and_then(|id| txn.user(id).cloned()));
+    if txn.has_join_rules() {
+        return people::identity::log_in(txn, new, &txn.caller.providers.clone());
+    }
+    Ok(Done::User(store(txn, new, false)))
+}
+
+/// Stores a login's profile. `is_barred` disables a new user.
+pub(crate) fn store(txn: &mut Transaction, new: &ProviderUser, is_barred: bool) -> User {
+    let mut existing = txn.user_by_provider_id(&new.provider_id).cloned();
+    if existing.is_none() && !txn.has_join_rules() {
+        existing = people::directory::link(txn, new).and_then(|id| txn.user(id).cloned());
+    }
     let id = match &existing {
         Some(user) => user.id,
         None => UserId(txn.update_counters(|c| {
@@ -38,16 +48,16 @@ pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
         provider: PROVIDER.into(),
         provider_id: new.provider_id.clone(),
         access: existing.as_ref().map(|user| user.access.clone()).unwrap_or_default(),
-        suspended: existing.as_ref().is_some_and(|user| user.suspended),
+        suspended: existing.as_ref().map_or(is_barred, |user| user.suspended),
         created: existing.as_ref().map_or(txn.now(), |user| user.created),
     };
-    if existing.is_none() {
+    if existing.is_none() && !is_barred {
         people::admit(txn, &mut user);
     }
     if existing.is_none_or(|existing| *existing != user) {
         txn.put::<Users>(id, user.clone());
     }
-    Ok(Done::User(user))
+    user
 }
 
 pub(super) fn set_access(
@@ -96,8 +106,11 @@ fn choose_name(txn: &Transaction, id: UserId, new: &ProviderUser, existing: Opti
     let is_free = |name: &String| users::validate(name).is_ok() && !refers_to_other_user(txn, id, name, false);
     let is_allowed =
         |name: &String| users::validate(name).is_ok() && !refers_to_other_user(txn, id, name, new.shares_name);
-    // A name that looks like an email address must follow the address.
-    let is_kept = |user: &&User| !user.name.contains('@') || new.email.as_ref() == Some(&user.name);
+    // A name that looks like an email address must follow the address. Since format 12, it has already been released.
+    let is_kept = |user: &&User| match txn.has_join_rules() {
+        true => !people::addresses::is_numbered(&user.name),
+        false => !user.name.contains('@') || new.email.as_ref() == Some(&user.name),
+    };
     if let Some(user) = existing.filter(is_kept).filter(|_| people::person(txn, id).keeps_name) {
         return user.name.clone();
     }

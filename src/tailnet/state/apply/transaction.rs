@@ -28,8 +28,10 @@ pub(crate) struct Transaction<'a> {
     /// Who proposed the command. Only the rules of format 11 and later may depend on it.
     pub caller: Caller,
     pub rank: Rank,
-    /// The user whom this command has merged into another.
-    pub merged: Option<UserId>,
+    /// The users that this command has merged into others.
+    pub merged: Vec<UserId>,
+    /// The user about whose assets an admin has decided in this command.
+    pub offboarded: Option<UserId>,
     /// The changes that other tailnets have yet to follow.
     pub share_events: Vec<sharing::ShareEvent>,
     hosted_writes: Vec<Write>,
@@ -114,7 +116,8 @@ impl<'a> Transaction<'a> {
             touched,
             caller: Caller::default(),
             rank: Rank::Other,
-            merged: None,
+            merged: Vec::new(),
+            offboarded: None,
             share_events: Vec::new(),
             hosted_writes: Vec::new(),
             hosted_changes: Vec::new(),
@@ -124,8 +127,12 @@ impl<'a> Transaction<'a> {
     }
 
     fn advance_clock(&mut self) {
+        let had_join_rules = self.has_join_rules();
         self.put::<ClockTable>((), self.clock);
         super::clock::record_jump(self);
+        if self.has_join_rules() && !had_join_rules {
+            people::issuance::bind_earlier_labels(self);
+        }
     }
 
     /// Returns the cluster's time for this command.
@@ -154,6 +161,11 @@ impl<'a> Transaction<'a> {
         self.put::<ClockTable>((), self.clock);
     }
 
+    /// Returns true if the command has written to any of these tables.
+    pub fn has_written(&self, tables: &[u8]) -> bool {
+        self.written.keys().any(|key| tables.contains(&key[0]))
+    }
+
     /// Returns the time on the leader clock, which pauses while there is no leader.
     pub fn leader_time(&self) -> Time {
         self.clock.leader_time()
@@ -161,7 +173,6 @@ impl<'a> Transaction<'a> {
 
     /// Runs `change`, and rolls back its writes if it fails. Must be called before any other write.
     pub fn attempt(&mut self, change: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
-        debug_assert!(self.written.len() <= 2, "only the clock and its history should have been written");
         let outcome = change(self);
         if outcome.is_err() {
             *self.state = self.before().clone();

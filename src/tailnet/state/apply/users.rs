@@ -20,6 +20,7 @@ pub(crate) fn create(
     if txn.user_by_name(name).is_some() {
         return Err(Refused::UserExists);
     }
+    [name, email].into_iter().try_for_each(|address| people::addresses::check_free(txn, None, address))?;
     let user = User {
         id: UserId(txn.update_counters(|c| {
             c.users += 1;
@@ -39,13 +40,14 @@ pub(crate) fn create(
     Ok(Done::User(user))
 }
 
-pub(super) fn rename(txn: &mut Transaction, id: UserId, name: &str) -> Outcome {
+pub(crate) fn rename(txn: &mut Transaction, id: UserId, name: &str) -> Outcome {
     let user = txn.user(id).ok_or(Refused::UserNotFound)?;
     let user = User { name: name.into(), ..User::clone(user) };
     validate(name)?;
     if txn.user_by_name(name).is_some_and(|other| other.id != id) {
         return Err(Refused::UserExists);
     }
+    people::addresses::check_free(txn, txn.user(id).map(AsRef::as_ref), name)?;
     txn.put::<Users>(id, user.clone());
     Ok(Done::User(user))
 }
@@ -57,8 +59,9 @@ pub(crate) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) ->
     user.access.disabled &= disabled;
     if disabled {
         console::end_all_of(txn, id);
-        // Links from "console --owner NAME" are tied to the user only by that label.
-        let matches_user = |owner: &str| !owner.is_empty() && (owner == user.name || owner == user.email);
+        // Before format 12, links from "console --owner NAME" were tied to the user only by that label.
+        let by_label = !txn.has_join_rules();
+        let matches_user = |owner: &str| by_label && !owner.is_empty() && (owner == user.name || owner == user.email);
         console::keep_newest(txn, 0, |session| session.issuer == Some(Issuer::Socket) && matches_user(&session.owner));
     }
     txn.put::<Users>(id, user.clone());

@@ -12,6 +12,7 @@ enum Wrapper<Inner, Edit> {
     InTailnet { tailnet: TailnetId, operator: Option<OperatorAccess>, command: Hosted<Inner> },
     AsCaller { credential: Credential, command: Inner },
     WithOwnedTags { policy_version: u64, command: Inner },
+    WithProviders { providers: Vec<people::addresses::Provider>, command: Inner },
     Edit { credential: Option<Credential>, edit: Edit },
 }
 
@@ -29,11 +30,12 @@ enum Local<'a> {
     Core(&'a Command),
     Internal(&'a InternalCommand),
     Wrapped(Wrapper<&'a Command, &'a FeatureEdit>),
+    Nested(Box<Wrapper<Self, ()>>),
 }
 
 impl Serialize for Envelope {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Caller { credential, operator, owns_tags_at } = self.caller.clone();
+        let Caller { credential, operator, owns_tags_at, providers } = self.caller.clone();
         let local = match (&self.command, credential, owns_tags_at) {
             (AnyCommand::Core(command), None, None) => Local::Core(command),
             (AnyCommand::Core(command), Some(credential), _) => {
@@ -45,10 +47,14 @@ impl Serialize for Envelope {
             (AnyCommand::Edit(edit), credential, _) => Local::Wrapped(Wrapper::Edit { credential, edit }),
             (AnyCommand::Internal(command), ..) => Local::Internal(command),
         };
+        let local = match providers.is_empty() {
+            true => local,
+            false => Local::Nested(Wrapper::WithProviders { providers, command: local }.into()),
+        };
         let command = match local {
             _ if self.tailnet.is_default() => return local.serialize(serializer),
             Local::Core(_) => Hosted::Core(local),
-            Local::Internal(_) | Local::Wrapped(_) => Hosted::Feature(local),
+            Local::Internal(_) | Local::Wrapped(_) | Local::Nested(_) => Hosted::Feature(local),
         };
         Wrapper::<_, ()>::InTailnet { tailnet: self.tailnet, operator, command }.serialize(serializer)
     }
@@ -89,6 +95,9 @@ impl<'de> Visitor<'de> for ByName {
             Wrapper::AsCaller { credential, command } => Envelope { caller: credential.into(), ..command },
             Wrapper::WithOwnedTags { policy_version, command } => {
                 Envelope { caller: Caller { owns_tags_at: Some(policy_version), ..command.caller }, ..command }
+            }
+            Wrapper::WithProviders { providers, command } => {
+                Envelope { caller: Caller { providers, ..command.caller }, ..command }
             }
             Wrapper::Edit { credential, edit } => {
                 Envelope { caller: Caller { credential, ..Caller::default() }, ..edit.into() }

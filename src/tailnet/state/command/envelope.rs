@@ -21,6 +21,8 @@ pub struct Caller {
     pub operator: Option<OperatorAccess>,
     /// The policy version in which the user of a registration's auth key owns the tags that the node requests.
     pub owns_tags_at: Option<u64>,
+    /// The identity providers, for a login or a directory that claims addresses.
+    pub providers: Vec<people::addresses::Provider>,
 }
 
 /// The access of a cluster operator, who is an admin of the default tailnet.
@@ -50,6 +52,7 @@ impl Envelope {
             AnyCommand::Edit(edit) => edit.format(),
             AnyCommand::Internal(command) => command.format(),
         };
+        let own = if self.caller.providers.is_empty() { own } else { own.max(JOIN_RULES_FORMAT) };
         if self.tailnet.is_default() && self.caller == Caller::default() { own } else { own.max(FEATURE_FORMAT) }
     }
 

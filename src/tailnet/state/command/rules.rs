@@ -257,11 +257,14 @@ fn of_people(edit: &PeopleEdit, state: &State) -> Rules {
         }
         Invite(InviteEdit::Create { .. } | InviteEdit::Email(_))
         | Access(AccessEdit::Approve { .. })
+        | MoveProvider(_)
+        | Rename { .. }
         | Merge { .. } => tailnet(Deferrable),
         Invite(InviteEdit::Revoke(_))
         | Access(AccessEdit::SetEndDate { .. })
         | Directory(DirectoryEdit::Connect(..) | DirectoryEdit::Disconnect(_) | DirectoryEdit::Provision { .. })
         | Offboard(_)
+        | RevokeChain(_)
         | RequireApproval(_) => tailnet(Revocation),
     }
 }

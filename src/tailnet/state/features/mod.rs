@@ -76,12 +76,11 @@ impl FeatureEdit {
         match self {
             Self::Trash(_)
             | Self::Restoration(_)
-            | Self::People(_)
             | Self::Tailnet(_)
             | Self::Share(_)
             | Self::DelayWebhook { .. }
-            | Self::NodeNote { .. }
-            | Self::Salted { .. } => 11,
+            | Self::NodeNote { .. } => 11,
+            Self::People(edit) | Self::Salted { edit, .. } => edit.format(),
             Self::Joining(_) => 12,
         }
     }
@@ -115,7 +114,10 @@ impl Features {
     /// Follows the records that a command has written, whichever command it was.
     pub fn reconcile(txn: &mut Transaction, cause: Cause, done: &Done) -> Result<(), Refused> {
         people::reconcile(txn, cause.command, done);
-        apply::key_owners::reconcile(txn, cause.command, done)?;
+        match txn.has_join_rules() {
+            true => people::issuance::reconcile(txn, cause.command)?,
+            false => apply::key_owners::reconcile(txn, cause.command, done)?,
+        }
         trash::capture(txn, cause);
         restoration::reconcile(txn, cause.command);
         sharing::reconcile(txn);

@@ -234,7 +234,7 @@ pub(crate) fn reconcile(txn: &mut Transaction) {
             leave(txn, |received| received.user == user);
         }
         if !txn.tables.shares.is_empty() && txn.user(user).is_none_or(|user| user.is_disabled()) {
-            close_invitations_of(txn, user);
+            close_invitations(txn, &|share| share.terms.sharer == Some(user));
         }
     }
 }
@@ -250,8 +250,8 @@ pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
 }
 
 /// Invalidates the codes that a user could have kept. Those who have already accepted keep their access.
-fn close_invitations_of(txn: &mut Transaction, user: UserId) {
-    let open = txn.shares().filter(|share| share.terms.sharer == Some(user) && share.is_open(txn.now()));
+pub(crate) fn close_invitations(txn: &mut Transaction, matches: &dyn Fn(&Share) -> bool) {
+    let open = txn.shares().filter(|share| matches(share) && share.is_open(txn.now()));
     for share in open.cloned().collect::<Vec<_>>() {
         match share.recipients.is_empty() {
             true => txn.delete::<Shares>(&share.id),

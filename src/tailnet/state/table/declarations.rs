@@ -94,6 +94,10 @@ declare! {
     ];
 
     // Credentials
+    Issuances: Exempt, Portable, unaudited(), [
+        refers(Parent::User, Stays, |_, it| it.people.iter().copied().collect()),
+        on_merge(people::issuance::follow_merge),
+    ];
     PreAuthKeys: Counted, Portable, audited(|id| Target::AuthKey(*id), |_, it| fields::auth_key(it)), [
         names_user(Handled, |it| it.owner.user_mut()),
         names_user(Stays, |it| it.note.creator.as_mut()),

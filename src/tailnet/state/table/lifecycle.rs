@@ -30,6 +30,7 @@ fn parts_of(parent: u8) -> impl Iterator<Item = (u8, &'static Part)> {
 
 /// Deletes the rows that belong to a deleted record.
 pub(crate) fn cascade(txn: &mut Transaction, parent: u8, key: &dyn Fn() -> Vec<u8>) {
+    people::issuance::forget(txn, parent, key);
     for (_, part) in parts_of(parent) {
         match part.on_delete {
             OnDelete::CascadeSince(format) if txn.command_format() < format => {}
@@ -67,7 +68,7 @@ pub(crate) fn follow_owners(txn: &mut Transaction) {
         let (Some(old), Some(new)) = (txn.record_before::<Nodes>(&id), txn.node(id)) else { continue };
         let is_same = match (&old.owner, &new.owner) {
             (Owner::Tags(old), Owner::Tags(new)) => new.is_subset(old),
-            (old, new) => old == new || txn.merged.is_some(),
+            (old, new) => old == new || !txn.merged.is_empty(),
         };
         for (_, link) in links().take_while(|_| !is_same) {
             if let Link::NewOwner(follow) = link {

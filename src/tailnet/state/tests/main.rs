@@ -131,6 +131,11 @@ impl World {
         self.apply_any(proposal)
     }
 
+    pub fn run_as(&mut self, caller: Caller, command: impl Into<AnyCommand>) -> Outcome {
+        let proposal = self.proposal(Command::Tick).with_command(Envelope { caller, ..Envelope::from(command) }).0;
+        self.apply_any(proposal)
+    }
+
     /// Lets a user's login take over a tagged node.
     pub fn permit(&mut self, node: NodeId, login: &PendingLogin, user: u64) {
         let permit = TakeoverPermit::new(&self.state, self.get(node), &login.id, UserId(user));

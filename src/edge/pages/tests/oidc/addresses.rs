@@ -109,11 +109,10 @@ async fn first_holder_keeps_address() {
 
 /// Stores a user of `provider` with [`BOSS`] as both the username and the verified email address.
 async fn log_in_as_boss(world: &World, all: [&config::Oidc; 2], provider: &config::Oidc, subject: &str) {
-    let mut new = profile(&provider.issuer, subject, BOSS, Some(BOSS));
-    let releases = Addresses { state: &world.cluster.view(), provider, all_providers: all.into() }.settle(&mut new);
-    for update in releases.into_iter().chain([new]) {
-        world.cluster.write(Command::PutProviderUser(update)).await.unwrap();
-    }
+    let command = Command::PutProviderUser(profile(&provider.issuer, subject, BOSS, Some(BOSS)));
+    let providers = quorumscale_operations::providers::describe(all, &[BOSS]);
+    let cluster = world.cluster.acting_as(quorumscale_state::Caller { providers, ..Default::default() });
+    cluster.submit(Default::default(), command).await.unwrap();
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ mod refresh;
 mod users;
 
 use quorumscale_cluster::Cluster;
-use quorumscale_oidc::testing::{Addresses, CLIENT, Fake, Provider, now, rules};
+use quorumscale_oidc::testing::{CLIENT, Fake, Provider, now, rules};
 use quorumscale_oidc::*;
 
 use axum::Router;

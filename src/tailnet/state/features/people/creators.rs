@@ -9,7 +9,7 @@ use crate::table::{AuthKeyCreators, Nodes, TaggedNodeCreators};
 pub(super) fn record(txn: &mut Transaction, command: Option<&Command>, done: &Done) {
     match (command, done) {
         (Some(Command::CreatePreAuthKey { .. }), Done::PreAuthKey(key)) => {
-            if let Some(user) = caller(txn) {
+            if let Some(user) = issuance::Issuance::by_caller(txn).0.person {
                 txn.put::<AuthKeyCreators>(key.id.0, user);
             }
         }
@@ -35,18 +35,6 @@ fn record_node(txn: &mut Transaction, id: NodeId, creator: Option<UserId>) {
     });
     if let Some(user) = former_owner.or(creator) {
         txn.put::<TaggedNodeCreators>(id, user);
-    }
-}
-
-/// Returns the user that the command's credential belongs to.
-fn caller(txn: &Transaction) -> Option<UserId> {
-    match txn.caller.credential.as_ref()? {
-        Credential::ApiKey(id, _) => txn.api_key(*id).and_then(|key| key.user.or_else(|| txn.key_owner(key))),
-        Credential::Session(id, _) => {
-            let session = txn.console_session(id)?;
-            txn.session_authority(session, txn.now())?.user.or_else(|| Some(txn.user_by_name(&session.owner)?.id))
-        }
-        Credential::Token(..) | Credential::Verified(_) => None,
     }
 }
 

@@ -1,57 +1,119 @@
 //! Merges two users who are the same person.
 
+use super::admission::Exclusion;
 use super::*;
 use crate::apply::{console, users};
-use crate::refusal::UserConflict;
+use crate::refusal::{NodeConflict, UserConflict};
+use crate::table::RefreshTokens;
 
-/// Moves everything from one user to another, and deletes the first.
+/// Merges two users at the request of an admin, or of the person themselves.
 pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result<Edited, Refused> {
-    let (source, mut target) = (find(txn, from)?, find(txn, into)?);
-    check(txn, &source, &target)?;
-    txn.merged = Some(from);
-    for asset in offboarding::assets(txn, &source) {
-        asset.id.transfer(txn, from, &target)?;
+    let (source, target) = (find(txn, from)?, find(txn, into)?);
+    if from == into {
+        return Err(UserConflict::SelfMerge(&source.name).into());
+    }
+    let is_former = |user: &User| {
+        txn.has_join_rules() && (txn.provider_removal(user).is_some() || person(txn, user.id).moves_to.is_some())
+    };
+    let login = match (source.provider_id.is_empty(), target.provider_id.is_empty()) {
+        (true, _) => &target,
+        (false, true) => &source,
+        _ if is_former(&source) => &target,
+        _ if is_former(&target) => &source,
+        _ => {
+            let problem = "come from an identity provider: offboard one, and transfer their nodes to the other";
+            return Err(UserConflict::Unmergeable { first: &source.name, second: &target.name, problem }.into());
+        }
+    };
+    obstacle(txn, &source, &target).map_or(Ok(()), Err)?;
+    // A new user can be merged into an existing one without being approved first.
+    if !person(txn, from).needs_approval {
+        users::check_enabled(txn, from)?;
+    }
+    users::check_enabled(txn, into)?;
+    if txn.has_join_rules() {
+        check_policy(txn, [&source, &target], &profile(txn, &source, &target, login))?;
+    }
+    combine(txn, &source, &target, login)?;
+    audited("user.merge", &find(txn, into)?, format!("with {} (ID {from})", source.name))
+}
+
+/// Returns the reason why two users cannot become one without losing something.
+pub(super) fn obstacle(state: &State, source: &User, target: &User) -> Option<Refused> {
+    let both = |has: &dyn Fn(&User) -> bool| has(source) && has(target);
+    let problem = if both(&|user| directory::user(state, user.id).is_some()) {
+        "are provisioned through SCIM: remove one in the identity provider"
+    } else if both(&|user| accounts::get(state, user.id).is_some()) {
+        "have a built-in account: reset one of them first"
+    } else {
+        let mut others = state.nodes_of_user(source.id).flat_map(|node| state.nodes_of_machine(&node.machine_key));
+        let other = others.find(|other| other.owner == Owner::User(target.id) && state.has_join_rules())?;
+        return Some(NodeConflict::SameMachine { user: &target.name, id: other.id, node: &other.given_name }.into());
+    };
+    Some(UserConflict::Unmergeable { first: &source.name, second: &target.name, problem }.into())
+}
+
+fn check_policy(state: &State, users: [&User; 2], merged: &User) -> Result<(), Refused> {
+    let mut labels = users.into_iter().flat_map(|user| [(user, &user.name), (user, &user.email)]);
+    match labels.find(|(user, label)| !merged.has_label(label) && renaming::is_in_policy(state, user, label)) {
+        Some((_, lost)) => {
+            Err(UserConflict::LosesRules { lost: &renaming::token(lost), kept: &renaming::token(&merged.name) }.into())
+        }
+        None => Ok(()),
+    }
+}
+
+/// Returns the merged user. `login` is the one whose identity and role remain.
+fn profile(state: &State, source: &User, target: &User, login: &User) -> User {
+    let mut user = User { id: target.id, name: target.name.clone(), created: target.created, ..login.clone() };
+    if user.email.is_empty() && (user.provider_id.is_empty() || state.has_join_rules()) {
+        user.email = if login == source { &target.email } else { &source.email }.clone();
+    }
+    let is_named = |user: &User| renaming::breaks_policy(state, user);
+    let is_provisioned = addresses::has_provisioned_name(state, source);
+    let is_better = addresses::is_numbered(&target.name) || is_provisioned && is_named(source) && !is_named(target);
+    if state.has_join_rules() && is_better && !addresses::is_numbered(&source.name) {
+        user.name = source.name.clone();
+    }
+    user
+}
+
+/// Moves everything from one user to another, and deletes the first. If either was disabled, the result is too.
+pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login: &User) -> Result<(), Refused> {
+    let (from, into, merged) = (source.id, target.id, profile(txn, source, target, login));
+    let exclusions = [from, into].map(|id| admission::of(txn, id).err());
+    let (other, has) = (if login == source { target } else { source }, |it| exclusions.contains(&Some(it)));
+    let needs_approval = exclusions == [Some(Exclusion::AwaitingApproval); 2];
+    txn.merged.push(from);
+    for asset in assets::owned(txn, source) {
+        asset.id.transfer(txn, from, &User { name: merged.name.clone(), ..target.clone() })?;
     }
     creators::reassign_nodes(txn, from, into);
     if accounts::get(txn, from).is_some() {
         invites::revoke_all(txn, into);
     }
-    table::lifecycle::merge(txn, from, into);
-    let moved = person(txn, from);
-    users::delete(txn, from)?;
-    let gains_provider = !source.provider_id.is_empty();
-    if gains_provider {
-        target = User { id: into, name: target.name, created: target.created, suspended: false, ..source.clone() };
-    } else if target.email.is_empty() && target.provider_id.is_empty() {
-        target.email = source.email;
+    if !other.provider_id.is_empty() {
+        txn.delete::<RefreshTokens>(&other.id);
     }
-    txn.put::<Users>(into, target.clone());
+    table::lifecycle::merge(txn, from, into);
+    let (moved, moves_to) = (person(txn, from), person(txn, login.id).moves_to);
+    users::delete(txn, from)?;
+    let is_assigned = other.provider_id.is_empty() && !login.provider_id.is_empty() && merged.name == other.name;
+    let keeps_name = is_assigned && (login == source || txn.has_join_rules());
+    txn.put::<Users>(into, User { suspended: false, ..merged });
     edit_person(txn, into, |person| {
         person.requests.extend(moved.requests.into_iter().filter(|request| request.end().is_some()));
         person.end = person.end.into_iter().chain(moved.end).min();
-        person.keeps_name |= gains_provider;
+        person.admin_until = person.admin_until.max(moved.admin_until);
+        person.keeps_name |= keeps_name;
+        (person.needs_approval, person.moves_to, person.withheld_address) = (needs_approval, moves_to, None);
     });
-    console::end_invalid(txn);
-    audited("user.merge", &target, format!("with {} (ID {from})", source.name))
-}
-
-fn check(state: &State, source: &User, target: &User) -> Result<(), Refused> {
-    if source.id == target.id {
-        return Err(UserConflict::SelfMerge(&source.name).into());
+    if txn.has_join_rules() {
+        admission::set_suspended(txn, into, needs_approval || has(Exclusion::Admin) || has(Exclusion::Directory))?;
     }
-    let both = |has: &dyn Fn(&User) -> bool| has(source) && has(target);
-    let problem = if both(&|user| !user.provider_id.is_empty()) {
-        "come from an identity provider: offboard one, and transfer their nodes to the other"
-    } else if both(&|user| directory::user(state, user.id).is_some()) {
-        "are provisioned through SCIM: remove one in the identity provider"
-    } else if both(&|user| accounts::get(state, user.id).is_some()) {
-        "have a built-in account: reset one of them first"
-    } else {
-        // A new user can be merged into an existing one without being approved first.
-        if !person(state, source.id).needs_approval {
-            users::check_enabled(state, source.id)?;
-        }
-        return users::check_enabled(state, target.id);
-    };
-    Err(UserConflict::Unmergeable { first: &source.name, second: &target.name, problem }.into())
+    if has(Exclusion::Admin) {
+        directory::keep_disabled(txn, into);
+    }
+    console::end_invalid(txn);
+    Ok(())
 }

@@ -1,12 +1,27 @@
 //! How people sign in, and how they gain and lose access.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | Who is this? | [`identity`] |
+//! | Who owns this address? | [`addresses`] |
+//! | Is this person admitted? | [`admission`] |
+//! | Whose credential is this? | [`issuance`] |
 
 pub mod access;
 pub mod accounts;
+pub mod addresses;
+pub mod admission;
+pub mod assets;
 pub mod creators;
 pub mod directory;
 pub mod end_date;
+pub mod identity;
 pub mod invites;
+pub mod issuance;
+pub mod moving;
 pub mod offboarding;
+pub mod provider_id;
+pub mod renaming;
 pub mod throttle;
 
 mod merge;
@@ -30,6 +45,18 @@ pub struct Person {
     pub needs_approval: bool,
     /// The user existed before they were linked to an identity provider, so policies use their earlier name.
     pub keeps_name: bool,
+    /// An address that the provider vouches for, but that belongs to another user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub withheld_address: Option<String>,
+    /// The issuer whose first login with the user's address becomes their identity.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moves_to: Option<String>,
+    /// When the last of the user's API keys and sign-in links with the admin role expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admin_until: Option<Time>,
+    /// The directory's last record of the user, by which a new one is recognized.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_record: Option<directory::FormerRecord>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -47,9 +74,32 @@ pub enum PeopleEdit {
     Offboard(offboarding::Offboarding),
     /// Stores `users.approval`.
     RequireApproval(bool),
+    MoveProvider(moving::ProviderMove),
+    /// Renames a user in the policy too.
+    Rename {
+        user: UserId,
+        name: String,
+        author: String,
+    },
+    /// Expires an API key, and revokes everything that was created with it.
+    RevokeChain(ApiKeyId),
 }
 
 impl PeopleEdit {
+    pub(crate) fn format(&self) -> u32 {
+        match self {
+            Self::Invite(_)
+            | Self::Account(_)
+            | Self::Access(_)
+            | Self::Directory(_)
+            | Self::CountAttempt(_)
+            | Self::Merge { .. }
+            | Self::Offboard(_)
+            | Self::RequireApproval(_) => 11,
+            Self::MoveProvider(_) | Self::Rename { .. } | Self::RevokeChain(_) => 12,
+        }
+    }
+
     pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
             Self::Invite(edit) => return edit.apply(txn),
@@ -58,6 +108,9 @@ impl PeopleEdit {
             Self::Directory(edit) => return edit.apply(txn),
             Self::Merge { from, into } => return merge::merge(txn, *from, *into),
             Self::Offboard(offboarding) => return offboarding.apply(txn),
+            Self::MoveProvider(change) => return change.apply(txn),
+            Self::Rename { user, name, author } => return renaming::rename(txn, *user, name, author),
+            Self::RevokeChain(key) => return issuance::revoke_with_descendants(txn, *key),
             Self::CountAttempt(buckets) => throttle::count(txn, buckets)?,
             Self::RequireApproval(true) => txn.put::<UserApproval>((), ()),
             Self::RequireApproval(false) => txn.delete::<UserApproval>(&()),
@@ -132,7 +185,10 @@ fn alert(txn: &mut Transaction, kind: AlertKind, user: &User) {
 pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: &Done) {
     creators::record(txn, command, done);
     // This changes no record if the user is already disabled, but the admin's decision must outlast the first cause.
-    if let Some(Command::SetUserDisabled { user, .. }) = command {
+    if let Some(Command::SetUserDisabled { user, disabled }) = command {
+        if *disabled && txn.has_join_rules() {
+            edit_person(txn, *user, |person| person.needs_approval = false);
+        }
         directory::keep_disabled(txn, *user);
         end_date::keep_disabled(txn, *user);
     }
@@ -147,7 +203,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
 fn follow_user(txn: &mut Transaction, user: &User) {
     let id = user.id;
     if let Some(before) = txn.record_before::<Users>(&id).filter(|before| before.name != user.name) {
-        offboarding::move_webhooks(txn, &before, &user.name);
+        assets::move_webhooks(txn, &before, &user.name);
     }
     if has_lost_admin_role(txn, id) {
         invites::revoke_from(txn, id);

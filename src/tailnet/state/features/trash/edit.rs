@@ -128,7 +128,7 @@ fn restore(txn: &mut Transaction, items: &Items) -> Result<(), Refused> {
     ordered.sort_by_key(|((deletion, _), _)| std::cmp::Reverse(*deletion));
     let mut conflicts = Vec::new();
     for (_, item) in ordered {
-        if let Err(reason) = restore_item(txn, &item.content) {
+        if let Err(reason) = restore_item(txn, item) {
             conflicts.push(format!("{}: {reason}", label(&item.content)));
             if matches!(item.content, Deleted::User(_)) || conflicts.len() == MAX_LISTED {
                 break;
@@ -141,7 +141,7 @@ fn restore(txn: &mut Transaction, items: &Items) -> Result<(), Refused> {
     }
 }
 
-fn restore_item(txn: &mut Transaction, content: &Deleted) -> Result<(), Refused> {
+fn restore_item(txn: &mut Transaction, TrashItem { content, deleted: time, .. }: &TrashItem) -> Result<(), Refused> {
     for address in content.addresses() {
         // An address outside the current ranges is fine, because existing nodes keep theirs too.
         if txn.node_by_ip(address).is_some() || txn.service_by_ip(address).is_some() {
@@ -149,7 +149,7 @@ fn restore_item(txn: &mut Transaction, content: &Deleted) -> Result<(), Refused>
         }
     }
     match content {
-        Deleted::User(deleted) => restore_user(txn, deleted),
+        Deleted::User(deleted) => restore_user(txn, deleted, *time),
         Deleted::Node(deleted) => restore_node(txn, deleted),
         Deleted::Service(service, approvals) => {
             if txn.service_count() >= MAX_SERVICES {
@@ -166,10 +166,17 @@ fn restore_item(txn: &mut Transaction, content: &Deleted) -> Result<(), Refused>
 fn restore_user(
     txn: &mut Transaction,
     DeletedUser { user, person, parts, memberships }: &DeletedUser,
+    deleted: Time,
 ) -> Result<(), Refused> {
     let is_local = user.provider_id.is_empty();
+    // A login and a local user can have shared an address all along.
+    let took_address = |other: &User| {
+        [&user.name, &user.email].iter().any(|it| it.contains('@') && other.has_label(it))
+            && (other.created >= deleted || other.provider_id.is_empty() == is_local)
+    };
     let collides = |other: &&Arc<User>| {
-        other.name == user.name && other.provider_id.is_empty() == is_local
+        txn.has_join_rules() && took_address(other)
+            || other.name == user.name && other.provider_id.is_empty() == is_local
             || !is_local && (other.provider_id == user.provider_id || other.holds_provider_address(&user.email))
     };
     if let Some(other) = txn.users().find(collides) {

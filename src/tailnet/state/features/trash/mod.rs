@@ -53,12 +53,12 @@ pub enum Deleted {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeletedUser {
     #[serde(flatten)]
-    user: User,
+    pub(crate) user: User,
     /// Includes the end date, but no access requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    person: Option<people::Person>,
+    pub(crate) person: Option<people::Person>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    parts: SavedParts,
+    pub(crate) parts: SavedParts,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     memberships: people::directory::Memberships,
 }

@@ -42,7 +42,7 @@ fn open_bulk(txn: &Transaction, by: &str) -> Option<ItemKey> {
 
 fn deleted_by(txn: &Transaction, command: Option<&Command>) -> Vec<Deleted> {
     // A merged user lives on under the other ID.
-    if txn.merged.is_some() {
+    if !txn.merged.is_empty() {
         return Vec::new();
     }
     let users = txn.touched().users.iter().filter(|id| txn.user(**id).is_none());

@@ -1,13 +1,8 @@
 use super::*;
-use quorumscale_state::people::offboarding::{Asset, Offboarding};
+use quorumscale_state::people::{assets::Asset, offboarding::Offboarding};
 
 fn ids(assets: Vec<Asset>) -> Vec<String> {
     assets.iter().map(|asset| asset.id.to_string()).collect()
-}
-
-fn offboard(world: &mut World, user: UserId, revoke: &[&str]) -> Outcome {
-    let revoke = revoke.iter().map(ToString::to_string).collect();
-    edit(world, PeopleEdit::Offboard(Offboarding { user, transfer: None, revoke }))
 }
 
 /// Creates an auth key for each owner with an API key that belongs to bob. Their secrets are `0`, `1` and so on.

@@ -1,6 +1,8 @@
 //! Tests of the rules for accounts, temporary access, provisioning and offboarding.
 
 mod guessing;
+mod histories;
+mod identities;
 mod leaving;
 mod provisioning;
 mod signing_in;
@@ -8,6 +10,7 @@ mod temporary_access;
 
 use super::*;
 use quorumscale_state::people::access::AccessEdit;
+use quorumscale_state::people::directory::{Directory, DirectoryEdit, LinkBy, Profile, Provision, Revision};
 use quorumscale_state::people::invites::{InviteEdit, NewInvite};
 use quorumscale_state::people::*;
 
@@ -68,4 +71,94 @@ fn advance(world: &mut World, seconds: u64) {
 fn set_back(world: &mut World, seconds: u64) {
     world.now = world.now - Duration::from_secs(seconds);
     world.feature(InternalCommand::CorrectClock { observer: ReplicaId(1) });
+}
+
+const MAIN: &str = "https://id.example.com";
+const PARTNER: &str = "https://id.partner.org";
+
+/// Returns the caller of a login or directory. The main provider lists `address` if it is in example.com.
+fn with_providers(main: &str, address: &str) -> Caller {
+    let provider = |issuer: &str| addresses::Provider {
+        issuer: issuer.into(),
+        is_primary: issuer == main,
+        trusts_usernames: None,
+        listed: (issuer == main && address.ends_with("@example.com")).then(|| address.into()).into_iter().collect(),
+    };
+    Caller { providers: vec![provider(main), provider(PARTNER)], ..Caller::default() }
+}
+
+fn log_in_as(world: &mut World, caller: Caller, provider_id: String, name: &str, email: Option<&str>) -> User {
+    let (name, email, (display_name, profile_pic_url)) = (Some(name.into()), email.map(Into::into), Default::default());
+    let login = ProviderUser { provider_id, name, display_name, email, profile_pic_url, shares_name: true };
+    let Ok(Done::User(user)) = world.run_as(caller, Command::PutProviderUser(login)) else { panic!("not a user") };
+    user
+}
+
+/// Connects a directory whose token is its domain.
+fn connect(world: &mut World, domain: &str, issuer: &str) {
+    let new =
+        Directory { token: Some(SecretHash::of(domain)), issuer: issuer.into(), link_by: LinkBy::Email, creator: None };
+    edit(world, PeopleEdit::Directory(DirectoryEdit::Connect(domain.into(), new))).unwrap();
+}
+
+fn provision(world: &mut World, caller: Caller, domain: &str, change: Provision) -> Outcome {
+    let edit = DirectoryEdit::Provision { token: SecretHash::of(domain), change: change.into() };
+    world.run_as(caller, FeatureEdit::People(PeopleEdit::Directory(edit)))
+}
+
+/// What a SCIM client sends about a user.
+#[derive(Clone, Copy, Default)]
+struct Record<'a> {
+    id: Option<u64>,
+    name: &'a str,
+    email: &'a str,
+    external_id: &'a str,
+    is_inactive: bool,
+}
+
+fn put_record(world: &mut World, caller: Caller, domain: &str, record: Record) -> Result<u64, Refused> {
+    let version =
+        |id| directory::users(&world.state, domain).find(|(_, it)| it.id == id).map_or(0, |(_, it)| it.version);
+    let (name, external_id) = (record.name.into(), record.external_id.into());
+    let revision =
+        Revision { replaces: record.id.map(|id| (id, version(id))), attributes: "{}".into(), name, external_id };
+    let profile = Profile { display_name: String::new(), email: record.email.into(), is_active: !record.is_inactive };
+    let Done::Changes(id) = provision(world, caller, domain, Provision::PutUser(revision, profile))? else {
+        panic!("no ID")
+    };
+    Ok(id[0].parse().unwrap())
+}
+
+fn through(key: Option<ApiKeyId>) -> Caller {
+    key.map(|key| Credential::ApiKey(key, Role::Admin).into()).unwrap_or_default()
+}
+
+fn api_key(world: &mut World, issuer: Option<ApiKeyId>, owner: &str) -> ApiKeyId {
+    let (prefix, hash) = (world.state.index().to_string(), SecretHash::of("secret"));
+    let create =
+        Command::CreateApiKey { owner: owner.into(), prefix, hash, expiration: None, role: Role::Admin, user: None };
+    let Done::ApiKey(key) = world.run_as(through(issuer), create).unwrap() else { panic!("not a key") };
+    key.id
+}
+
+fn oauth_client(world: &mut World, issuer: ApiKeyId) -> String {
+    let (id, hash, (scopes, tags, note)) =
+        (format!("k{}", world.state.index()), SecretHash::of("secret"), Default::default());
+    world
+        .run_as(through(Some(issuer)), Command::CreateOauthClient { id: id.clone(), hash, scopes, tags, note })
+        .unwrap();
+    id
+}
+
+fn works(world: &World, key: ApiKeyId) -> bool {
+    Credential::ApiKey(key, Role::Admin).is_valid(&world.state, world.now)
+}
+
+fn offboard(world: &mut World, user: UserId, revoke: &[&str]) -> Outcome {
+    let revoke = revoke.iter().map(ToString::to_string).collect();
+    edit(world, PeopleEdit::Offboard(offboarding::Offboarding { user, transfer: None, revoke }))
+}
+
+fn restore(world: &mut World, user: UserId) -> Outcome {
+    world.edit(FeatureEdit::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![format!("user:{user}")])))
 }

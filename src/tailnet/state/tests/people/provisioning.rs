@@ -1,5 +1,4 @@
 use super::*;
-use quorumscale_state::people::directory::{Directory, DirectoryEdit, LinkBy, Profile, Provision, Revision};
 
 fn connected() -> World {
     let mut world = World::new();

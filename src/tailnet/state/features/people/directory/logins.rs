@@ -1,4 +1,4 @@
-//! Matches provisioned users with logins at an identity provider. A name is never enough.
+//! Matches provisioned users with logins as format 11 did. Later formats use `people::identity`.
 
 use super::*;
 

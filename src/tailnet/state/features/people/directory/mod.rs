@@ -1,7 +1,9 @@
 //! The users and groups that identity providers provision through SCIM.
 
+pub mod deleted;
 mod group_edits;
 mod logins;
+mod profile;
 mod user_edits;
 
 pub(crate) use logins::link;
@@ -63,6 +65,15 @@ pub struct Profile {
 pub struct Provisioned {
     pub profile: Profile,
     /// SCIM can undo only its own deactivations.
+    pub was_disabled_here: bool,
+}
+
+/// Identifies a record that a directory has deleted, or that was removed with its directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerRecord {
+    pub domain: String,
+    pub name: String,
+    pub external_id: String,
     pub was_disabled_here: bool,
 }
 
@@ -144,6 +155,14 @@ impl DirectoryEdit {
                 if txn.tables.directories.len() > MAX_DIRECTORIES {
                     return Err(Limit::Directories(MAX_DIRECTORIES).into());
                 }
+                if txn.has_join_rules() {
+                    issuance::store(
+                        txn,
+                        &assets::AssetId::ScimToken(domain.clone()),
+                        issuance::Issuance::by_caller(txn).0,
+                    );
+                    identity::link_all(txn, domain)?;
+                }
                 Ok(Edited::audited(Done::Nothing, "scim.connect", domain, &directory.issuer))
             }
             Self::Disconnect(domain) => {
@@ -155,6 +174,7 @@ impl DirectoryEdit {
                     txn.delete::<DirectoryGroups>(&id);
                 }
                 for id in users(txn, domain).map(|(id, _)| id).collect::<Vec<_>>() {
+                    user_edits::remember(txn, id);
                     txn.delete::<DirectoryUsers>(&id);
                     update_groups(txn, id);
                 }
@@ -162,6 +182,9 @@ impl DirectoryEdit {
             }
             Self::Provision { token, change } => {
                 let domain = authenticate(txn, *token).ok_or(Refused::CredentialRevoked)?.to_owned();
+                if let Some(edited) = deleted::follow(txn, &domain, change) {
+                    return edited;
+                }
                 change.apply(txn, &domain)
             }
         }

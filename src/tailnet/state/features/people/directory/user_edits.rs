@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::apply::users::{create, delete_with_nodes, set_disabled, validate};
-use crate::people::offboarding::AssetId;
+use crate::people::assets::AssetId;
 use crate::refusal::Limit;
 
 const MAX_USERS: usize = 50_000;
@@ -16,21 +16,35 @@ pub(super) fn put(
     let content = Provisioned { profile: profile.clone(), was_disabled_here: false };
     let mut record = revision.check(txn, domain, users(txn, domain).map(|(_, user)| user), content)?;
     let found = users(txn, domain).find(|(_, old)| old.id == record.id).map(|(id, old)| (id, old.clone()));
-    let (id, old) = match found {
-        Some((id, old)) => (id, Some(old)),
-        None => (adopt_or_create(txn, &record)?, None),
-    };
+    let (known, old) = found.unzip();
+    let known = recognize(txn, known, &record)?;
+    let is_barred = known.is_none()
+        && txn.has_join_rules()
+        && admission::is_barred(txn, &|user, other| is_same_person(&record, user, other));
+    let may_copy = !txn.has_join_rules() || profile::claim(txn, known, &record, old.is_none())?;
+    let id = known.map_or_else(|| add(txn, &record), Ok)?;
+    if is_barred {
+        set_disabled(txn, id, true)?;
+    }
     let before = find(txn, id)?;
-    copy_profile(txn, before.clone(), old.as_ref(), &record);
+    if may_copy {
+        profile::copy(txn, &before, old.as_ref(), &record);
+    }
     // Provisioning takes the place of an admin's approval.
-    let may_enable = old.as_ref().map_or_else(|| person(txn, id).needs_approval, |old| old.content.was_disabled_here);
+    let Person { needs_approval, former_record, .. } = person(txn, id);
+    let was_waiting =
+        needs_approval || former_record.as_ref().is_some_and(|it| it.was_disabled_here && it.domain == domain);
+    let may_enable = user(txn, id).map_or(was_waiting, |stored| stored.content.was_disabled_here);
+    if former_record.is_some() {
+        edit_person(txn, id, |person| person.former_record = None);
+    }
     if !profile.is_active {
         record.content.was_disabled_here = may_enable || !before.suspended;
         edit_person(txn, id, |person| person.needs_approval = false);
         end_date::keep_disabled(txn, id);
         set_disabled(txn, id, true)?;
     } else if may_enable {
-        set_disabled(txn, id, false)?;
+        admission::set_suspended(txn, id, false)?;
     }
     let after = find(txn, id)?;
     let change = match (old.map(|old| old.attributes == record.attributes), before.suspended, after.suspended) {
@@ -38,7 +52,7 @@ pub(super) fn put(
         (None, _, true) => Some("added, but disabled"),
         (_, false, true) => Some("deactivated"),
         (_, true, false) => Some("reactivated"),
-        (Some(true), ..) if before == after => None,
+        (Some(true), ..) if before == after && txn.merged.is_empty() => None,
         (Some(_), ..) => Some("updated"),
     };
     let resource = record.id;
@@ -46,33 +60,43 @@ pub(super) fn put(
     stored(resource, &after.name, change.map(Into::into))
 }
 
-/// Copies a resource's profile to its user, and skips values that are taken: a conflict must not block a deactivation.
-fn copy_profile(txn: &mut Transaction, mut user: User, old: Option<&DirectoryUser>, new: &DirectoryUser) {
-    // After the first login, the provider's claims determine the profile.
-    if !user.provider_id.is_empty() {
-        return;
-    }
-    let (id, profile) = (user.id, &new.content.profile);
-    let is_free = |label: &str| txn.users().all(|other| other.id == id || !other.has_label(label));
-    let follows_name = old.is_some_and(|old| old.name == user.name);
-    if follows_name && is_free(&new.name) && validate(&new.name).is_ok() {
-        user.name = new.name.clone();
-    }
-    user.email = if is_free(&profile.email) { profile.email.clone() } else { String::new() };
-    // An admin has to recognize a user with a numbered name.
-    let needs_label = profile.display_name.is_empty() && user.name != new.name;
-    user.display_name = if needs_label { &new.name } else { &profile.display_name }.clone();
-    txn.put::<Users>(id, user);
-}
-
-/// Returns the user who has already logged in with this identity, or else a new one.
-fn adopt_or_create(txn: &mut Transaction, record: &DirectoryUser) -> Result<UserId, Refused> {
-    if txn.tables.directory_users.len() >= MAX_USERS {
+/// Returns the existing user whom a record belongs to. `current` had its previous version.
+fn recognize(
+    txn: &mut Transaction,
+    current: Option<UserId>,
+    record: &DirectoryUser,
+) -> Result<Option<UserId>, Refused> {
+    if current.is_none() && txn.tables.directory_users.len() >= MAX_USERS {
         return Err(Limit::DirectoryUsers(MAX_USERS).into());
     }
-    if let Some(user) = logins::earlier_login(txn, record) {
-        return Ok(user);
+    if !txn.has_join_rules() {
+        return Ok(current.or_else(|| logins::earlier_login(txn, record)));
     }
+    let is_former = |(user, person): &(&User, &Person)| {
+        person.former_record.as_ref().is_some_and(|former| {
+            let has_ids = !former.external_id.is_empty() && !record.external_id.is_empty();
+            let is_same = if has_ids {
+                former.external_id == record.external_id
+            } else {
+                is_same_name(&former.name, &record.name)
+            };
+            former.domain == record.domain && (is_same || user.has_label(&record.content.profile.email))
+        }) && super::user(txn, user.id).is_none()
+    };
+    match current.or_else(|| people::all(txn).find(is_former).map(|(user, _)| user.id)) {
+        Some(id) if !find(txn, id)?.provider_id.is_empty() => Ok(Some(id)),
+        Some(id) => identity::Logins::of(txn, &record.domain).link(txn, id, record).map(Some),
+        None => Ok(identity::Logins::of(txn, &record.domain).find(txn, record).map(|user| user.id)),
+    }
+}
+
+fn is_same_person(record: &DirectoryUser, user: &User, other: Option<&DirectoryUser>) -> bool {
+    let has_same_id = |other: &DirectoryUser| other.domain == record.domain && other.external_id == record.external_id;
+    [&record.name, &record.content.profile.email].iter().any(|it| it.contains('@') && user.has_label(it))
+        || !record.external_id.is_empty() && other.is_some_and(has_same_id)
+}
+
+fn add(txn: &mut Transaction, record: &DirectoryUser) -> Result<UserId, Refused> {
     // The numbered name leaves it to an admin to merge the two.
     let is_usable = validate(&record.name).is_ok() && !txn.users().any(|other| other.has_label(&record.name));
     let name = if is_usable { record.name.clone() } else { format!("scim-{}", record.id) };
@@ -83,12 +107,33 @@ fn adopt_or_create(txn: &mut Transaction, record: &DirectoryUser) -> Result<User
 pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Result<Edited, Refused> {
     let (id, _) = users(txn, domain).find(|(_, user)| user.id == resource).ok_or(Refused::Stale)?;
     let user = find(txn, id)?;
+    if txn.has_join_rules() && admission::of(txn, id) == Err(admission::Exclusion::Admin) {
+        txn.nodes_of_user(id)
+            .map(|node| node.id)
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|node| crate::apply::nodes::remove(txn, node));
+        remember(txn, id);
+        forget(txn, id);
+        update_groups(txn, id);
+        return audited("scim.delete", &user, "the user remains, because an admin has disabled them");
+    }
     delete_with_nodes(txn, id)?;
+    if txn.has_join_rules() {
+        profile::pass_on(txn, domain, id, &user.email);
+    }
     // A deleted user cannot be offboarded, so this is the only list of what they have left behind.
-    let assets = offboarding::assets(txn, &user).into_iter().map(|asset| asset.id);
+    let assets = assets::owned(txn, &user).into_iter().map(|asset| asset.id);
     let remaining: Vec<_> = assets.filter(|id| !matches!(id, AssetId::ApiKey(_))).map(|id| id.to_string()).collect();
     let detail = if remaining.is_empty() { String::new() } else { format!("still valid: {}", remaining.join(", ")) };
     audited("user.delete", &user, detail)
+}
+
+/// Keeps what identifies a user's record, which is about to be deleted.
+pub(super) fn remember(txn: &mut Transaction, id: UserId) {
+    let Some(record) = user(txn, id).filter(|_| txn.has_join_rules()).cloned() else { return };
+    let Resource { domain, name, external_id, content: Provisioned { was_disabled_here, .. }, .. } = record;
+    edit_person(txn, id, |it| it.former_record = Some(FormerRecord { domain, name, external_id, was_disabled_here }));
 }
 
 /// Handles a deleted user.
@@ -108,6 +153,9 @@ pub(in crate::features::people) fn keep_disabled(txn: &mut Transaction, id: User
     if let Some(mut record) = user(txn, id).cloned() {
         record.content.was_disabled_here = false;
         txn.put::<DirectoryUsers>(id, record);
+    }
+    if let Some(former) = person(txn, id).former_record {
+        edit_person(txn, id, |person| person.former_record = Some(FormerRecord { was_disabled_here: false, ..former }));
     }
 }
 
@@ -130,7 +178,12 @@ pub(crate) fn restore(txn: &mut Transaction, id: UserId, memberships: &Membershi
     if let Some((id, _)) = users(txn, &record.domain).find(|(other_id, other)| *other_id != id && is_same(other)) {
         return Err(crate::refusal::TrashConflict::UserReplaced { id, remedy: "delete" }.into());
     }
+    // The person has logged in since, and the directory could not reach that second user.
+    if let Some(other) = identity::Logins::of(txn, &record.domain).find(txn, &record) {
+        return Err(crate::refusal::TrashConflict::UserReplaced { id: other.id, remedy: "delete" }.into());
+    }
     if !txn.tables.directories.contains_key(&record.domain) {
+        remember(txn, id);
         txn.delete::<DirectoryUsers>(&id);
     }
     let unchanged = groups(txn, &record.domain).filter(|group| memberships.contains(&(group.id, group.modified)));

@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 /// Returns an ID such as `https://id.example.com/SUBJECT`. Empty segments are dropped, and dot segments are kept.
-pub(super) fn provider_id(issuer: &str, subject: &str) -> String {
+pub fn provider_id(issuer: &str, subject: &str) -> String {
     let (scheme, rest) = issuer.split_once("://").unwrap_or(("", issuer));
     let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
     let mut id = match scheme {
@@ -20,12 +20,22 @@ pub(super) fn provider_id(issuer: &str, subject: &str) -> String {
 }
 
 /// Returns true if `id` is the identity of a user of this issuer.
-pub(super) fn is_from(id: &str, issuer: &str) -> bool {
+pub fn is_from(id: &str, issuer: &str) -> bool {
     id_prefixes(issuer).any(|prefix| id.starts_with(&prefix))
 }
 
+/// Returns the escaped subject in the identity of one of this issuer's users.
+pub fn subject<'a>(id: &'a str, issuer: &str) -> Option<&'a str> {
+    // Another slash could be part of a longer issuer.
+    id_prefixes(issuer).find_map(|prefix| id.strip_prefix(&prefix)).filter(|it| !issuer.is_empty() && !it.contains('/'))
+}
+
+pub fn is_same_issuer(a: &str, b: &str) -> bool {
+    provider_id(a, "") == provider_id(b, "")
+}
+
 /// Returns the prefixes of the identities of this issuer's users.
-pub(super) fn id_prefixes(issuer: &str) -> impl Iterator<Item = String> {
+pub fn id_prefixes(issuer: &str) -> impl Iterator<Item = String> {
     // Google's tokens may name the issuer without its scheme.
     let bare = (issuer == "https://accounts.google.com").then_some("accounts.google.com");
     [issuer].into_iter().chain(bare).map(|issuer| provider_id(issuer, "") + "/")

@@ -1,0 +1,165 @@
+//! Decides which user a login or a directory record belongs to.
+//!
+//! The evidence is, in this order: the provider and subject, a directory's `externalId`, and an address that the provider
+//! vouches for. A name is never enough. Links are made whenever either side changes, so two users who turn out to be
+//! the same person are merged.
+
+use super::addresses::{Addresses, Provider};
+use super::directory::{Directory, DirectoryUser, LinkBy};
+use super::*;
+use crate::apply::provider;
+use crate::table::RefreshTokens;
+use std::collections::BTreeMap;
+
+/// Creates or updates the user of a login.
+pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[Provider]) -> Outcome {
+    let id = &login.provider_id;
+    let vouched = Addresses::for_login(txn, providers, id).vouched(login);
+    if let Some(user) = moving::awaited(txn, id, &vouched) {
+        assign(txn, user, id)?;
+    }
+    if let Some(user) = provisioned_user(txn, id, &vouched) {
+        assign(txn, user, id)?;
+    }
+    let is_barred = txn.user_by_provider_id(id).is_none() && has_lost_access(txn, id, &vouched);
+    let mut profile = login.clone();
+    // A command without providers was settled before it was written, as in releases before 0.5.0.
+    if !providers.is_empty() {
+        for user in Addresses::for_login(txn, providers, id).settle(&mut profile) {
+            txn.put::<Users>(user.id, user);
+        }
+    }
+    let user = provider::store(txn, &profile, is_barred);
+    let withheld = vouched.into_iter().find(|address| !user.has_label(address));
+    edit_person(txn, user.id, |person| person.withheld_address = withheld);
+    Ok(Done::User(find(txn, user.id)?))
+}
+
+/// Returns true if a first login belongs to someone whose access was ended under another identity.
+fn has_lost_access(state: &State, id: &str, vouched: &[String]) -> bool {
+    let is_same = |user: &User, record: Option<&DirectoryUser>| {
+        user.provider_id == id
+            || vouched.iter().any(|address| user.has_label(address))
+            || record.is_some_and(|record| evidence(state, record, id, vouched).is_some())
+    };
+    admission::is_barred(state, &is_same)
+        || state.tables.directory_users.iter().any(|(user, record)| {
+            record.content.was_disabled_here && state.user(user).is_some_and(|user| is_same(user, Some(record)))
+        })
+}
+
+/// Gives a user an identity at a provider. A second user who already has it is merged with them, unless that needs an
+/// admin's decision.
+pub(super) fn assign(txn: &mut Transaction, id: UserId, identity: &str) -> Result<(), Refused> {
+    let user = find(txn, id)?;
+    match txn.user_by_provider_id(identity).map(|other| User::clone(other)) {
+        Some(other) if merge::obstacle(txn, &user, &other).is_some() => {}
+        // The user who has been in use for longer remains, with their ID and their name.
+        Some(other) if user.provider_id.is_empty() && txn.nodes_of_user(id).next().is_none() => {
+            merge::combine(txn, &user, &other, &other)?;
+        }
+        Some(other) => merge::combine(txn, &other, &user, &other)?,
+        None => {
+            let was_local = user.provider_id.is_empty();
+            txn.delete::<RefreshTokens>(&id);
+            txn.put::<Users>(id, User { provider: provider::PROVIDER.into(), provider_id: identity.into(), ..user });
+            edit_person(txn, id, |person| {
+                (person.keeps_name, person.moves_to) = (person.keeps_name || was_local, None)
+            });
+        }
+    }
+    Ok(())
+}
+
+/// The reason to believe that a record and a login are the same person, from weakest to strongest.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Evidence {
+    Address,
+    ExternalId,
+}
+
+fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String]) -> Option<Evidence> {
+    let Directory { issuer, link_by, .. } = &**state.tables.directories.get(&record.domain)?;
+    let (subject, email) = (provider_id::subject(id, issuer)?, &record.content.profile.email);
+    let has_address = vouched.iter().any(|it| it.eq_ignore_ascii_case(email) || it.eq_ignore_ascii_case(&record.name));
+    // A small number can be one person's subject and another's employee number.
+    let is_coincidence = *link_by == LinkBy::Email
+        && subject.parse::<u32>().is_ok()
+        && !has_address
+        && !vouched.is_empty()
+        && !email.is_empty();
+    if provider_id::provider_id(issuer, &record.external_id) == id && !is_coincidence {
+        return Some(Evidence::ExternalId);
+    }
+    (has_address && *link_by == LinkBy::Email).then_some(Evidence::Address)
+}
+
+/// Finds the provisioned user who is waiting for this login.
+fn provisioned_user(state: &State, id: &str, vouched: &[String]) -> Option<UserId> {
+    if state.user_by_provider_id(id).is_some_and(|user| directory::user(state, user.id).is_some()) {
+        return None;
+    }
+    let domains = directory::all(state).filter(|(_, it)| provider_id::is_from(id, &it.issuer));
+    let waiting = domains.flat_map(|(domain, _)| unlinked(state, domain));
+    // Of two records with the same address, the one whose user has it counts.
+    let rate = |(user, record): (&User, _)| {
+        Some((evidence(state, record, id, vouched)?, vouched.iter().any(|it| user.has_label(it)), user.id))
+    };
+    waiting.filter_map(rate).max().map(|(.., user)| user)
+}
+
+/// Returns a directory's users who have no login.
+pub fn unlinked<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = (&'s User, &'s DirectoryUser)> {
+    let users = directory::users(state, domain).filter_map(|(id, record)| Some((&**state.user(id)?, record)));
+    users.filter(|(user, _)| user.provider_id.is_empty())
+}
+
+/// Returns the users of a directory's provider who are in no directory. A deactivation cannot reach them.
+pub fn unprovisioned<'s>(state: &'s State, directory: &Directory) -> impl Iterator<Item = &'s User> {
+    let is_outside = |user: &&User| !user.provider_id.is_empty() && directory::user(state, user.id).is_none();
+    let users = state.users().map(AsRef::as_ref).filter(is_outside);
+    users.filter(|user| provider_id::subject(&user.provider_id, &directory.issuer).is_some())
+}
+
+/// The logins that a directory's records can still be linked to.
+pub(super) struct Logins(BTreeMap<String, UserId>);
+
+impl Logins {
+    pub fn of(state: &State, domain: &str) -> Self {
+        let users = state.tables.directories.get(domain).into_iter().flat_map(|it| unprovisioned(state, it));
+        Self(
+            users
+                .filter(|user| !user.email.is_empty())
+                .map(|user| (user.email.to_ascii_lowercase(), user.id))
+                .collect(),
+        )
+    }
+
+    pub fn find<'s>(&self, state: &'s State, record: &DirectoryUser) -> Option<&'s User> {
+        let issuer = &state.tables.directories.get(&record.domain)?.issuer;
+        let by_id = state.user_by_provider_id(&provider_id::provider_id(issuer, &record.external_id));
+        let by_address = |address: &String| state.user(*self.0.get(&address.to_ascii_lowercase())?);
+        let candidates = [by_id, by_address(&record.content.profile.email), by_address(&record.name)];
+        candidates.into_iter().flatten().map(AsRef::as_ref).find(|user| {
+            let vouched = Vec::from_iter((!user.email.is_empty()).then(|| user.email.clone()));
+            directory::user(state, user.id).is_none() && evidence(state, record, &user.provider_id, &vouched).is_some()
+        })
+    }
+
+    /// Links a provisioned user to the login that matches `record`, and returns the user who then has the record.
+    pub fn link(&self, txn: &mut Transaction, id: UserId, record: &DirectoryUser) -> Result<UserId, Refused> {
+        let Some(login) = self.find(txn, record).cloned() else { return Ok(id) };
+        assign(txn, id, &login.provider_id)?;
+        Ok(if txn.user(id).is_some() { id } else { login.id })
+    }
+}
+
+/// Links all of a directory's users that can be linked.
+pub(super) fn link_all(txn: &mut Transaction, domain: &str) -> Result<(), Refused> {
+    let logins = Logins::of(txn, domain);
+    let linkable = unlinked(txn, domain).filter(|(_, record)| logins.find(txn, record).is_some());
+    for (id, record) in linkable.map(|(user, record)| (user.id, record.clone())).collect::<Vec<_>>() {
+        logins.link(txn, id, &record)?;
+    }
+    Ok(())
+}

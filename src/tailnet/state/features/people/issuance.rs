@@ -1,0 +1,307 @@
+//! Decides whose credential something is.
+//!
+//! The person and the issuing credential are stored at creation, so a later name or label changes nothing. API keys,
+//! sessions and invitations work only while everyone in their chain is admitted. The others belong to the tailnet's
+//! infrastructure, and last until an admin decides about them while offboarding.
+
+use super::assets::AssetId;
+use super::*;
+use crate::apply::{console, keys, users};
+use crate::table::*;
+use std::collections::BTreeSet;
+
+/// Bounds the chain of a key that is rotated with its predecessor.
+const MAX_ISSUERS: usize = 32;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Issuance {
+    /// The person whom the credential belongs to.
+    pub person: Option<UserId>,
+    /// That person, and those behind the issuers. Any of them may know the secret.
+    pub people: BTreeSet<UserId>,
+    /// The rows of the credentials that this one was created with, nearest last.
+    pub issuers: Vec<String>,
+    /// Whether the label is the address of someone who has no user yet.
+    pub awaits_owner: bool,
+}
+
+macro_rules! credentials {
+    ($($Table:ident: $Kind:ident),*) => {
+        const TABLES: &[u8] = &[$($Table::NUMBER),*];
+
+        fn created(txn: &Transaction) -> Vec<AssetId> {
+            let mut all = Vec::new();
+            $(
+                let is_new = |key: &_| txn.record_before::<$Table>(key).is_none() && $Table::get(&txn.tables, key).is_some();
+                all.extend(txn.written_keys::<$Table>().filter(is_new).map(AssetId::$Kind));
+            )*
+            all
+        }
+    };
+}
+
+credentials!(
+    ApiKeys: ApiKey, PreAuthKeys: AuthKey, OauthClients: OauthClient, FederatedIdentities: FederatedIdentity,
+    Webhooks: Webhook, Directories: ScimToken, UserInvites: Invitation, Invitations: ReplicaInvitation, Shares: Share,
+    ConsoleSessions: Session
+);
+
+pub(crate) fn of<'s>(state: &'s State, id: &AssetId) -> Option<&'s Issuance> {
+    state.tables.issuances.get(&id.row()).map(AsRef::as_ref)
+}
+
+pub(crate) fn has_admitted_people(state: &State, id: &AssetId) -> bool {
+    // An admin who changes the provider needs their key to move the users. Keys from a provider's session do end.
+    let is_admitted =
+        |user: &UserId| matches!(admission::of(state, *user), Ok(_) | Err(admission::Exclusion::ProviderRemoved));
+    of(state, id).is_none_or(|it| it.people.iter().all(is_admitted))
+}
+
+/// Returns the person who acts through a credential.
+pub fn person_behind(state: &State, credential: &Issuer) -> Option<UserId> {
+    match credential {
+        Issuer::Socket => None,
+        Issuer::ApiKey(id) => state.api_key(*id).and_then(|key| key.user.or_else(|| state.key_owner(key))),
+        Issuer::Session(id) => {
+            let session = state.console_session(id)?;
+            state.session_authority(session, state.clock())?.user.or_else(|| match state.has_join_rules() {
+                true => of(state, &AssetId::Session(id.clone()))?.person,
+                false => Some(state.user_by_name(&session.owner)?.id),
+            })
+        }
+    }
+}
+
+impl Issuance {
+    fn with_person(mut self, person: Option<UserId>) -> Self {
+        self.person = person.or(self.person);
+        self.people.extend(person);
+        self
+    }
+
+    fn below(state: &State, issuer: AssetId) -> Self {
+        let mut child = Self { awaits_owner: false, ..of(state, &issuer).cloned().unwrap_or_default() };
+        if child.issuers.len() == MAX_ISSUERS {
+            child.issuers.remove(MAX_ISSUERS / 2);
+        }
+        child.issuers.push(issuer.row());
+        child
+    }
+
+    /// Returns what a new credential inherits from this one, and this one's label.
+    fn by<'s>(state: &'s State, issuer: &Issuer) -> (Self, Option<&'s str>) {
+        let (id, label) = match issuer {
+            Issuer::Socket => return Default::default(),
+            Issuer::ApiKey(id) => (AssetId::ApiKey(*id), state.api_key(*id).map(|key| &*key.owner)),
+            Issuer::Session(id) => (AssetId::Session(id.clone()), state.console_session(id).map(|it| &*it.owner)),
+        };
+        (Self::below(state, id).with_person(person_behind(state, issuer)), label)
+    }
+
+    pub(super) fn by_caller<'t>(txn: &'t Transaction) -> (Self, Option<&'t str>) {
+        match &txn.caller.credential {
+            Some(Credential::ApiKey(id, _)) => Self::by(txn, &Issuer::ApiKey(*id)),
+            Some(Credential::Session(id, _)) => Self::by(txn, &Issuer::Session(id.clone())),
+            Some(Credential::Token(token, _)) if txn.has_join_rules() => {
+                let id = token.client.clone();
+                let (creator, id) = match txn.oauth_client(&id) {
+                    Some(client) => (client.note.creator, AssetId::OauthClient(id)),
+                    None => (txn.federated_identity(&id).and_then(|it| it.creator), AssetId::FederatedIdentity(id)),
+                };
+                (Self::below(txn, id).with_person(creator), None)
+            }
+            Some(Credential::Token(..) | Credential::Verified(_)) | None => Default::default(),
+        }
+    }
+
+    /// Assigns a new credential to the person whom its label names. A label that is only passed on names no one new.
+    fn labeled(state: &State, (inherited, issuer_label): (Self, Option<&str>), label: &str) -> Self {
+        if issuer_label == Some(label) {
+            return inherited;
+        }
+        let person = named(state, label).map(|user| user.id);
+        Self { awaits_owner: person.is_none() && label.contains('@'), ..inherited.with_person(person) }
+    }
+}
+
+fn named<'s>(state: &'s State, label: &str) -> Option<&'s User> {
+    let users = || state.users().filter(|user| user.has_label(label)).min_by_key(|user| !user.provider_id.is_empty());
+    state.user_by_name(label).or_else(users).map(AsRef::as_ref)
+}
+
+/// Returns true if a label is a user's verified address, or a name that an admin gave them.
+fn is_assigned(state: &State, user: &User, label: &str) -> bool {
+    let is_local = user.provider_id.is_empty() && directory::user(state, user.id).is_none();
+    user.has_label(label) && (is_local || label.contains('@'))
+}
+
+pub(super) fn store(txn: &mut Transaction, id: &AssetId, issuance: Issuance) {
+    let admin_until = match id {
+        AssetId::ApiKey(key) => {
+            issuance.person.inspect(|person| txn.put::<ApiKeyOwners>(key.0, *person));
+            txn.api_key(*key).filter(|it| it.role == Role::Admin).map(|it| it.expiration.unwrap_or(Time(i64::MAX)))
+        }
+        AssetId::Session(id) => txn.console_session(id).filter(|it| it.role == Role::Admin).map(|it| it.expires),
+        _ => None,
+    };
+    for user in &issuance.people {
+        if txn.user(*user).is_some() && person(txn, *user).admin_until < admin_until {
+            edit_person(txn, *user, |person| person.admin_until = admin_until);
+        }
+    }
+    if issuance == Issuance::default() {
+        txn.delete::<Issuances>(&id.row())
+    } else {
+        txn.put::<Issuances>(id.row(), issuance)
+    }
+}
+
+/// Records the credentials that a command has created, and follows the users that it has changed.
+pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Result<(), Refused> {
+    // Imported secrets are hashed, so the admin who imports them doesn't learn them.
+    if txn.has_written(TABLES) && !matches!(command, Some(Command::Import { .. })) {
+        for id in created(txn) {
+            let issuance = of_new(txn, &id, command);
+            if let (AssetId::ApiKey(_) | AssetId::Session(_), Some(person)) = (&id, issuance.person) {
+                users::check_enabled(txn, person)?;
+            }
+            store(txn, &id, issuance);
+        }
+    }
+    let mut has_revoked = false;
+    for id in txn.touched_users() {
+        has_revoked |= follow_user(txn, id)?;
+    }
+    if has_revoked {
+        console::end_invalid(txn);
+    }
+    Ok(())
+}
+
+fn of_new(txn: &Transaction, id: &AssetId, command: Option<&Command>) -> Issuance {
+    match (id, command) {
+        (AssetId::Session(_), Some(Command::StartConsoleSession { link: Some(link), .. })) => txn
+            .record_before::<Issuances>(&AssetId::Session(link.clone()).row())
+            .as_deref()
+            .cloned()
+            .unwrap_or_default(),
+        (AssetId::Session(id), _) => {
+            let session = &txn.tables.console_sessions[id];
+            let by = |issuer| Issuance::labeled(txn, Issuance::by(txn, issuer), &session.owner);
+            session.issuer.as_ref().map(by).unwrap_or_default()
+        }
+        (AssetId::ApiKey(id), _) => Issuance::labeled(txn, Issuance::by_caller(txn), &txn.tables.api_keys[id].owner),
+        (_, Some(Command::EditWebhooks { edit: WebhookEdit::Create { creator, .. } }))
+            if txn.caller.credential.is_none() =>
+        {
+            Issuance::labeled(txn, Default::default(), creator)
+        }
+        _ => Issuance::by_caller(txn).0,
+    }
+}
+
+/// Returns true if the user has lost any rights.
+fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
+    let (before, after) = (txn.record_before::<Users>(&id), txn.user(id).cloned());
+    // A key can be created for someone before their first login.
+    if let Some(user) = after.as_ref().filter(|new| before.as_ref().is_none_or(|old| old.email != new.email)) {
+        bind_labels(txn, &|state, label, _| is_assigned(state, user, label).then_some(id));
+    }
+    let Some(before) = before.filter(|_| !txn.merged.contains(&id)) else { return Ok(false) };
+    let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
+    let (old, new) = (role(&before), after.as_deref().and_then(role));
+    if after.is_some() && new >= old {
+        return Ok(false);
+    }
+    if txn.offboarded == Some(id) || new.is_some() && old != Some(Role::Admin) {
+        return Ok(true);
+    }
+    let person = txn.record_before::<People>(&id).filter(|_| old.is_some()).unwrap_or_default();
+    let new_rows: Vec<_> = created(txn).iter().map(AssetId::row).collect();
+    let ends = |asset: &assets::Asset| match asset.id {
+        AssetId::ReplicaInvitation(_) | AssetId::Invitation(_) => true,
+        // Restoring a user doesn't bring back their credentials.
+        AssetId::ApiKey(_) => after.is_none(),
+        _ => false,
+    };
+    for asset in assets::owned(txn, &before).into_iter().filter(ends).chain(assets::readable(txn, &before, &person)) {
+        if !new_rows.contains(&asset.id.row()) {
+            asset.id.revoke(txn)?;
+        }
+    }
+    Ok(true)
+}
+
+/// Finds the user whom a label from a given time names.
+type Resolver<'a> = &'a dyn Fn(&State, &str, Time) -> Option<UserId>;
+
+/// Assigns the credentials that have no person yet, with everything that was created with them.
+fn bind_labels(txn: &mut Transaction, resolve: Resolver) {
+    let keys = txn.api_keys().map(|it| (AssetId::ApiKey(it.id), &it.owner, it.created, txn.key_owner(it)));
+    let sessions = txn.console_sessions().filter(|it| it.issuer.is_some());
+    let sessions = sessions.map(|it| (AssetId::Session(it.id.clone()), &it.owner, it.created, None));
+    let webhooks = txn.webhooks().map(|it| (AssetId::Webhook(it.id), &it.creator, it.created, None));
+    let mut found = Vec::new();
+    for (id, label, created, known) in keys.chain(sessions).chain(webhooks) {
+        let user = match of(txn, &id) {
+            Some(issuance) if issuance.person.is_some() && !issuance.awaits_owner => None,
+            Some(_) => resolve(txn, label, created),
+            None => known.or_else(|| resolve(txn, label, created)),
+        };
+        found.extend(user.map(|user| (id, user)));
+    }
+    for (id, user) in found {
+        let (row, issuance) = (id.row(), of(txn, &id).cloned().unwrap_or_default());
+        store(txn, &id, Issuance { awaits_owner: false, ..issuance.with_person(Some(user)) });
+        for (key, child) in txn.tables.issuances.clone().iter().filter(|(_, child)| child.issuers.contains(&row)) {
+            let person = child.person.or(Some(user));
+            txn.put::<Issuances>(key.clone(), Issuance { person, ..Issuance::clone(child).with_person(Some(user)) });
+        }
+    }
+}
+
+/// Resolves the labels that formats before 12 looked up at each use.
+pub(crate) fn bind_earlier_labels(txn: &mut Transaction) {
+    bind_labels(txn, &|state, label, created| {
+        named(state, label).filter(|user| user.created <= created || is_assigned(state, user, label)).map(|it| it.id)
+    });
+}
+
+/// Deletes the issuance of a deleted row.
+pub(crate) fn forget(txn: &mut Transaction, table: u8, key: &dyn Fn() -> Vec<u8>) {
+    if TABLES.contains(&table) {
+        txn.delete::<Issuances>(&hex::encode([vec![table], key()].concat()));
+    }
+}
+
+fn replace(issuance: &Issuance, from: UserId, to: UserId) -> Issuance {
+    let follow = |user| if user == from { to } else { user };
+    let people = issuance.people.iter().copied().map(follow).collect();
+    Issuance { person: issuance.person.map(follow), people, ..issuance.clone() }
+}
+
+pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: UserId) {
+    if let Some(issuance) = of(txn, id).map(|issuance| replace(issuance, from, to)) {
+        store(txn, id, issuance);
+    }
+}
+
+pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
+    for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&from)) {
+        txn.put::<Issuances>(key.clone(), replace(issuance, from, into));
+    }
+}
+
+/// Expires an API key, and revokes everything that was created with it, directly or not.
+pub(super) fn revoke_with_descendants(txn: &mut Transaction, key: ApiKeyId) -> Result<Edited, Refused> {
+    let (row, mut results) = (AssetId::ApiKey(key).row(), Vec::new());
+    keys::expire_api_key(txn, key)?;
+    for assets::Asset { id, name } in assets::select(txn, None, &|issuance| issuance.issuers.contains(&row)) {
+        id.revoke(txn)?;
+        results.push(format!("Revoked {id} ({name})"));
+    }
+    console::end_invalid(txn);
+    let prefix = &txn.tables.api_keys[&key].prefix;
+    let subject = audit::Subject::new(prefix, AuditTarget::ApiKey(key), Some(prefix));
+    Ok(Edited::audited(Done::Changes(results.clone()), "apikey.expire", subject, results.join("; ")))
+}

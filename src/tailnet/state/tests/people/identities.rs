@@ -1,0 +1,161 @@
+//! Tests who a login, an address and a credential belong to.
+
+use super::*;
+
+const BOSS: &str = "boss@example.com";
+
+fn put(world: &mut World, domain: &str, record: Record) -> Result<u64, Refused> {
+    put_record(world, with_providers(MAIN, ""), domain, record)
+}
+
+fn employee(world: &mut World, subject: &str, email: &str) -> User {
+    log_in_as(world, with_providers(MAIN, ""), format!("{MAIN}/{subject}"), subject, Some(email))
+}
+
+fn set_policy(world: &mut World, text: &str) {
+    world.ok(Command::PutPolicy { text: text.into(), author: String::new(), expected_version: None, restores: None });
+}
+
+#[test]
+fn name_follows_the_address_whichever_side_reports_it_first() {
+    for is_directory_first in [true, false] {
+        let mut world = World::new();
+        connect(&mut world, "example.com", MAIN);
+        let record = |id, email| Record { id, name: email, email, ..Record::default() };
+        let id = put(&mut world, "example.com", record(None, "ann@example.com")).ok();
+        employee(&mut world, "ann", "ann@example.com");
+        if is_directory_first {
+            put(&mut world, "example.com", record(id, "lee@example.com")).unwrap();
+        }
+        assert_eq!(employee(&mut world, "ann", "lee@example.com").name, "lee@example.com");
+    }
+}
+
+#[test]
+fn directory_swaps_two_addresses() {
+    let mut world = World::new();
+    connect(&mut world, "example.com", MAIN);
+    let mut send =
+        |id, name, email| put(&mut world, "example.com", Record { id, name, email, ..Record::default() }).ok();
+    let (ann, ben) = (send(None, "ann", "a@example.com"), send(None, "ben", "b@example.com"));
+    send(ann, "ann", "b@example.com");
+    send(ben, "ben", "a@example.com");
+    let email = |name| world.state.user_by_name(name).unwrap().email.as_str();
+    assert_eq!([email("ann"), email("ben")], ["b@example.com", "a@example.com"]);
+}
+
+#[test]
+fn main_provider_outranks_a_partners_directory_without_a_list() {
+    let mut world = World::new();
+    connect(&mut world, "partner.org", PARTNER);
+    let record = Record { name: BOSS, email: BOSS, ..Record::default() };
+    let id = put(&mut world, "partner.org", record).ok();
+    let boss = employee(&mut world, "boss", BOSS);
+    assert!(
+        put(&mut world, "partner.org", Record { id, ..record }).unwrap_err().to_string().contains("belongs to another")
+    );
+    put(&mut world, "partner.org", Record { id, is_inactive: true, ..record }).unwrap();
+    assert!(world.state.users().all(|user| (user.name == BOSS || user.email == BOSS) == (user.id == boss.id)));
+}
+
+#[test]
+fn employee_number_is_not_mistaken_for_a_subject() {
+    let mut world = World::new();
+    connect(&mut world, "example.com", MAIN);
+    put(&mut world, "example.com", Record { name: "boss", email: BOSS, external_id: "42", ..Record::default() })
+        .unwrap();
+    assert_ne!(employee(&mut world, "42", "eve@example.com").name, "boss");
+}
+
+#[test]
+fn offboarded_person_stays_out_under_a_new_subject() {
+    for is_deleted in [false, true] {
+        let mut world = World::new();
+        let id = employee(&mut world, "old", BOSS).id;
+        offboard(&mut world, id, &[]).unwrap();
+        if is_deleted {
+            world.ok(Command::DeleteUser { id });
+        }
+        assert!(employee(&mut world, "new", BOSS).is_disabled());
+    }
+}
+
+#[test]
+fn admin_cannot_take_an_address_from_its_owner() {
+    let mut world = World::new();
+    let Done::User(former) = world.ok(create_user(BOSS)) else { panic!("not a user") };
+    world.ok(Command::DeleteUser { id: former.id });
+    employee(&mut world, "boss", BOSS);
+    assert_refused(world.run(create_user("Boss@example.com")), "belongs to the user boss");
+    assert_refused(world.run(Command::RenameUser { id: BOB, name: BOSS.into() }), "belongs to the user boss");
+    assert!(restore(&mut world, former.id).is_err());
+}
+
+#[test]
+fn rename_and_merge_keep_the_policy_working() {
+    let mut world = World::new();
+    set_policy(&mut world, r#"{"acls": [{"src": ["bob@", "bob@example.org"], "dst": ["bob@:22"]}]} // bob@"#);
+    edit(&mut world, PeopleEdit::Rename { user: BOB, name: "rob".into(), author: "root".into() }).unwrap();
+    let expected = r#"{"acls": [{"src": ["rob@", "bob@example.org"], "dst": ["rob@:22"]}]} // bob@"#;
+    assert_eq!(world.state.policy().unwrap().text, expected);
+    assert_refused(edit(&mut world, PeopleEdit::Merge { from: BOB, into: ALICE }), "replace it with alice@");
+}
+
+#[test]
+fn key_for_a_future_user_becomes_theirs_with_its_descendants() {
+    let mut world = World::new();
+    let key = api_key(&mut world, None, BOSS);
+    let (derived, client) = (api_key(&mut world, Some(key), "ci"), oauth_client(&mut world, key));
+    let boss = employee(&mut world, "boss", BOSS).id;
+    offboard(&mut world, boss, &[]).unwrap();
+    assert!(!works(&world, key) && !works(&world, derived) && world.state.oauth_client(&client).is_none());
+}
+
+#[test]
+fn upgrade_does_not_bind_a_key_to_a_later_namesake() {
+    let mut world = World::blank();
+    world.format = 11;
+    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
+    let ann = log_in(&mut world, "1", "ann", "ann@example.com").id;
+    let keys = ["ann", "terraform"].map(|label| api_key(&mut world, None, label));
+    world.wait(1);
+    let namesake = log_in(&mut world, "2", "terraform", "eve@example.com").id;
+    world.format = 12;
+    for user in [ann, namesake] {
+        world.ok(Command::SetUserDisabled { user, disabled: true });
+    }
+    assert_eq!(keys.map(|key| works(&world, key)), [false, true]);
+}
+
+#[test]
+fn descendants_of_a_key_are_revoked_only_on_request() {
+    let mut world = World::new();
+    let (old, other) = (api_key(&mut world, None, ""), api_key(&mut world, None, ""));
+    let rotated = api_key(&mut world, Some(old), "");
+    let client = oauth_client(&mut world, rotated);
+    world.ok(Command::ExpireApiKey { id: old });
+    assert!(works(&world, rotated));
+    edit(&mut world, PeopleEdit::RevokeChain(old)).unwrap();
+    assert!(works(&world, other) && !works(&world, rotated) && world.state.oauth_client(&client).is_none());
+    world.ok(Command::DeleteApiKey { id: rotated });
+    assert!(keys_in(&world.state, "issuances").is_empty());
+}
+
+#[test]
+fn links_that_a_former_admin_could_read_are_revoked() {
+    let endings: [fn(&mut World); 4] = [
+        |world| _ = offboard(world, BOB, &[]).unwrap(),
+        |world| _ = world.ok(Command::SetUserDisabled { user: BOB, disabled: true }),
+        |world| _ = world.ok(Command::DeleteUser { id: BOB }),
+        |world| set_role(world, BOB, Role::Member),
+    ];
+    for (end, role) in endings.into_iter().flat_map(|end| [(end, Role::Admin), (end, Role::Auditor)]) {
+        let mut world = World::new();
+        set_role(&mut world, BOB, role);
+        invite(&mut world, None, "carol").unwrap();
+        let before = world.state.clone();
+        end(&mut world);
+        assert_eq!(invites::get(&world.state, "carol", world.now).is_ok(), role == Role::Auditor);
+        assert!(world.state.has_revoked_since(&before));
+    }
+}
