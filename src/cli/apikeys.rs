@@ -9,6 +9,7 @@ use super::table::{Cell, Table};
 use super::users::role_name;
 use clap::{Args, Subcommand};
 use quorumscale_api::apikeys::ListedApiKey;
+use quorumscale_api::people::lifecycle::Offboarded;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::ApiKey;
 use quorumscale_state::Role;
@@ -34,7 +35,13 @@ enum Command {
     Create(Create),
     /// Expire an API key immediately
     #[command(visible_aliases = ["revoke", "exp", "e"])]
-    Expire(Selector),
+    Expire {
+        #[command(flatten)]
+        selector: Selector,
+        /// Also revoke the keys, clients, tokens, webhooks and invitations that were created with it
+        #[arg(long)]
+        cascade: bool,
+    },
     /// Delete an API key
     #[command(visible_aliases = ["remove", "del"])]
     Delete(Selector),
@@ -96,11 +103,16 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let response: CreatedKey = context.client()?.send("creating API key", V1::createApiKey, &body).await?;
             context.show(response.api_key.clone(), &response.api_key)
         }
-        Command::Expire(selector) => {
+        Command::Expire { selector, cascade } => {
             let body = match selector.key_ref()? {
                 KeyRef::Prefix(prefix) => json!({ "prefix": prefix }),
                 KeyRef::Id(id) => json!({ "id": id.to_string() }),
             };
+            if cascade {
+                let done: Offboarded = context.client()?.send("expiring API key", V1::revokeApiKeyChain, &body).await?;
+                let lines: String = done.results.iter().map(|line| super::table::sanitize(line) + "\n").collect();
+                return context.show(format!("{lines}Key expired"), &done);
+            }
             let response: Value = context.client()?.send("expiring API key", V1::expireApiKey, &body).await?;
             context.show("Key expired", &response)
         }

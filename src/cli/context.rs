@@ -98,6 +98,11 @@ impl Context<'_> {
         self.globals.force || self.terminal.confirm(question)
     }
 
+    /// Returns true if a person can answer an optional question. Scripts never get one.
+    pub(super) fn can_ask(&self) -> bool {
+        !self.globals.force && self.terminal.is_interactive
+    }
+
     /// Like [`Self::confirm`], but fails without a yes, so that a script notices. Older commands exit with status 0
     /// instead, as Headscale's do.
     pub(super) fn require_confirmation(&mut self, question: &str) -> Result<(), Error> {

@@ -28,7 +28,7 @@ enum Command {
         /// OpenID issuer that these users log in with (default: oidc.issuer)
         #[arg(long, value_name = "string")]
         issuer: Option<String>,
-        /// How logins are matched with provisioned users: email (default) or external-id
+        /// How logins are matched with provisioned users: email (default: externalId or address) or external-id
         #[arg(long, value_name = "string")]
         link_by: Option<String>,
     },
@@ -71,7 +71,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let ScimConnections { connections } =
         context.client()?.call("listing SCIM connections", V1::listScimConnections).await?;
     let mut table = Table::new(&["Domain", "Token", "Users", "Groups", "Issuer", "Linked by"]);
-    for ScimConnection { domain, issuer, link_by, has_token, users, groups } in &connections {
+    for ScimConnection { domain, issuer, link_by, has_token, users, groups, .. } in &connections {
         let token = if *has_token { "valid" } else { "revoked" };
         table.row([domain, token, &users.to_string(), &groups.to_string(), issuer, link_by].map(Into::into).into());
     }
@@ -80,5 +80,25 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     } else {
         table.render(context.terminal.style())
     };
-    context.show(text, &connections)
+    context.show(text, &connections)?;
+    for connection in
+        connections.iter().filter(|it| !it.issuer.is_empty() && context.format == Format::Human).collect::<Vec<_>>()
+    {
+        let ScimConnection { domain, unlinked_users, unprovisioned_users, .. } = connection;
+        if !unlinked_users.is_empty() {
+            context.eprintln(&format!("Not linked to a login yet in {domain}: {}", names(unlinked_users)));
+        }
+        if !unprovisioned_users.is_empty() {
+            context.warn(&format!(
+                "{domain} cannot deactivate these users, who have logged in but match no record: {}. Provision them, or \
+                 run \"{} users merge\" if they have a second user", names(unprovisioned_users), context.invocation()));
+        }
+    }
+    Ok(())
+}
+
+fn names(all: &[String]) -> String {
+    const SHOWN: usize = 10;
+    let rest = if all.len() > SHOWN { format!(" and {} more (see -o json)", all.len() - SHOWN) } else { String::new() };
+    sanitize(&all[..all.len().min(SHOWN)].join(", ")) + &rest
 }

@@ -8,7 +8,7 @@ use super::nodes::warn_about_peer_dns;
 use super::table::{Cell, Color, Table};
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
-use quorumscale_api::settings::{SettingEntry, SettingList, SettingsImport};
+use quorumscale_api::settings::{SettingEntry, SettingList, SettingsImport, SettingsPreview};
 use quorumscale_api::types::error_text::map_quoted;
 use quorumscale_config::settings::{Setting, ValueSource};
 use serde_json::{Map, Value, json};
@@ -158,6 +158,14 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
     for question in disruptions(&client, &values).await? {
         context.require_confirmation(&question)?;
+    }
+    // Scripts get the same warnings after the change.
+    if context.can_ask() && values.keys().any(|key| key.starts_with("oidc.")) {
+        let preview: Result<SettingsPreview, _> =
+            client.send("checking settings", V1::previewSettings, &json!({ "values": values })).await;
+        for warning in preview.map(|preview| preview.warnings).unwrap_or_default() {
+            context.require_confirmation(&format!("{}. Continue?", crate::cli::table::sanitize(&warning)))?;
+        }
     }
     let mut list: SettingList =
         client.send("changing settings", V1::changeSettings, &json!({ "values": values })).await?;

@@ -16,6 +16,7 @@ use filter::Filter;
 use http::StatusCode;
 use jiff::Timestamp;
 use lookup::{Selector, find_one};
+use quorumscale_api::people::lifecycle::UserAssets;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::{ApiKey, User, UserRole, UserRoles};
 use quorumscale_state::Role;
@@ -40,6 +41,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "users merge daniel --into dan",
     "users set-end-date dan 90d",
     "users offboard dan --dry-run",
+    "users move-provider --from https://old.example.com --to https://id.example.com --dry-run",
 ];
 
 #[derive(Debug, Args)]
@@ -115,6 +117,9 @@ struct Rename {
     /// New user name
     #[arg(short = 'r', long, value_name = "string", required = true)]
     new_name: String,
+    /// Also replace the name in the policy, in the same change
+    #[arg(long)]
+    update_policy: bool,
 }
 
 #[derive(Deserialize)]
@@ -194,9 +199,20 @@ async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, prev
 async fn rename(context: &mut Context<'_>, args: Rename) -> Result<(), Error> {
     let client = context.client()?;
     let user = find_one(context, &client, &args.selector).await?;
-    let route = V1::renameUser.at([&user.id, &args.new_name]);
+    // Headscale and older releases cannot tell.
+    let assets: Result<UserAssets, _> = client.call("checking the policy", V1::listUserAssets.at([&user.id])).await;
+    let is_named = assets.is_ok_and(|assets| assets.is_named_in_policy);
+    let question = format!("The policy names {:?}. Replace it with {:?} there too?", user.name, args.new_name);
+    let updates = args.update_policy || is_named && context.can_ask() && context.confirm(&question);
+    let route = V1::renameUser.at([&user.id, &args.new_name]).flag("updatePolicy", updates);
     let response: UserResponse = client.send("renaming user", route, &json!({})).await?;
-    context.show("User renamed", &response.user)
+    if is_named && !updates {
+        context.warn(&format!(
+            "the policy's rules for {:?} no longer match: edit the policy, or use --update-policy next time",
+            user.name
+        ));
+    }
+    context.show(if is_named && updates { "User renamed, and policy updated" } else { "User renamed" }, &response.user)
 }
 
 async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), Error> {

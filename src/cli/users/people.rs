@@ -1,5 +1,6 @@
 //! The commands that invite, merge and offboard users.
 
+mod move_provider;
 mod offboard;
 
 use super::id_of;
@@ -69,6 +70,10 @@ pub(super) enum Command {
     },
     /// Disable a user, and revoke or transfer everything that they own or created
     Offboard(offboard::Offboard),
+    /// Move everyone from one identity provider to another, with their nodes and keys
+    ///
+    /// Change oidc.issuer first. People are recognized by their verified addresses, unless you pass --same-subjects.
+    MoveProvider(move_provider::Move),
 }
 
 pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(), Error> {
@@ -89,6 +94,7 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
         Command::Approve { user } => approve(context, &user).await,
         Command::Merge { user, into } => merge(context, &user, &into).await,
         Command::SetEndDate { user, time } => set_end_date(context, &user, time).await,
+        Command::MoveProvider(args) => move_provider::run(context, args).await,
         Command::Offboard(args) => offboard::run(context, args).await,
     }
 }

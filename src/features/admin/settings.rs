@@ -20,15 +20,30 @@ pub async fn change(
     ctx: WriteContext,
     changes: &Changes,
 ) -> Result<Result<Vec<String>, ChangeError>, OperationError> {
-    changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
-    if let Some(reason) = changes.settings().find_map(|setting| scope_refusal(options, setting)) {
-        return Err(OperationError::forbidden(reason));
-    }
+    check_permissions(options, principal, changes)?;
     if changes.settings().any(|setting| setting.key == BASE_DOMAIN) {
         check_domain_change(options, principal, &*options.cluster.linearizable().await?, changes)?;
     }
     let complete = |view: &View| nameservers::replacing_added(&options.settings, view, changes);
     Ok(options.settings.update(&ctx.0, &complete).await)
+}
+
+/// Returns the consequences of a change that an admin should confirm first.
+pub async fn preview(
+    options: &Options,
+    principal: &Principal,
+    changes: &Changes,
+) -> Result<Vec<String>, OperationError> {
+    check_permissions(options, principal, changes)?;
+    options.settings.consequences(&*options.cluster.linearizable().await?, changes).map_err(refusal)
+}
+
+fn check_permissions(options: &Options, principal: &Principal, changes: &Changes) -> Result<(), OperationError> {
+    changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
+    if let Some(reason) = changes.settings().find_map(|setting| scope_refusal(options, setting)) {
+        return Err(OperationError::forbidden(reason));
+    }
+    Ok(())
 }
 
 /// Stores the tailnet-wide values of this replica's configuration file.

@@ -69,7 +69,6 @@ use quorumscale_config::{ClientSecret, WhenUnavailable};
 use quorumscale_jwt::excerpt;
 use quorumscale_limits::{FailureLimiter, Limits};
 use quorumscale_policy::CompiledPolicies;
-use quorumscale_state::State;
 use quorumscale_util::live::Live;
 use quorumscale_util::sensitive::Sensitive;
 use seal::StateSealer;

@@ -187,7 +187,8 @@ impl TailnetSettings {
     /// Returns the consequences of a change that an admin should confirm first.
     #[doc(hidden)]
     pub fn consequences(&self, view: &State, changes: &Changes) -> Result<Vec<String>, ChangeError> {
-        self.plan(view, changes).map(|Plan { before, after, .. }| crate::advice::stranded_users(view, &before, &after))
+        self.plan(view, changes)
+            .map(|Plan { before, after, .. }| crate::advice::stranded_users(view, &before.config, &after.config))
     }
 
     /// Returns the configuration of this replica with the settings of `view` applied.

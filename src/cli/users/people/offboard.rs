@@ -63,7 +63,7 @@ impl Offboard {
     }
 
     /// Returns what happens to each item, or `None` if there are no items.
-    fn plan(&self, UserAssets { assets, tagged_nodes, lock_keys }: &UserAssets) -> Option<Table> {
+    fn plan(&self, UserAssets { assets, tagged_nodes, lock_keys, .. }: &UserAssets) -> Option<Table> {
         let mut table = Table::new(&["Item", "Name", "Action"]);
         for UserAsset { id, name } in assets {
             let action = if self.transfer.contains(id) { "transfer" } else { "revoke" };

@@ -84,7 +84,10 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
         command,
     };
     let people = super::people::edits(state).into_iter().map(|edit| feature(FeatureEdit::People(edit)));
-    (1..).zip(people.chain(tailnets(state, session.node)).chain(commands)).map(proposal).collect()
+    (1..)
+        .zip(people.chain(super::people::identities(state, key)).chain(tailnets(state, session.node)).chain(commands))
+        .map(proposal)
+        .collect()
 }
 
 /// Returns the life of a hosted tailnet, which receives a share of `node`.

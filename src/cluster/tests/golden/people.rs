@@ -3,10 +3,12 @@
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::access::AccessEdit;
 use quorumscale_state::people::accounts::{AccountEdit, Challenge, MethodChange, Passkey, Totp};
+use quorumscale_state::people::addresses::Provider;
 use quorumscale_state::people::directory::{Directory, DirectoryEdit, LinkBy, Profile, Provision, Revision};
 use quorumscale_state::people::invites::{InviteEdit, NewInvite};
+use quorumscale_state::people::moving::ProviderMove;
 use quorumscale_state::people::throttle::{Bucket, BucketKind};
-use quorumscale_state::{ConsoleSession, ConsoleSessionKind, Role, SecretHash, State};
+use quorumscale_state::*;
 use std::time::Duration;
 
 pub(super) fn edits(state: &State) -> Vec<PeopleEdit> {
@@ -40,5 +42,54 @@ pub(super) fn edits(state: &State) -> Vec<PeopleEdit> {
         PeopleEdit::Account(AccountEdit::Create { invite: text(), methods, session }.into()),
         PeopleEdit::CountAttempt(vec![Bucket::new(BucketKind::Name, [1; 32])]),
         PeopleEdit::RequireApproval(true),
+    ]
+}
+
+/// Returns a login, a move to another provider, a rename, and the life of a key that `issuer` creates.
+pub(super) fn identities(state: &State, issuer: (ApiKeyId, Role)) -> Vec<Envelope> {
+    let (from, to) = ("https://old.example.org".to_owned(), "https://new.example.org".to_owned());
+    let (address, user) = ("moved@example.org".to_owned(), state.users().find(|user| !user.is_disabled()).unwrap().id);
+    let provider =
+        Provider { issuer: from.clone(), is_primary: true, trusts_usernames: None, listed: [address.clone()].into() };
+    let login = ProviderUser {
+        provider_id: format!("{from}/1"),
+        name: None,
+        display_name: String::new(),
+        email: Some(address),
+        profile_pic_url: String::new(),
+        shares_name: true,
+    };
+    let (prefix, hash) = ("issued-by-it".into(), SecretHash::of("sample"));
+    let key = Command::CreateApiKey {
+        prefix,
+        hash,
+        expiration: None,
+        role: Role::Auditor,
+        owner: "renamed".into(),
+        user: None,
+    };
+    let edit = |edit| FeatureEdit::People(edit).into();
+    let mut next = state.clone();
+    let request = RequestId { incarnation: u64::MAX, sequence: 1, acknowledged: 0 };
+    let (time, command) = (state.clock(), key.clone());
+    let proposal = Proposal {
+        format: JOIN_RULES_FORMAT,
+        request,
+        deadline: time,
+        time,
+        idempotency_key: None,
+        origin: None,
+        command,
+    };
+    let Ok(Done::ApiKey(created)) = next.apply(state.index() + 1, &proposal).outcome else { panic!("not a key") };
+    vec![
+        Envelope {
+            caller: Caller { providers: vec![provider], ..Caller::default() },
+            ..Command::PutProviderUser(login).into()
+        },
+        edit(PeopleEdit::MoveProvider(ProviderMove { from, to, same_subjects: false })),
+        edit(PeopleEdit::Rename { user, name: "renamed".into(), author: "admin".into() }),
+        Envelope { caller: Credential::ApiKey(issuer.0, issuer.1).into(), ..key.into() },
+        edit(PeopleEdit::RevokeChain(created.id)),
     ]
 }

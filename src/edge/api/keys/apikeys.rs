@@ -1,5 +1,6 @@
 //! API keys, which authenticate administrators over the network.
 
+use crate::people::lifecycle::Offboarded;
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
@@ -30,6 +31,15 @@ pub fn operations() -> Vec<Operation> {
         operation!(V1::expireApiKey, post, "/apikey/expire", "Revokes an API key", expire)
             .audits(&["apikey.expire"])
             .description(REVOKED),
+        operation!(
+            V1::revokeApiKeyChain,
+            post,
+            "/apikey/revoke-chain",
+            "Revokes an API key and everything that was created with it",
+            revoke_chain
+        )
+        .audits(&["apikey.expire"])
+        .description(REVOKED),
         operation!(V1::deleteApiKey, delete, "/apikey/{prefix}", "Deletes an API key", destroy)
             .audits(&["apikey.delete"])
             .description(REVOKED),
@@ -157,6 +167,15 @@ async fn expire(
     let id = find(&options, &body.id, &body.prefix).await?;
     api_keys::expire(&options, ctx, "getting api key", id).await?;
     Ok(Json(types::Empty {}))
+}
+
+async fn revoke_chain(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(body): Body<KeySelector>,
+) -> Result<Json<Offboarded>, OperationError> {
+    let id = find(&options, &body.id, &body.prefix).await?;
+    Ok(Json(Offboarded { results: api_keys::revoke_chain(&options, ctx, id).await? }))
 }
 
 async fn destroy(

@@ -10,9 +10,11 @@ use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::provider_move::{self, MovePlan, MoveRequest};
 use quorumscale_admin::{WriteContext, formats, users};
 use quorumscale_state::people::assets::Asset;
 use quorumscale_state::people::offboarding::{self, Offboarding};
+use quorumscale_state::people::renaming;
 use quorumscale_state::{Time, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -37,6 +39,15 @@ pub(crate) fn operations() -> Vec<Operation> {
         .audits(&["user.offboard"]),
         operation!(V1::mergeUser, post, "/user/{id}/merge", "Moves a user's logins and assets to another user", merge)
             .audits(&["user.merge"]),
+        operation!(
+            V1::moveProvider,
+            post,
+            "/user/move-provider",
+            "Moves users to another identity provider",
+            move_provider
+        )
+        .audits(&["user.move_provider"])
+        .expensive(),
         operation!(V1::setUserEndDate, put, "/user/{id}/end-date", "Sets when a user will be disabled", set_end_date)
             .audits(&["user.end_date"]),
     ]
@@ -50,6 +61,9 @@ pub struct UserAssets {
     pub tagged_nodes: Vec<UserAsset>,
     /// The trusted tailnet lock keys on the user's nodes, which only a signing node can remove.
     pub lock_keys: Vec<String>,
+    /// Whether the policy has rules that would stop matching the user after a rename.
+    #[serde(default)]
+    pub is_named_in_policy: bool,
 }
 
 #[derive(Deserialize, JsonSchema, Serialize)]
@@ -101,6 +115,7 @@ async fn assets(Path(user): Path<String>, ReadState(view): ReadState) -> Result<
     Ok(Json(UserAssets {
         assets: render(offboarding::assets(&view, &user)),
         tagged_nodes: render(offboarding::tagged_nodes(&view, user.id)),
+        is_named_in_policy: renaming::breaks_policy(&view, &user),
         lock_keys: Vec::from_iter(offboarding::lock_keys(&view, user.id)),
     }))
 }
@@ -130,6 +145,14 @@ async fn merge(
 ) -> Result<Json<Empty>, OperationError> {
     users::merge(&options, ctx, user_id(&user)?, user_id(&body.into)?).await?;
     Ok(Json(Empty {}))
+}
+
+async fn move_provider(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(body): Body<MoveRequest>,
+) -> Result<Json<MovePlan>, OperationError> {
+    provider_move::run(&options, ctx, body).await.map(Json)
 }
 
 async fn set_end_date(

@@ -56,6 +56,11 @@ pub struct SettingEntry {
     pub editable: bool,
 }
 
+#[derive(JsonSchema, Serialize, Deserialize)]
+pub struct SettingsPreview {
+    pub warnings: Vec<String>,
+}
+
 /// The result of an import.
 #[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
 pub struct SettingsImport {
@@ -76,6 +81,15 @@ pub(crate) fn operations() -> Vec<Operation> {
             .description("The change is atomic. Each setting requires the permission for its section.")
             .needs(Permission::ManageSettings)
             .or(Permission::ManageNetwork),
+        operation!(
+            V1::previewSettings,
+            post,
+            "/settings/preview",
+            "Lists the consequences of a change that need confirmation",
+            preview
+        )
+        .changes_nothing()
+        .needs(Permission::Administer),
         operation!(
             V1::importSettings,
             post,
@@ -119,6 +133,15 @@ async fn change(
     let changes = Changes::parse(body.values).map_err(refusal)?;
     let warnings = settings::change(&options, &principal, ctx, &changes).await?.map_err(refusal)?;
     Ok(Json(describe_all(&options, &principal, &options.cluster.view(), warnings)))
+}
+
+async fn preview(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    Body(body): Body<NewValues>,
+) -> Result<Json<SettingsPreview>, OperationError> {
+    let changes = Changes::parse(body.values).map_err(refusal)?;
+    Ok(Json(SettingsPreview { warnings: settings::preview(&options, &principal, &changes).await? }))
 }
 
 async fn import(

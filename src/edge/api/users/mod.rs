@@ -12,6 +12,7 @@ use crate::route::operation;
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_admin::RequestAuthor;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::users::{self, NewUser};
@@ -36,7 +37,7 @@ pub fn operations() -> Vec<Operation> {
             .audits(&["user.disable"])
             .description(
                 "The user's untagged nodes, auth keys and console sessions lose access, as do the API keys that they \
-             own or created in the console.",
+             own or created.",
             )
             .needs(Permission::ManageUsers),
         operation!(V1::enableUser, post, "/user/{id}/enable", "Enables a user", enable)
@@ -108,13 +109,27 @@ async fn create(
     users::create(&options, ctx, NewUser { name, display_name, email, profile_pic_url }).await.map(UserAnswer::of)
 }
 
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+struct RenameOptions {
+    /// Also replaces the name in the policy, in the same change.
+    update_policy: bool,
+}
+
 async fn rename(
     State(options): State<Arc<Options>>,
+    principal: Principal,
+    author: RequestAuthor,
+    Query(query): Query<RenameOptions>,
     ctx: WriteContext,
     Path((user, name)): Path<(String, String)>,
 ) -> Result<Json<UserAnswer>, OperationError> {
     let user: UserId = id("invalid user id", &user)?;
-    users::rename(&options, ctx, user, name).await.map(UserAnswer::of)
+    let renamed = match query.update_policy {
+        true => users::rename_with_policy(&options, &principal, author, ctx, user, name).await,
+        false => users::rename(&options, ctx, user, name).await,
+    };
+    renamed.map(UserAnswer::of)
 }
 
 async fn disable(

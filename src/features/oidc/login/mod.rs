@@ -53,8 +53,8 @@ use quorumscale_config::Pkce;
 use quorumscale_limits::SourceNetwork;
 use quorumscale_operations::login::Approval;
 use quorumscale_state::{
-    AuditAuthor, AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, ProviderUser, RefreshToken,
-    Refused, RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId,
+    AuditAuthor, AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, RefreshToken, Refused,
+    RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId,
 };
 use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};

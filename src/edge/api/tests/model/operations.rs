@@ -30,7 +30,7 @@ const V1: &Rules = &[
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
         removeNameservers setBaseDomain changeSettings"),
     (Admin, "", "listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
-        mergeUser setUserEndDate connectScim disconnectScim \
+        mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \
         restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \
         createTailnet updateTailnet deleteTailnet exportTailnet importTailnet \
         createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \

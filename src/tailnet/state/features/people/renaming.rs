@@ -33,7 +33,7 @@ pub fn breaks_policy(state: &State, user: &User) -> bool {
 pub(super) fn rename(txn: &mut Transaction, id: UserId, name: &str, author: &str) -> Result<Edited, Refused> {
     let user = find(txn, id)?;
     let text = txn.policy().filter(|_| breaks_policy(txn, &user)).map(|policy| policy.text.clone());
-    let (done, mut detail) = (users::rename(txn, id, name)?, format!("to {name}"));
+    let (done, mut detail) = (users::rename(txn, id, name)?, format!("now {name}"));
     if let Some(text) = text {
         if name.contains([':', '*', ',']) {
             return Err(UserConflict::UnusableInPolicy(name).into());
