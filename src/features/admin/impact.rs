@@ -4,7 +4,7 @@ use crate::error::OperationError;
 use crate::formats::read_id;
 use ipnet::IpNet;
 use quorumscale_config::duration::display_prometheus;
-use quorumscale_state::people::offboarding::{self, AssetId};
+use quorumscale_state::people::{assets::AssetId, offboarding};
 use quorumscale_state::{Node, NodeId, Owner, Service, State, User, trash};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@ use crate::auth::{Principal, now};
 use crate::error::{ErrorKind, OperationError};
 use crate::mail::{self, console_url};
 use crate::secret::{SecretWrite, random_hex, seal};
-use crate::{Options, WriteContext, edit_people, revoked_everywhere, users};
+use crate::{Options, WriteContext, edit_people, users};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::invites::{self, Invite, InviteEdit, NewInvite};
 use quorumscale_state::{RoleError, SecretHash, State as View, User, key_parts};

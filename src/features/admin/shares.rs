@@ -2,7 +2,7 @@
 
 use crate::auth::{Permission, Principal, now};
 use crate::error::{ErrorKind, OperationError, unexpected};
-use crate::{Options, WriteContext, mail, revoked_everywhere};
+use crate::{Options, WriteContext, mail};
 use quorumscale_cluster::tailnets::Offer;
 use quorumscale_limits::FailureLimiter;
 use quorumscale_state::sharing::{self, Share, ShareEdit, Terms};

@@ -4,7 +4,7 @@ use crate::RequestAuthor;
 use crate::auth::Permission;
 use crate::auth::Principal;
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, edit_people, revoked_everywhere, write};
+use crate::{Options, WriteContext, edit_people, write};
 use quorumscale_state::people::access::AccessEdit;
 use quorumscale_state::people::offboarding::Offboarding;
 use quorumscale_state::people::{PeopleEdit, person};

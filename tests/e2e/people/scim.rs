@@ -73,7 +73,17 @@ async fn token_finds_and_deactivates_only_its_own_users() {
     cluster.cli(1, "users disable --name bob");
     assert!(put(false).await != put(true).await && is_disabled());
     client.ok("DELETE", &bob, json!({})).await;
+    assert_eq!(client.call("GET", &bob, json!({})).await.status, 404);
+    let bob = format!("Users/{}", client.user("bob").await);
+    assert!(is_disabled(), "deleting and recreating a user should not override an admin");
+    cluster.cli(1, "users enable --name bob");
+    cluster.cli(1, "users destroy --name bob --force");
+    assert_eq!(client.call("PUT", &bob, json!({"userName": "bob", "active": false})).await.status, 404);
+    cluster.cli(1, "trash restore user:bob");
+    assert!(is_disabled(), "a deactivation should reach a user in the trash");
+    client.ok("DELETE", &bob, json!({})).await;
     assert!(cluster.cli(1, "trash list").contains("bob"));
+    refused(other.call("POST", "Users", json!({"userName": "boss@example.com"})).await, 409, "belongs to another");
     Client::connect(&cluster, "example.com");
     let reply = client.call("GET", "Users", json!({})).await;
     assert!(reply.status == 401 && reply.header("www-authenticate") == "Bearer", "{reply:?}");

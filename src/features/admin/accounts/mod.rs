@@ -8,7 +8,7 @@ use crate::auth::{Myself, now};
 use crate::error::{ErrorKind, OperationError};
 use crate::mail::{self, console_url};
 use crate::secret::{SecretWrite, random_hex};
-use crate::{Options, WriteContext, edit_people, invites, revoked_everywhere};
+use crate::{Options, WriteContext, edit_people, invites};
 use attempts::browser_token;
 use methods::NewMethods;
 use proof::{Credentials, Verdict};

@@ -16,7 +16,6 @@ use quorumscale_state::{
     Time, key_parts,
 };
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore, watch};
 
 /// The maximum number of concurrent leader queries for unknown credentials.
