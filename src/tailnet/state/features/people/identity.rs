@@ -127,12 +127,7 @@ pub(super) struct Logins(BTreeMap<String, UserId>);
 impl Logins {
     pub fn of(state: &State, domain: &str) -> Self {
         let users = state.tables.directories.get(domain).into_iter().flat_map(|it| unprovisioned(state, it));
-        Self(
-            users
-                .filter(|user| !user.email.is_empty())
-                .map(|user| (user.email.to_ascii_lowercase(), user.id))
-                .collect(),
-        )
+        Self(users.flat_map(|user| addresses_of(user).map(|address| (address, user.id))).collect())
     }
 
     pub fn find<'s>(&self, state: &'s State, record: &DirectoryUser) -> Option<&'s User> {
@@ -141,7 +136,7 @@ impl Logins {
         let by_address = |address: &String| state.user(*self.0.get(&address.to_ascii_lowercase())?);
         let candidates = [by_id, by_address(&record.content.profile.email), by_address(&record.name)];
         candidates.into_iter().flatten().map(AsRef::as_ref).find(|user| {
-            let vouched = Vec::from_iter((!user.email.is_empty()).then(|| user.email.clone()));
+            let vouched: Vec<_> = addresses_of(user).collect();
             directory::user(state, user.id).is_none() && evidence(state, record, &user.provider_id, &vouched).is_some()
         })
     }
@@ -152,6 +147,11 @@ impl Logins {
         assign(txn, id, &login.provider_id)?;
         Ok(if txn.user(id).is_some() { id } else { login.id })
     }
+}
+
+/// A login stores a name that looks like an address only if the provider vouches for it.
+fn addresses_of(user: &User) -> impl Iterator<Item = String> {
+    [&user.email, &user.name].into_iter().filter(|text| text.contains('@')).map(|text| text.to_ascii_lowercase())
 }
 
 /// Links all of a directory's users that can be linked.
