@@ -113,6 +113,15 @@ async fn every_page_fits_and_is_accessible() {
     inspect_all_viewports(&browser, "manual").await;
 }
 
+/// `tools/lint` checks the console against these types, which it cannot generate without a server.
+#[tokio::test(flavor = "multi_thread")]
+async fn api_types_are_current() {
+    let cluster = Cluster::start(1).await;
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/console/api-types.js");
+    let output = std::process::Command::new(script).arg("--check").arg(cluster.url(1)).output().expect("Node.js");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
 /// Collects uncaught exceptions and violations of the content security policy.
 const RECORD_ERRORS: &str = "window.errors = [];
     for (const type of ['error', 'unhandledrejection', 'securitypolicyviolation'])

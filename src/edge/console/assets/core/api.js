@@ -2,6 +2,8 @@
 
 import { tailnetHeader } from "./tailnet.js";
 
+/** @import { KnownPath, RequestBody, ResponseBody, V1 } from "../../api" */
+
 /** A failed request, with the server's error message. */
 export class ApiError extends Error {
   /**
@@ -67,11 +69,13 @@ function hasPrivateKey(value) {
 /**
  * Sends a request and retries temporary failures, because the browser may reach another replica behind the same name.
  * Every attempt of a write uses the same idempotency key.
- * @param {string} method
- * @param {string} path Relative to `/api/v1`, unless it starts with `/api/`.
- * @param {unknown} [body]
+ * @template {string} Method
+ * @template {string} Path
+ * @param {Method} method
+ * @param {KnownPath<Method, Path>} path Relative to `/api/v1`, unless it starts with `/api/`.
+ * @param {NoInfer<RequestBody<Method, Path>>} [body]
  * @param {Record<string, string>} [headers]
- * @returns {Promise<any>}
+ * @returns {Promise<ResponseBody<Method, Path>>}
  */
 export async function request(method, path, body, headers = tailnetHeader()) {
   if (hasPrivateKey(body)) throw new ApiError(400, "The input contains a private key, so it was not sent.");
@@ -141,6 +145,7 @@ function parseJson(text) {
  * @param {string} text
  */
 function toApiError(response, text) {
+  /** @type {Partial<V1["Problem"]> | null} */
   const data = parseJson(text);
   // A load balancer returns its own error page when no replica is healthy.
   if (data === null && [502, 503, 504].includes(response.status)) return new ApiError(0, NO_RESPONSE);
@@ -187,12 +192,12 @@ export async function readText(path, limit) {
   return { text, isTruncated: true };
 }
 
-/** @param {string} path */
+/** @type {<Path extends string>(path: KnownPath<"GET", Path>) => Promise<ResponseBody<"GET", Path>>} */
 export const get = (path) => request("GET", path);
 
 /**
  * Reads from the session's own tailnet, even while a cluster operator manages another one.
- * @param {string} path
+ * @type {typeof get}
  */
 export const getFromHome = (path) => request("GET", path, undefined, {});
 

@@ -77,7 +77,6 @@ export function inList(load, limit = LIMIT) {
 
 /** @type {Source["find"]} */
 async function findMachines(text) {
-  /** @type {{ machines: import("../types").Machine[], total: number }} */
   const { machines, total } = await get(`/machines?limit=${LIMIT}&search=${encodeURIComponent(text)}`);
   /** @type {Result[]} */
   const results = machines.map(({ id, givenName, ipAddresses, tags, user }) => ({
@@ -96,7 +95,6 @@ async function findMachines(text) {
 
 /** @type {Source["find"]} */
 async function findUsers(text) {
-  /** @type {{ users: { user: import("../types").User }[] }} */
   const { users } = await get(`/user/search?limit=${LIMIT}&q=${encodeURIComponent(text)}`);
   return users.map(({ user }) => ({
     title: user.name || user.email,
@@ -107,7 +105,6 @@ async function findUsers(text) {
 
 /** @type {Source["find"]} */
 async function findAuthKeys(text) {
-  /** @type {{ keys: { id: string, description: string, status: string }[] }} */
   const { keys } = await get(`/preauthkey/search?limit=${LIMIT}&q=${encodeURIComponent(text)}`);
   return keys.map(({ id, description, status }) => ({
     title: description || `Auth key ${id}`,
@@ -119,13 +116,11 @@ async function findAuthKeys(text) {
 const listTailnets = async () => (await loadSwitcher()).listTailnets();
 
 async function listApiKeys() {
-  /** @type {{ apiKeys: import("../types").ApiKey[] }} */
   const { apiKeys } = await get("/apikey");
   return apiKeys.map(({ prefix, owner }) => ({ title: prefix, detail: owner, href: href("keys/api") }));
 }
 
 async function listServices() {
-  /** @type {{ services: { name: string, comment?: string }[] }} */
   const { services } = await get("/services");
   return services.map(({ name, comment }) => ({
     title: name,

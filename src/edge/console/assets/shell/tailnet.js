@@ -27,7 +27,6 @@ let [requested, applied] = [0, 0];
 /** Returns the cluster's status, and dispatches `tailnet-changed` if the shell is out of date. */
 export async function loadCluster() {
   const sequence = (requested += 1);
-  /** @type {import("../types").ClusterStatus} */
   const status = await get("/cluster");
   const tailnet = status.tailnet ?? null;
   if (sequence < applied) return status;

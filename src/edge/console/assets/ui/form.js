@@ -142,7 +142,7 @@ function createControl(spec) {
     return { element: box, read: () => String(box.checked) };
   }
   if (options) {
-    const list = h("select", props, optionElements(options, value));
+    const list = h("select", props, optionElements(options, value ?? undefined));
     return { element: list, read: () => list.value };
   }
   const text = { ...props, value, placeholder, maxlength, autocomplete, spellcheck: "false" };

@@ -42,7 +42,7 @@ export interface Field {
   label: string;
   /** An input type, `switch`, `textarea`, `segmented` or `tags`. A field with options and no type is a drop-down list. */
   type?: string;
-  value?: string;
+  value?: string | null;
   checked?: boolean;
   hint?: Children;
   manual?: string;

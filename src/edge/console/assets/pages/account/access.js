@@ -27,25 +27,19 @@ const DURATIONS = Object.entries({
   "30 days": 2592000,
 });
 
-/** @type {(label: string, method: string, path: string) => HTMLElement} */
-const action = (label, method, path) =>
-  writeButton(label, () => request(method, path).then(resync), { class: "small" });
+/** @type {(label: string, send: () => Promise<unknown>) => HTMLElement} */
+const action = (label, send) => writeButton(label, () => send().then(resync), { class: "small" });
 
 /**
  * Returns an element that follows a resource, and is empty if there is none.
  * @template T
  * @param {App} app
- * @param {string} path
+ * @param {() => Promise<T | null>} load
  * @param {(data: T) => import("../../types").Children} render
  */
-async function live(app, path, render) {
+async function live(app, load, render) {
   const element = h("div");
-  await follow(
-    app,
-    () => getOptional(path),
-    (data) => show(element, data && render(data)),
-    RELOAD_INTERVAL,
-  )();
+  await follow(app, load, (data) => show(element, data && render(data)), RELOAD_INTERVAL)();
   return element;
 }
 
@@ -76,21 +70,28 @@ function ask({ requestableGroups, maxSeconds }) {
 
 /** @param {App} app */
 export function ownRequests(app) {
-  return live(app, "/account/access", (/** @type {AccessRequests} */ all) => {
-    const rows = all.requests.map((item) => [
-      cell(item.group, item.reason),
-      state(item),
-      item.endsAt && action(item.status === "active" ? "End now" : "Withdraw", "DELETE", `/account/access/${item.id}`),
-    ]);
-    const actions = all.requestableGroups.length > 0 && writeButton("Request access", () => ask(all));
-    return (
-      (actions || rows.length > 0) &&
-      section(
-        { title: "Temporary access", actions },
-        pagedTable(["Group", "Status", "Actions"], rows, "No requests yet.", 5),
-      )
-    );
-  });
+  return live(
+    app,
+    () => getOptional("/account/access"),
+    (/** @type {AccessRequests} */ all) => {
+      const rows = all.requests.map((item) => [
+        cell(item.group, item.reason),
+        state(item),
+        item.endsAt &&
+          action(item.status === "active" ? "End now" : "Withdraw", () =>
+            request("DELETE", `/account/access/${item.id}`),
+          ),
+      ]);
+      const actions = all.requestableGroups.length > 0 && writeButton("Request access", () => ask(all));
+      return (
+        (actions || rows.length > 0) &&
+        section(
+          { title: "Temporary access", actions },
+          pagedTable(["Group", "Status", "Actions"], rows, "No requests yet.", 5),
+        )
+      );
+    },
+  );
 }
 
 /**
@@ -100,33 +101,40 @@ export function ownRequests(app) {
 export function requestsToDecide(app, onCount) {
   /** @type {(...buttons: import("../../types").Children[]) => HTMLElement | false} */
   const actions = (...buttons) => app.canWrite && h("div", { class: "actions" }, buttons);
-  return live(app, "/access", (/** @type {AccessRequests} */ { requests, unapprovedUsers }) => {
-    onCount(unapprovedUsers.length + requests.filter(({ status }) => status === "pending").length);
-    const rows = [
-      ...unapprovedUsers.map(({ id, name, email }) => [
-        cell(name, email),
-        statusDot("warn", "New user"),
-        actions(action("Reject", "POST", `/user/${id}/offboard`), action("Approve", "POST", `/user/${id}/enable`)),
-      ]),
-      ...requests.map((item) => [
-        cell(`${item.user} in ${item.group}`, item.reason),
-        state(item),
-        actions(
-          action(item.status === "active" ? "Revoke" : "Reject", "DELETE", `/access/${item.id}`),
-          item.status === "pending" && action("Approve", "POST", `/access/${item.id}/approve`),
-        ),
-      ]),
-    ];
-    return (
-      rows.length > 0 && [
-        section(
-          { title: "People", description: "Admins cannot approve their own requests.", manual: MANUAL },
-          pagedTable(["Request", "Status", "Actions"], rows, "", 10),
-        ),
-        section({ title: "Machines" }),
-      ]
-    );
-  });
+  return live(
+    app,
+    () => getOptional("/access"),
+    (/** @type {AccessRequests} */ { requests, unapprovedUsers }) => {
+      onCount(unapprovedUsers.length + requests.filter(({ status }) => status === "pending").length);
+      const rows = [
+        ...unapprovedUsers.map(({ id, name, email }) => [
+          cell(name, email),
+          statusDot("warn", "New user"),
+          actions(
+            action("Reject", () => request("POST", `/user/${id}/offboard`)),
+            action("Approve", () => request("POST", `/user/${id}/enable`)),
+          ),
+        ]),
+        ...requests.map((item) => [
+          cell(`${item.user} in ${item.group}`, item.reason),
+          state(item),
+          actions(
+            action(item.status === "active" ? "Revoke" : "Reject", () => request("DELETE", `/access/${item.id}`)),
+            item.status === "pending" && action("Approve", () => request("POST", `/access/${item.id}/approve`)),
+          ),
+        ]),
+      ];
+      return (
+        rows.length > 0 && [
+          section(
+            { title: "People", description: "Admins cannot approve their own requests.", manual: MANUAL },
+            pagedTable(["Request", "Status", "Actions"], rows, "", 10),
+          ),
+          section({ title: "Machines" }),
+        ]
+      );
+    },
+  );
 }
 
 /** @param {App} app */
@@ -148,5 +156,5 @@ export function reachable(app) {
       hasMore && help("Your Tailscale app lists more machines."),
     );
   };
-  return live(app, "/account/reachable", render);
+  return live(app, () => getOptional("/account/reachable"), render);
 }

@@ -36,7 +36,7 @@ export async function enroll(name, { password, app }, submit) {
     password && { ...NEW_PASSWORD, name: "repeated", label: "Repeat the password", hint: "" },
     app && CODE,
   ];
-  const description = app && [
+  const description = setup && [
     "Scan this code with an authenticator app, or enter the key.",
     qrCode(setup.qrCode),
     copyable(setup.secret),
@@ -44,7 +44,7 @@ export async function enroll(name, { password, app }, submit) {
   /** @param {import("./types").Values} values */
   const send = async ({ repeated, ...values }) => {
     if (repeated !== values.password) throw new Error("The two passwords differ.");
-    return (await submit(app ? { ...values, totpSecret: setup.secret } : values)).recoveryCodes;
+    return (await submit(setup ? { ...values, totpSecret: setup.secret } : values)).recoveryCodes;
   };
   const codes = await form(password ? "Set a password" : "Set up an authenticator app", fields, "Save", send, {
     description,

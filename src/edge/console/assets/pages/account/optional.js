@@ -4,7 +4,8 @@ import { ApiError, get } from "../../core/api.js";
 
 /**
  * Returns `null` instead of failing with 404.
- * @param {string} path
+ * @template {string} Path
+ * @param {import("../../../api").KnownPath<"GET", Path>} path
  */
 export function getOptional(path) {
   return get(path).catch((error) => {

@@ -27,7 +27,7 @@ async function send(step, body) {
 
 /**
  * Stores the token in a response, and returns the response.
- * @template {{ browser?: string }} T
+ * @template {{ browser?: string | null }} T
  * @param {T} result
  */
 export function rememberBrowser(result) {

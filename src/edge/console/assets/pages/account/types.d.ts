@@ -1,38 +1,9 @@
-import type { Session, User } from "../../types";
+import type { Responses, V1 } from "../../../api";
 
-export interface Account {
-  name: string;
-  /** Empty without a built-in account. */
-  handle: string;
-  hasPassword: boolean;
-  recoveryCodes: number | null;
-  passkeys: { id: string; name: string; createdAt: string }[];
-  hasRecentSignIn: boolean;
-  sessions: Session[];
-}
-
-export interface AccountRules {
-  hasAccounts?: boolean;
-  passkeyOrigin?: string | null;
-  requiresSecondFactor?: boolean;
-}
-
-export interface AccessRequest {
-  id: string;
-  user: string;
-  group: string;
-  reason: string;
-  duration: string;
-  status: "pending" | "active" | "rejected" | "ended";
-  endsAt: string;
-}
-
-export interface AccessRequests {
-  requests: AccessRequest[];
-  requestableGroups: string[];
-  maxSeconds: number;
-  unapprovedUsers: User[];
-}
+export type Account = V1["OwnAccount"];
+export type AccountRules = Responses["GET /console/signin"];
+export type AccessRequest = V1["AccessRequest"];
+export type AccessRequests = V1["AccessRequests"];
 
 export type Values = Record<string, string>;
 /** Sends new sign-in methods to the server. */

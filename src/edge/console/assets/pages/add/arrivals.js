@@ -39,14 +39,15 @@ export function arrivals(app) {
 
 /** @returns {Promise<Arrival[]>} */
 async function pendingLogins() {
-  /** @type {{ items: { auth: import("../../types").Pending }[] }} */
   const { items } = await get(`/inbox?kind=login&limit=${SHOWN}`);
-  return items.map(({ auth }) => ({
-    href: `#/approve/${auth.authId}`,
-    name: auth.name || "A machine",
-    state: "Waiting for its login to be approved",
-    isReady: false,
-  }));
+  return items
+    .flatMap(({ auth }) => auth ?? [])
+    .map((auth) => ({
+      href: `#/approve/${auth.authId}`,
+      name: auth.name || "A machine",
+      state: "Waiting for its login to be approved",
+      isReady: false,
+    }));
 }
 
 /** @param {Arrival} arrival */

@@ -72,7 +72,6 @@ export async function addPeer() {
  * @returns {Promise<Field[]>}
  */
 export async function ownerFields() {
-  /** @type {[{ users: import("../../types").User[] }, string[]]} */
   const [{ users }, tags] = await Promise.all([get("/user"), definedTags()]);
   if (!users.length && !tags.length)
     throw new Error("A peer needs an owner. Create a user, or define a tag in the access policy.");
@@ -101,7 +100,6 @@ export async function ownerFields() {
 export async function savePeers(partial, { user, tags, masquerade, jailed, replace }) {
   const shared = { user, tags: splitList(tags), masqueradeAddresses: splitList(masquerade) };
   const peers = partial.map((peer) => ({ ...peer, ...shared, jailed: peer.jailed || jailed === "true" }));
-  /** @type {{ nodes: { id: string }[], warnings?: string[] }} */
   const { nodes, warnings = [] } = await request("POST", "/wireguard", { peers, replace: replace === "true" });
   notify(`Saved ${count(nodes.length, "WireGuard peer")}.`);
   // The page of a single peer shows its warnings.

@@ -16,7 +16,6 @@ export async function peerWarnings() {
 
 /** @param {string} id */
 export async function peerConfig(id) {
-  /** @type {{ config: string, publicKey: string }} */
   const { config, publicKey } = await get(`/node/${id}/wireguard`);
   const description =
     "Add these clients to the peer's configuration, or register their public keys with the VPN provider, without a preshared key. A client's key changes each time it logs in.";

@@ -28,7 +28,7 @@ export async function linkPage(app, id) {
   const [details, result] = [h("div"), h("div", { role: "status" })];
   const page = h("div", { class: "inbox-link" }, header, result);
   const isOwn = !app.canWrite && Boolean((await getOptional("/account"))?.handle);
-  const path = (isOwn ? "/account/logins/" : "/auth/status?authId=") + encodeURIComponent(id);
+  const path = /** @type {const} */ (`${isOwn ? "/account/logins/" : "/auth/status?authId="}${encodeURIComponent(id)}`);
   if (app.session.isOutage || !(app.canWrite || app.isMember || isOwn)) {
     show(result, noPermission(app));
     return page;
@@ -53,7 +53,7 @@ export async function linkPage(app, id) {
 }
 
 /**
- * @param {string} path
+ * @param {`/account/logins/${string}` | `/auth/status?${string}`} path
  * @returns {Promise<AuthStatus | null>}
  */
 function loadStatus(path) {

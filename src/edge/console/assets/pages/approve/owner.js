@@ -14,7 +14,6 @@ const NEW_USER = "new";
  * @param {User} [current] The owner of a machine that logs in again, who is selected initially.
  */
 export async function ownerChoice(label, when = () => true, current = undefined) {
-  /** @type {{ users: User[] }} */
   const all = await get("/user");
   const users = all.users.filter((user) => !user.disabled).sort((a, b) => a.name.localeCompare(b.name));
   const options = users.map(({ id, name, email }, n) => {
@@ -61,7 +60,6 @@ export async function ownerChoice(label, when = () => true, current = undefined)
  * @param {string} authId
  */
 export async function currentOwner(authId) {
-  /** @type {import("./types").AuthStatus} */
   const { existingNode } = await get(`/auth/status?authId=${authId}`);
   return existingNode && !existingNode.tags.length ? (existingNode.user ?? undefined) : undefined;
 }

@@ -1,20 +1,4 @@
-export interface StreamConfig {
-  destinationType: string;
-  url?: string;
-  user?: string;
-  uploadPeriodMinutes: number;
-  compressionFormat: string;
-  s3Bucket?: string;
-  s3Region?: string;
-  s3KeyPrefix?: string;
-  s3AccessKeyId?: string;
-}
+import type { V2 } from "../../../api";
 
-export interface StreamStatus {
-  lastActivity: string;
-  lastError: string;
-  numBytesSent: number;
-  numEntriesSent: number;
-  numEntriesPending: number;
-  numEntriesEvicted: number;
-}
+export type StreamConfig = V2["LogStreamConfiguration"];
+export type StreamStatus = V2["LogStreamStatus"];

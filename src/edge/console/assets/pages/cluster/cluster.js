@@ -120,7 +120,6 @@ function comparison() {
   const result = h("div", { role: "status", class: "stack" });
   const compare = async () => {
     show(result);
-    /** @type {{ equal: boolean, replicas: { id: number, problem: string | null, differs: string[], differs_on_disk: string[] }[] }} */
     const { equal, replicas } = await get("/cluster/verify");
     const findings = replicas.map(({ id, problem, differs, differs_on_disk: onDisk }) => {
       const text = problem ?? [...differs, ...onDisk.map((kind) => `${kind} (on disk)`)].join(", ");
@@ -158,7 +157,6 @@ function hosting({ canWrite }) {
 
 function debugBundle() {
   const save = async () => {
-    /** @type {{ createdAt: string, replicas: { id: number, error: string | null }[] }} */
     const bundle = await get("/cluster/debug-bundle");
     const name = `quorumscale-debug-${bundle.createdAt.replace(/[-:]|\.\d+/g, "")}.json`;
     saveFile(name, new Blob([JSON.stringify(bundle, null, 2)], { type: "application/json" }));

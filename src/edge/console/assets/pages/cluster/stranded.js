@@ -16,7 +16,6 @@ export function strandedNotice({ stranded }) {
 }
 
 async function list() {
-  /** @type {{ clients: { hostname: string, os: string, address: string, since: string }[] }} */
   const { clients } = await get("/cluster/stranded");
   const rows = clients.map(({ hostname, os, address, since }) => [cell(hostname, os), address, relativeTime(since)]);
   await dialog("Machines that must log in", () => [

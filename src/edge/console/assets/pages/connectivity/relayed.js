@@ -22,7 +22,6 @@ export function relayedMachines() {
     if (performance.now() - loadedAt < RELOAD_INTERVAL) return;
     loadedAt = performance.now();
     // A request fails during an outage, which the page already reports.
-    /** @type {{ nodes: NodeTraffic[], total: number } | null} */
     const relayed = await get(`/connectivity?limit=${LISTED}`).catch(() => null);
     redraw(element, relayed && relayed.total > 0 && list(relayed.nodes, relayed.total));
   }

@@ -80,7 +80,6 @@ function machineInput(id, value, placeholder) {
   let timer = 0;
   const suggest = async () => {
     const search = input.value;
-    /** @type {{ machines: import("../machines/types").Machine[] } | null} */
     const found = await get(`/machines?limit=${SUGGESTIONS}&search=${encodeURIComponent(search)}`).catch(() => null);
     if (search !== input.value) return;
     show(

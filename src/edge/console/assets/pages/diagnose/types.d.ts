@@ -1,32 +1,7 @@
-// The types of `POST /diagnose`.
+import type { V1 } from "../../../api";
 
-export type Stage = "name" | "access" | "online" | "policy" | "route" | "clients" | "path";
-export type Status = "passed" | "warning" | "failed" | "unknown" | "skipped";
-
-export interface End {
-  name: string;
-  address: string | null;
-  nodeId: string | null;
-}
-
-export interface Finding {
-  stage: Stage;
-  status: Status;
-  code: string | null;
-  text: string;
-  fix: string;
-  nodeId: string | null;
-}
-
-export interface Diagnosis {
-  verdict: "reachable" | "blocked" | "unknown";
-  summary: string;
-  cause: Finding | null;
-  source: End;
-  via: End | null;
-  viaRole: "subnetRouter" | "exitNode" | "serviceHost" | null;
-  destination: End;
-  path: { kind: "direct" | "peerRelay" | "relay"; through: string; latencyMs: number } | null;
-  findings: Finding[];
-  notChecked: string[];
-}
+export type Stage = V1["Stage"];
+export type Status = V1["FindingStatus"];
+export type End = V1["DiagnosedEnd"];
+export type Finding = V1["Finding"];
+export type Diagnosis = V1["Diagnosis"];

@@ -44,7 +44,6 @@ export async function setUp(status, configured) {
  */
 async function fields({ checks }) {
   const lacks = (/** @type {string} */ name) => checks.some(({ kind, state }) => kind === name && state === "missing");
-  /** @type {{ settings: import("../../types").Setting[] }} */
   const { settings } = await get("/settings");
   const current = (/** @type {string} */ name) =>
     [settings.find(({ key }) => key === name)?.value ?? []].flat().join(", ");

@@ -1,42 +1,7 @@
-// The objects of the Funnel API (`src/edge/api/funnel`).
+import type { V1 } from "../../../api";
 
-export interface Status {
-  enabled: boolean;
-  enabledAt: string | null;
-  enabledBy: string | null;
-  published: number;
-  checks: Check[];
-  ingresses: Ingress[];
-}
-
-export interface Check {
-  kind: "domain" | "certificates" | "dns" | "policy" | "addresses";
-  state: "ok" | "missing" | "unverified";
-  message: string;
-}
-
-export interface Ingress {
-  replica: number;
-  state: "off" | "starting" | "ready" | "offline" | "unsigned" | "failed" | "down";
-  nodeId: string | null;
-  nodeName: string | null;
-  addresses: string[];
-  ports: number[];
-  problems: string[];
-  command: string | null;
-}
-
-export interface FunnelNode {
-  id: string;
-  name: string;
-  dnsName: string;
-  owner: string[];
-  ports: number[];
-  state: "public" | "offline" | "blocked";
-  reason: string | null;
-}
-
-export interface NodeList {
-  nodes: FunnelNode[];
-  total: number;
-}
+export type Status = V1["FunnelStatus"];
+export type Check = V1["FunnelCheck"];
+export type Ingress = V1["FunnelIngress"];
+export type FunnelNode = V1["FunnelNode"];
+export type NodeList = V1["FunnelNodeList"];

@@ -35,7 +35,6 @@ const SCOPES = [
 
 /** @param {"client" | "federated"} type */
 export async function loadClients(type) {
-  /** @type {{ keys: Client[] }} */
   const { keys } = await get(KEYS);
   return keys.filter((key) => key.keyType === type).sort((a, b) => Date.parse(b.created) - Date.parse(a.created));
 }

@@ -22,7 +22,6 @@ const ROLES = [
 /** @param {import("../../types").App} app */
 export function apiKeys(app) {
   return reloadable(app, async (reload) => {
-    /** @type {ApiKey[]} */
     const keys = (await get("/apikey")).apiKeys;
     const rows = keys
       .reverse()

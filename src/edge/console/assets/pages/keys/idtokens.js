@@ -10,7 +10,6 @@ import { confirmedItem, reloadable } from "./shared.js";
 /** @param {import("../../types").App} app */
 export function idTokens(app) {
   return reloadable(app, async (reload) => {
-    /** @type {{ issuer: string, key?: { id: string, algorithm: string, createdAt: string } }} */
     const { issuer, key } = await get("/id-tokens");
     const text = "Services will reject the tokens that were signed with the current key.";
     const rotate = confirmedItem(

@@ -14,7 +14,6 @@ import { confirmedItem, identifier, reloadable } from "./shared.js";
 /** @param {import("../../types").App} app */
 export function sessions(app) {
   return reloadable(app, async (reload) => {
-    /** @type {Session[]} */
     const all = (await get("/console/sessions")).sessions;
     all.sort((a, b) => Date.parse(b.createdAt) - Date.parse(a.createdAt));
     const rows = all.map((session) => [

@@ -1,9 +1,3 @@
-import type { AuthKey } from "../../types";
+import type { V1 } from "../../../api";
 
-export interface AuthKeyDetails extends AuthKey {
-  description: string;
-  status: "active" | "used" | "expired" | "revoked" | "suspended";
-  /** `null` if the key is older than the counter. */
-  uses: number | null;
-  nodes: number;
-}
+export type AuthKeyDetails = V1["AuthKeyDetails"];

@@ -30,7 +30,6 @@ export default async function lock(app) {
   const summary = region(details);
   const whileEnabled = h("div", { class: "lock-sections" }, lockedOut.element, keys.element, summary.element);
   const load = async () => {
-    /** @type {LockStatus} */
     const status = await get("/lock");
     return { status, page: await lockedOut.load(status.lockedOut) };
   };

@@ -1,43 +1,9 @@
-// The state of tailnet lock (`src/edge/api/types/lock.rs`).
+import type { V1 } from "../../../api";
 
-export interface NamedNode {
-  id: string;
-  name: string;
-}
-
-export interface NodeSample {
-  nodes: NamedNode[];
-  total: number;
-}
-
-export interface TrustedKey {
-  key: string;
-  votes: number;
-  holders: NodeSample;
-  signedNodes: number;
-  forAuthKey: boolean;
-  authKeyId: string | null;
-}
-
-export interface Consent {
-  allowedBy: string;
-  expiration: string;
-  node: NamedNode | null;
-  started: boolean;
-}
-
-export interface LockStatus {
-  enabled: boolean;
-  activation: { time: string; node: NamedNode; allowedBy: string } | null;
-  consent: Consent | null;
-  disabledAt: string | null;
-  disablementSecrets: number;
-  head: string;
-  logEntries: number;
-  keys: TrustedKey[];
-  signed: number;
-  lockedOut: number;
-  withoutRotationKey: NodeSample;
-}
+export type NamedNode = V1["NamedNode"];
+export type NodeSample = V1["NodeSample"];
+export type TrustedKey = V1["TrustedLockKey"];
+export type Consent = V1["LockConsent"];
+export type LockStatus = V1["LockStatus"];
 
 export type Reload = () => Promise<void>;

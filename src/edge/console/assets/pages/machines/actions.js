@@ -7,7 +7,6 @@ import { notify } from "../../ui/toast.js";
 import { approveRoutes } from "./bulk.js";
 import { updateClient } from "./client.js";
 import { changeOwner, editAddresses, editExpiry, editTags, rename } from "./edit.js";
-import { post } from "./requests.js";
 import { share } from "../shares/invite.js";
 import { consequences, notifyDeleted } from "../trash/undo.js";
 
@@ -73,7 +72,7 @@ export function menuItems(context, machine, first) {
 
 /** @type {Action} */
 export async function approve(machine) {
-  await post(machine, "approve");
+  await request("POST", `/node/${machine.id}/approve`, {});
   return `${machine.givenName} was approved.`;
 }
 
@@ -90,7 +89,7 @@ async function revoke(machine) {
   const name = machine.givenName;
   const text = "The machine stays logged in, but cannot reach other machines until an admin approves it again.";
   if (!(await confirm({ title: `Revoke access for ${name}?`, text, action: "Revoke access" }))) return null;
-  await post(machine, "approve", { revoke: true });
+  await request("POST", `/node/${machine.id}/approve`, { revoke: true });
   return `Revoked access for ${name}.`;
 }
 
@@ -99,7 +98,7 @@ async function expire(machine) {
   const name = machine.givenName;
   const text = "The machine is disconnected until it logs in again. It keeps its name and addresses.";
   if (!(await confirm({ title: `Expire the key of ${name}?`, text, action: "Expire key" }))) return null;
-  await post(machine, "expire");
+  await request("POST", `/node/${machine.id}/expire`, {});
   return `${name} was logged out.`;
 }
 

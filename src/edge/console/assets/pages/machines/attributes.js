@@ -63,7 +63,7 @@ export function postureAttributes({ app, refresh }, node, attributes) {
  * @param {string} name
  */
 function path(node, name) {
-  return `/node/${node.id}/attributes/${encodeURIComponent(name)}`;
+  return /** @type {const} */ (`/node/${node.id}/attributes/${encodeURIComponent(name)}`);
 }
 
 /**

@@ -9,7 +9,7 @@ import { count } from "../../ui/format.js";
 import { runBatch } from "./batch.js";
 import { tagField } from "./edit.js";
 import { EXIT_ROUTES, few } from "./labels.js";
-import { definedTags, post, reread, setRouteApproval } from "./requests.js";
+import { definedTags, reread, setRouteApproval } from "./requests.js";
 import { consequences, notifyDeleted } from "../trash/undo.js";
 
 /** @typedef {import("./types").Machine} Machine */
@@ -84,7 +84,11 @@ const describe = ({ givenName, tags, user }) => `${givenName} (${few(tags) || us
 async function approve(machines) {
   const effect = "Each machine gets the access that the policy grants to its owner.";
   if (!(await ask("Approve", effect, machines.map(describe), false))) return false;
-  return { title: "Approving machines", done: "Approved", apply: (machine) => post(machine, "approve") };
+  return {
+    title: "Approving machines",
+    done: "Approved",
+    apply: (machine) => request("POST", `/node/${machine.id}/approve`, {}),
+  };
 }
 
 /** @type {Prompt} */
@@ -106,7 +110,11 @@ export async function approveRoutes(machines) {
 async function expire(machines) {
   const effect = "Each machine is disconnected until it logs in again. It keeps its name and addresses.";
   if (!(await ask("Expire keys for", effect, machines.map(describe), true))) return false;
-  return { title: "Expiring keys", done: "Expired keys for", apply: (machine) => post(machine, "expire") };
+  return {
+    title: "Expiring keys",
+    done: "Expired keys for",
+    apply: (machine) => request("POST", `/node/${machine.id}/expire`, {}),
+  };
 }
 
 /** @type {Prompt} */
@@ -156,5 +164,5 @@ async function retag(machine, mode, chosen) {
   const tags = mode === "Remove" ? others : [...others, ...chosen];
   if (tags.length === current.length) return;
   if (!tags.length) throw new Error("The last tag cannot be removed. Change the machine's owner to a user instead.");
-  await post(machine, "tags", { tags });
+  await request("POST", `/node/${machine.id}/tags`, { tags });
 }

@@ -1,6 +1,6 @@
 // The parts of a machine's page that send requests to its Tailscale client.
 
-import { get } from "../../core/api.js";
+import { get, request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
 import { button } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
@@ -8,7 +8,6 @@ import { form } from "../../ui/form.js";
 import { errorText, relativeTime } from "../../ui/format.js";
 import { section } from "../../ui/layout.js";
 import { table } from "../../ui/table.js";
-import { post } from "./requests.js";
 
 /** @typedef {import("./types").Machine} Machine */
 
@@ -74,7 +73,7 @@ export function updateClient(machine) {
     manual: "guides/machines#update-clients",
   };
   const start = async ({ force = "" }) => {
-    await post(machine, "client_update", { force: force === "true" });
+    await request("POST", `/node/${machine.id}/client_update`, { force: force === "true" });
     return `${machine.givenName} is updating its client.`;
   };
   return form(`Update the client on ${machine.givenName}`, [field], "Start update", start, { description });

@@ -1,8 +1,8 @@
 // The forms that edit one machine. Each resolves to a message if it changed something.
 
-import { get } from "../../core/api.js";
+import { get, request } from "../../core/api.js";
 import { form } from "../../ui/form.js";
-import { definedTags, post } from "./requests.js";
+import { definedTags } from "./requests.js";
 
 /** @typedef {import("./types").Machine} Machine */
 /** @typedef {import("../../ui/types").Field} Field */
@@ -13,7 +13,11 @@ export function rename(machine) {
     "Letters, digits and dashes. This also changes the MagicDNS name. Leave it empty to follow the host name.";
   const field = { name: "name", label: "Machine name", value: machine.givenName, placeholder: machine.name, hint };
   return form(`Rename ${machine.givenName}`, [field], "Rename", async ({ name }) => {
-    const { node } = await post(machine, name ? `rename/${encodeURIComponent(name)}` : "reset_name");
+    const { node } = await request(
+      "POST",
+      name ? `/node/${machine.id}/rename/${encodeURIComponent(name)}` : `/node/${machine.id}/reset_name`,
+      {},
+    );
     return `The machine is now named ${node.givenName}.`;
   });
 }
@@ -44,7 +48,7 @@ export async function editTags(machine) {
     : `A tagged machine no longer belongs to ${machine.user?.name}, and has only the access of its tags.`;
   const field = { ...tagField(await definedTags()), value: machine.tags.join(",") };
   const save = async ({ tags = "" }) => {
-    await post(machine, "tags", { tags: tags.split(",") });
+    await request("POST", `/node/${machine.id}/tags`, { tags: tags.split(",") });
     return `Saved the tags of ${machine.givenName}.`;
   };
   return form(`Edit tags for ${machine.givenName}`, [field], "Save", save, { description });
@@ -52,7 +56,6 @@ export async function editTags(machine) {
 
 /** @param {Machine} machine */
 export async function changeOwner(machine) {
-  /** @type {{ users: import("../../types").User[] }} */
   const { users } = await get("/user");
   const choices = users
     .filter((user) => !user.disabled && user.id !== machine.user?.id)
@@ -73,8 +76,8 @@ export async function changeOwner(machine) {
     machine.tags.length > 0 && " The machine loses its tags, stops hosting services, and gets the default key expiry.",
   ];
   const save = async ({ user = "" }) => {
-    const { node } = await post(machine, "user", { user });
-    return `${node.givenName} now belongs to ${node.user.name}.`;
+    const { node } = await request("POST", `/node/${machine.id}/user`, { user });
+    return `${node.givenName} now belongs to ${node.user?.name}.`;
   };
   return form(`Change the owner of ${machine.givenName}`, [field], "Change owner", save, { description });
 }
@@ -92,7 +95,7 @@ export function editAddresses(machine) {
     },
   ];
   return form(`Edit addresses for ${machine.givenName}`, fields, "Save", async (values) => {
-    await post(machine, "ip", values);
+    await request("POST", `/node/${machine.id}/ip`, values);
     return `Saved the addresses of ${machine.givenName}.`;
   });
 }
@@ -126,8 +129,13 @@ export function editExpiry(machine) {
     },
   ];
   return form(`Key expiry for ${machine.givenName}`, fields, "Save", async ({ when, day }) => {
-    if (when === "restore") await post(machine, "enable_expiry");
-    else await post(machine, "expire", when === "never" ? { disableExpiry: true } : { expiry: `${day}T00:00:00Z` });
+    if (when === "restore") await request("POST", `/node/${machine.id}/enable_expiry`, {});
+    else
+      await request(
+        "POST",
+        `/node/${machine.id}/expire`,
+        when === "never" ? { disableExpiry: true } : { expiry: `${day}T00:00:00Z` },
+      );
     return `Saved the key expiry of ${machine.givenName}.`;
   });
 }

@@ -80,7 +80,10 @@ export function accessForm(name) {
 }
 
 /** @param {{ source: string, destination: string, protocol?: string }} connection */
-const explain = (connection) => request("POST", "/policy/explain/access", connection).then(renderExplanation);
+const explain = (connection) =>
+  request("POST", "/policy/explain/access", connection).then(
+    (result) => "access" in result && renderExplanation(result),
+  );
 
 /**
  * Renders the result of `policy explain`.

@@ -12,6 +12,7 @@ import { definedNames } from "../policy/hujson.js";
  */
 export async function searchMachines(parameters) {
   const given = Object.entries(parameters).filter(([, value]) => value);
+  /** @type {import("./types").MachineList} */
   const page = await get(`/machines?${new URLSearchParams(given.map(([name, value]) => [name, String(value)]))}`);
   for (const machine of page.machines) {
     machine.multipleConnections = page.multipleConnections?.includes(machine.id) ?? false;
@@ -19,13 +20,6 @@ export async function searchMachines(parameters) {
   }
   return page;
 }
-
-/**
- * @param {Machine} machine
- * @param {string} operation
- * @param {object} [body]
- */
-export const post = (machine, operation, body = {}) => request("POST", `/node/${machine.id}/${operation}`, body);
 
 /**
  * Reads a machine again. The API replaces whole lists of tags and routes, and the page's copy may be out of date.
@@ -43,7 +37,7 @@ export const reread = async (machine) => (await get(`/node/${machine.id}`)).node
 export async function setRouteApproval(machine, routes, isApproved) {
   const changed = new Set(routes);
   const others = (await reread(machine)).approvedRoutes.filter((route) => !changed.has(route));
-  await post(machine, "approve_routes", { routes: isApproved ? [...others, ...routes] : others });
+  await request("POST", `/node/${machine.id}/approve_routes`, { routes: isApproved ? [...others, ...routes] : others });
 }
 
 export const definedTags = async () => definedNames(await activePolicy(), "tagOwners");

@@ -1,5 +1,6 @@
 // The subnet routes and exit routes on a machine's page.
 
+import { request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { h } from "../../ui/dom.js";
@@ -8,7 +9,7 @@ import { pager, table } from "../../ui/table.js";
 import { handler } from "./actions.js";
 import { EXIT_ROUTES } from "./labels.js";
 import { region } from "./live.js";
-import { post, setRouteApproval } from "./requests.js";
+import { setRouteApproval } from "./requests.js";
 
 /** @typedef {import("./types").Machine} Machine */
 /** @typedef {import("./types").Context} Context */
@@ -82,7 +83,8 @@ function row(context, machine, routes) {
     routes === EXIT_ROUTES ? "Exit node" : h("span", { class: "mono" }, name),
     status(machine, isIn),
     context.app.canChangeNetwork && [
-      pending.length > 0 && action("Reject", "Rejected", () => post(machine, "routes/reject", { routes: pending })),
+      pending.length > 0 &&
+        action("Reject", "Rejected", () => request("POST", `/node/${machine.id}/routes/reject`, { routes: pending })),
       isIn(machine.approvedRoutes)
         ? action("Revoke", "Revoked", () => setRouteApproval(machine, routes, false))
         : action("Approve", "Approved", () => setRouteApproval(machine, routes, true)),

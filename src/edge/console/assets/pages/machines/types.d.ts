@@ -1,48 +1,10 @@
-// The objects of the node search (`src/edge/api/nodes/machines`).
+import type { V1 } from "../../../api";
+import type { App } from "../../types";
 
-import type { App, Machine as Node } from "../../types";
-
-export interface Machine extends Node {
-  machineKey: string;
-  nodeKey: string;
-  preAuthKey: { key: string } | null;
-  os: string;
-  osVersion: string;
-  clientVersion: string;
-  dnsName: string;
-  pendingRoutes: string[];
-  ephemeral: boolean;
-  ssh: boolean;
-  funnel: boolean;
-  funnelIngress: boolean;
-  lockedOut: boolean;
-  /** These two are only set in search results. */
-  multipleConnections?: boolean;
-  formerUrl?: boolean;
-  lockKey: string | null;
-  signedBy: string | null;
-  signCommand: string | null;
-  rejected: boolean;
-  updateAvailable: boolean;
-  updating: boolean;
-  expired: boolean;
-  expiring: boolean;
-  expiryDisabled: boolean;
-}
-
-export interface MachineList {
-  machines: Machine[];
-  total: number;
-  unfiltered: number;
-}
-
-export interface Summary {
-  statuses: Record<string, number>;
-  properties: Record<string, number>;
-  os: Record<string, number>;
-  tags: Record<string, number>;
-  users: Record<string, { name: string; total: number }>;
-}
+/** A search copies these two flags from its response to each machine. */
+export type Machine = V1["Machine"] & { multipleConnections?: boolean; formerUrl?: boolean };
+export type MachineList = Omit<V1["MachineList"], "machines"> & { machines: Machine[] };
+export type Summary = V1["MachineSummary"];
 
 /** The page on which an action runs. */
 export interface Context {

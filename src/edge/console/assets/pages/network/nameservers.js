@@ -48,7 +48,7 @@ const FIELDS = [
 export function nameservers(dns, editor) {
   const rows = dns.nameservers.map(({ domain, address, source, useWithExitNode }) => {
     const effect = `Machines will no longer query it for ${domain || "any domain"}.`;
-    const path = `/dns/nameservers?${new URLSearchParams({ domain, address })}`;
+    const path = /** @type {const} */ (`/dns/nameservers?${new URLSearchParams({ domain, address })}`);
     return [
       h("span", { class: "mono wrap" }, breakable(address)),
       badges(

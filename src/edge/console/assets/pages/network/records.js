@@ -18,7 +18,7 @@ import { rowMenu, sourceCell } from "./rows.js";
  */
 export function records(dns, editor) {
   const rows = dns.records.map(({ name, type, value, source, warning, public: isPublic }) => {
-    const path = `/dns/records?${new URLSearchParams({ name, type, value })}`;
+    const path = /** @type {const} */ (`/dns/records?${new URLSearchParams({ name, type, value })}`);
     return [
       cell([breakable(name), " ", isPublic && badge("Public", "warn")]),
       badge(type),

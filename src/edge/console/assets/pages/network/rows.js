@@ -19,7 +19,7 @@ export function sourceCell(source, key) {
 /**
  * @param {import("./types").Editor} editor
  * @param {string} name
- * @param {{ effect: string, path: string } | false} removal
+ * @param {{ effect: string, path: `/${"dns/nameservers" | "dns/records" | "reservations"}?${string}` } | false} removal
  */
 export function rowMenu({ canWrite, reload }, name, removal) {
   const remove = async () => {

@@ -59,7 +59,6 @@ export function activityCharts() {
   const notes = h("p", { class: "chart-notes" }, h("span", { class: "loading" }, "Loading…"));
   const refresh = async () => {
     const requested = range;
-    /** @type {Activity | string} */
     const result = await get(`/cluster/activity?range=${range}`).catch(errorText);
     if (requested !== range) return;
     grid.hidden = typeof result === "string";

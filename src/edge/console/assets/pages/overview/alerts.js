@@ -24,17 +24,14 @@ export function tailnetAlerts() {
 }
 
 async function lockAlert() {
-  /** @type {{enabled: boolean}} */
   const { enabled } = await get("/lock/enabled");
   if (!enabled) return false;
-  /** @type {import("../lock/types").LockStatus} */
   const { lockedOut } = await get("/lock");
   const link = h("a", { href: "#/lock" }, "Review and sign");
   return lockedOut > 0 && callout("warn", `Tailnet lock is blocking ${count(lockedOut, "machine")}`, link);
 }
 
 async function funnelAlert() {
-  /** @type {import("../funnel/types").Status} */
   const { enabled, ingresses } = await get("/funnel");
   const unready = ingresses.filter((ingress) => ingress.state !== "ready").length;
   const link = h("a", { href: "#/funnel" }, "Show the Funnel status");

@@ -61,7 +61,7 @@ export async function hostedOverview(app) {
 
 /** @param {ClusterStatus} status */
 function quotaAlert({ nodes, tailnet }) {
-  if (!tailnet?.quotas || nodes < tailnet.quotas.nodes) return null;
+  if (typeof tailnet?.quotas?.nodes !== "number" || nodes < tailnet.quotas.nodes) return null;
   const remedy = tailnet.isOperator
     ? h("a", { href: `/console/#/tailnets?q=${tailnet.id}` }, "raise the quota")
     : "ask a cluster operator to raise the quota";
@@ -74,9 +74,11 @@ function usage({ nodes, tailnet }) {
   if (!limits) return null;
   return definitions(
     QUOTAS.map(({ name, label, unit }) => {
-      if (name === "nodes") return [label, machineUsage(nodes, limits.nodes)];
-      if (name === "storageMib") return [label, storageUsage(tailnet.storedBytes ?? 0, limits.storageMib)];
-      return [label, `Up to ${number(limits[name])} ${unit}`];
+      const limit = limits[name];
+      if (limit === null) return false;
+      if (name === "nodes") return [label, machineUsage(nodes, limit)];
+      if (name === "storageMib") return [label, storageUsage(tailnet.storedBytes ?? 0, limit)];
+      return [label, `Up to ${number(limit)} ${unit}`];
     }),
   );
 }

@@ -28,7 +28,6 @@ export function recentEvents() {
   /** @param {ClusterEvents} events */
   const refresh = async (events) => {
     const sequence = (requested += 1);
-    /** @type {{ records: AuditRecord[] } | null} */
     const audit = await get(`/audit?limit=${RECENT_EVENTS}`).catch(() => null);
     if (sequence < drawn) return;
     drawn = sequence;

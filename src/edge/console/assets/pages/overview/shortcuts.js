@@ -19,6 +19,6 @@ export function shortcuts(app, { inbox: pending }) {
 
 /** @param {import("../../types").App} app */
 export async function firstAccount(app) {
-  const methods = app.session.role === "admin" && (await get("/console/signin").catch(() => null));
+  const methods = app.session.role === "admin" ? await get("/console/signin").catch(() => null) : null;
   return methods?.hasAccounts === false && !methods.provider && (isVisiting() ? adminOffer() : accountOffer());
 }

@@ -1,20 +1,10 @@
+import type { V1 } from "../../../api";
+
 /** The response of `GET /cluster/activity`. */
-export interface Activity {
-  step_seconds: number;
-  unreachable: number[];
-  unsupported: number[];
-  points: ActivityPoint[];
-}
+export type Activity = V1["Activity"];
 
 /** A value is `null` if it was not measured. */
-export interface ActivityPoint {
-  time: string;
-  nodes_online: number | null;
-  writes: number | null;
-  write_latency_ms: number | null;
-  relay_bytes_per_second: number | null;
-  missing: number[];
-}
+export type ActivityPoint = V1["ActivityPoint"];
 
 /** The definition of a chart. */
 export interface Metric {

@@ -26,7 +26,6 @@ export async function historyTab(app) {
     actions: linkButton("Open the editor", "#/policy"),
   });
   const render = async () => {
-    /** @type {{ versions: PolicyVersion[] }} */
     const { versions } = await get("/policy/history");
     const rows = versions.map((entry, n) => row(entry, n < versions.length - 1, app.canChangeNetwork));
     show(content, pagedTable(["Version", "Saved", "Author", "Changes", ""], rows, empty));

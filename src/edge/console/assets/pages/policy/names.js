@@ -83,7 +83,6 @@ export async function loadSuggestions(app) {
 }
 
 async function tailnetNames() {
-  /** @type {[{ users: import("../../types").User[] }, { users: { groups: string[] }[] }, { services: { name: string }[] }]} */
   const [{ users }, roles, { services }] = await Promise.all([get("/user"), get("/roles"), get("/services")]);
   // Users of different identity providers can have the same name, so prefer their email addresses.
   const logins = users.map(({ name, email, provider }) => (provider && email) || name || email).filter(Boolean);

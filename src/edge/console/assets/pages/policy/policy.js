@@ -39,7 +39,6 @@ export default async function policy(app) {
 
 /** Returns a warning if the policy is managed by a tool that would overwrite changes from the console. */
 async function externalWarning() {
-  /** @type {{ settings: { key: string, value: unknown }[] }} */
   const { settings } = await get("/settings");
   const value = (/** @type {string} */ key) => settings.find((setting) => setting.key === key)?.value;
   if (value("policy.managed_externally") !== true) return null;

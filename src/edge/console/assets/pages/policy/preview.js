@@ -44,7 +44,6 @@ export function rulePreview(editor) {
  * @param {string} subject
  */
 async function matchingRules(editor, subject) {
-  /** @type {{ matches: { users: string[], ports: string[], lineNumber: number, postures?: string[] }[] }} */
   const { matches } = await request("POST", "/policy/explain/rules", { subject, policy: editor.value });
   const rows = matches.map(({ users, ports, lineNumber: line, postures = [] }) => [
     line

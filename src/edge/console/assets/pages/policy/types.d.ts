@@ -1,3 +1,4 @@
+import type { V1 } from "../../../api";
 import type { App, Children } from "../../types";
 
 /** A part of a text, in UTF-16 code units. */
@@ -108,24 +109,6 @@ export interface ShownPolicy {
 
 export type Tab = (app: App) => Promise<{ content: Children; actions?: Children; onShown?(): void }>;
 
-export interface PolicyTests {
-  passed: number;
-  failed: number;
-  tests: { line: number; source: string; expected: string; what: string; passed: boolean; fault: string }[];
-}
-
-export interface PolicyComparison {
-  changes: { change: "lost" | "gained"; text: string }[];
-  more: number;
-  losingMachines: number;
-  gainingMachines: number;
-  complete: boolean;
-}
-
-export interface PolicyVersion {
-  version: string;
-  author: string;
-  updatedAt: string;
-  summary: string;
-  inForce: boolean;
-}
+export type PolicyTests = V1["Trials"];
+export type PolicyComparison = V1["PolicyComparison"];
+export type PolicyVersion = V1["PolicyVersion"];

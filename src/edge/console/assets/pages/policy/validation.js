@@ -53,7 +53,6 @@ export function liveValidation(app, editor) {
  */
 export async function diagnose(policy) {
   try {
-    /** @type {{ warnings?: Omit<Diagnostic, "severity">[] }} */
     const { warnings = [] } = await request("POST", "/policy/check", { policy });
     return warnings.map((warning) => ({ ...warning, severity: "warning" }));
   } catch (error) {

@@ -25,7 +25,6 @@ export function storedRecordings() {
   const load = async (offset) => {
     const turn = (latest += 1);
     const filter = new URLSearchParams(["node", "until"].map((name) => [name, query().get(name) ?? ""]));
-    /** @type {import("./types").RecordingList | Error} */
     const page = await get(`/session-recording/recordings?${filter}&limit=${PAGE_SIZE}&offset=${offset}`).catch(
       (error) => new Error(errorText(error)),
     );

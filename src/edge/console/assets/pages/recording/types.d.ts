@@ -1,46 +1,10 @@
-import type { AuditRecord } from "../../types";
+import type { V1 } from "../../../api";
 
-export interface RecordingStatus {
-  failures: AuditRecord[];
-  recorders: Recorder[];
-  rules: RecordingRule[];
-}
-
-export interface Recorder {
-  addresses: string[];
-  id: string;
-  name: string;
-  state: "online" | "offline" | "expired" | "unapproved";
-  tags: string[];
-}
-
-export interface RecordingRule {
-  destinations: string[];
-  enforced: boolean;
-  line: number;
-  name: string;
-  onlineRecorders: number;
-  recorderTags: string[];
-  sources: string[];
-  users: string[];
-}
-
-export interface StoredRecording {
-  command: string;
-  id: string;
-  localUser: string;
-  node: string;
-  source: string;
-  startedAt: string;
-  state: "active" | "partial" | "complete";
-  user: string;
-}
-
-export interface RecordingList {
-  hasStorage: boolean;
-  recordings: StoredRecording[];
-  total: number;
-}
+export type RecordingStatus = V1["RecordingStatus"];
+export type Recorder = V1["Recorder"];
+export type RecordingRule = V1["RecordingRule"];
+export type StoredRecording = V1["StoredRecording"];
+export type RecordingList = V1["RecordingList"];
 
 /** A recording in asciinema's format. The recorded machine chooses all values. */
 export interface Cast {

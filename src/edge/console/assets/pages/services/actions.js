@@ -14,7 +14,7 @@ import { consequences, notifyDeleted } from "../trash/undo.js";
 /** @typedef {import("../../ui/types").Field} Field */
 
 /** @param {string} name */
-export const pathOf = (name) => `/services/${encodeURIComponent(name)}`;
+export const pathOf = (name) => /** @type {const} */ (`/services/${encodeURIComponent(name)}`);
 
 /**
  * @param {Service} service

@@ -61,7 +61,7 @@ function explanation({ state, reason, nextStep }) {
  * @param {Reload} reload
  */
 function actions(service, host, reload) {
-  /** @type {(decision: string, result: string) => Promise<void>} */
+  /** @type {(decision: "approve" | "reject" | "reset", result: string) => Promise<void>} */
   const decide = async (decision, result) => {
     await request("POST", `${pathOf(service.name)}/hosts/${host.nodeId}/${decision}`);
     notify(`${host.name} ${result} ${service.name}.`);

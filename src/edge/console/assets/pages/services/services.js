@@ -13,12 +13,17 @@ export default async function services(app) {
   const name = app.path[0];
   const canWrite = app.canChangeNetwork;
   /** @type {import("./types").Reload} */
-  const reload = follow(
-    app,
-    () => (name ? load(name) : get("/services")),
-    (data) =>
-      show(container, name ? serviceDetails(name, data, canWrite, reload) : serviceList(data, canWrite, reload)),
-  );
+  const reload = name
+    ? follow(
+        app,
+        () => load(name),
+        (service) => show(container, serviceDetails(name, service, canWrite, reload)),
+      )
+    : follow(
+        app,
+        () => get("/services"),
+        (list) => show(container, serviceList(list, canWrite, reload)),
+      );
   await reload();
   return container;
 }

@@ -1,42 +1,8 @@
-export type HostState =
-  | "serving"
-  | "needs-approval"
-  | "not-advertised"
-  | "draining"
-  | "rejected"
-  | "no-access"
-  | "missing-ports"
-  | "offline"
-  | "unresponsive";
+import type { V1 } from "../../../api";
 
-export interface Host {
-  nodeId: string;
-  name: string;
-  state: HostState;
-  approval: "none" | "auto" | "manual" | "rejected";
-  ports: string[];
-  clients: number | null;
-  reason: string;
-  nextStep: string;
-}
-
-export interface Service {
-  name: string;
-  displayName: string;
-  dnsName: string;
-  comment: string;
-  createdAt: string;
-  addresses: string[];
-  ports: string[];
-  tags: string[];
-  annotations: Record<string, string>;
-  hosts: Host[];
-  setup: { serveCommands: string[]; grant: string };
-}
-
-export interface ServiceList {
-  services: Service[];
-  undefined: { name: string; nodes: string[] }[];
-}
+export type HostState = V1["HostState"];
+export type Host = V1["ServiceHost"];
+export type Service = V1["Service"];
+export type ServiceList = V1["ServiceList"];
 
 export type Reload = () => Promise<void>;

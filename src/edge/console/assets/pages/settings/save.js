@@ -49,7 +49,6 @@ export function replaceBackupKey() {
 const patch = (values) => request("PATCH", "/settings", { values });
 
 async function hasBackupKey() {
-  /** @type {Settings} */
   const { settings } = await get("/settings");
   return settings.some(({ key, display }) => key === BACKUP_KEY && display !== "");
 }

@@ -22,7 +22,6 @@ import { providerActions } from "./provider.js";
  * @type {import("../../types").Page}
  */
 export default async function settingsPage(app) {
-  /** @type {[Settings, import("../../types").ClusterStatus]} */
   const [initial, status] = await Promise.all([get("/settings"), get("/cluster")]);
   /** @param {Setting[]} settings */
   const update = (settings) => {
@@ -142,7 +141,6 @@ function withBackupDefault(settings) {
 
 /** @param {(data: Settings) => void} render */
 async function importFile(render) {
-  /** @type {{ replica: number, imported: string[], warnings: string[] }} */
   const { replica, imported, warnings } = await request("POST", "/settings/import", { dryRun: true });
   if (!imported.length) {
     notify(["There is nothing to import.", ...warnings].join(" "));

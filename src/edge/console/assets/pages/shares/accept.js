@@ -18,7 +18,6 @@ const EFFECT =
  * @param {import("../../types").User} user
  */
 async function accept(code, user) {
-  /** @type {import("./types").ReceivedShare} */
   const received = await request("POST", "/shares/accept", { code, userId: user.id });
   notify(`${received.user} can now reach ${received.node}.`);
 }

@@ -1,40 +1,6 @@
-// The objects of `src/edge/api/shares.rs`.
+import type { V1 } from "../../../api";
 
-export interface SentShare {
-  id: string;
-  nodeId: string;
-  node: string;
-  isMultiUse: boolean;
-  allowsExitNode: boolean;
-  createdAt: string;
-  expiresAt: string;
-  isOpen: boolean;
-  /** This field and `url` are `null` unless the invitation is open and the session may share machines. */
-  code: string | null;
-  url: string | null;
-  recipients: string[];
-  problem: string | null;
-}
-
-export interface ReceivedShare {
-  id: string;
-  node: string;
-  user: string;
-  problem: string | null;
-}
-
-export interface Guest {
-  name: string;
-  addresses: string[];
-  isOnline: boolean;
-  reaches: string[];
-  reachedBy: string[];
-  byPolicy: boolean;
-}
-
-export interface ShareList {
-  tailnetId: string;
-  sent: SentShare[];
-  received: ReceivedShare[];
-  guests: Guest[];
-}
+export type SentShare = V1["SentShare"];
+export type ReceivedShare = V1["ReceivedShare"];
+export type Guest = V1["GuestNode"];
+export type ShareList = V1["ShareList"];

@@ -91,12 +91,14 @@ function columnsFor({ canWrite, session }, refresh) {
     {
       header: "Machines",
       sort: "machines",
-      cell: ({ nodes, quotas }) => (quotas ? machineUsage(nodes, quotas.nodes) : number(nodes)),
+      cell: ({ nodes, quotas }) =>
+        typeof quotas?.nodes === "number" ? machineUsage(nodes, quotas.nodes) : number(nodes),
     },
     {
       header: "Storage",
       sort: "storage",
-      cell: ({ storedBytes, quotas }) => (quotas ? storageUsage(storedBytes ?? 0, quotas.storageMib) : none()),
+      cell: ({ storedBytes, quotas }) =>
+        typeof quotas?.storageMib === "number" ? storageUsage(storedBytes ?? 0, quotas.storageMib) : none(),
     },
     { header: "Online", sort: "online", cell: ({ nodesOnline }) => number(nodesOnline) },
     { header: "Users", sort: "users", cell: ({ users }) => number(users) },

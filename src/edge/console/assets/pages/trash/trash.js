@@ -13,6 +13,7 @@ import { restore } from "./undo.js";
 /** @typedef {import("./types").Deletion} Deletion */
 
 const RELOAD_INTERVAL = 2000;
+/** @type {Record<string, string>} */
 const KINDS = { node: "Machine", user: "User", service: "Service", tailnet: "Tailnet" };
 
 /** @type {import("../../types").Page} */

@@ -1,14 +1,4 @@
-export interface DeletedItem {
-  kind: "node" | "user" | "service" | "tailnet";
-  name: string;
-  target: string;
-  addresses: string[];
-}
+import type { V1 } from "../../../api";
 
-export interface Deletion {
-  id: string;
-  deletedAt: string;
-  deletedBy: string;
-  expiresAt: string;
-  items: DeletedItem[];
-}
+export type DeletedItem = V1["DeletedItem"];
+export type Deletion = V1["Deletion"];

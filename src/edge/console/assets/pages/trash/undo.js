@@ -11,7 +11,6 @@ import { notify } from "../../ui/toast.js";
  * @param {string[]} targets
  */
 export async function consequences(targets) {
-  /** @type {{ consequences: string[], retention?: string } | null} */
   const impact = await request("POST", "/impact", { targets }).catch((error) => {
     // Members have no preview, and a target may already be gone.
     if (error instanceof ApiError && [403, 404].includes(error.status)) return null;
@@ -31,7 +30,6 @@ export async function consequences(targets) {
 
 /** @param {string[]} targets */
 export async function restore(targets) {
-  /** @type {{ items: string[] }} */
   const { items } = await request("POST", "/trash/restore", { targets });
   notify(`Restored ${items.length === 1 ? items[0] : count(items.length, "item")}.`);
   resync();
@@ -50,7 +48,6 @@ export async function notifyDeleted(text, targets) {
 
 async function restorable() {
   if ((await get("/console/session")).role !== "admin") return new Set();
-  /** @type {{ deletions: import("./types").Deletion[] }} */
   const { deletions } = await get("/trash");
   return new Set(deletions.flatMap(({ items }) => items.map(({ target }) => target)));
 }

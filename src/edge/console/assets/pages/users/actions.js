@@ -76,7 +76,6 @@ export async function disableUser(user) {
 /** @param {User} user */
 export async function deleteUser(user) {
   // The number in the table may be out of date.
-  /** @type {{ machines: import("../machines/types").Machine[], total: number }} */
   const { machines: first, total: machines } = await get(`/machines?userId=${user.id}&limit=5`);
   const names = first.map(({ givenName }) => givenName).join(", ") + (machines > first.length ? " and others" : "");
   const text = machines

@@ -18,7 +18,6 @@ export async function editGroups(user) {
   const aliases = [user.name, `${user.name}@`, user.email].map((alias) => alias.toLowerCase());
   const isUser = (/** @type {string} */ name) => aliases.includes(name.toLowerCase());
   // Two users can share a name, and only the server can tell which of them an entry refers to.
-  /** @type {import("./types").UserPage} */
   const { users } = await get(`/user/search?id=${user.id}`);
   const current = Object.keys(groups).filter(
     (group) => groups[group]?.some(isUser) && users[0]?.groups?.includes(group),

@@ -13,7 +13,7 @@ import { cell, pagedTable } from "../../ui/table.js";
 import { getOptional } from "../account/optional.js";
 import { ROLES } from "./actions.js";
 
-/** @typedef {{ id: string, user: string, email: string, url: string, expiresAt: string, emailedAt?: string, emailError?: string, isExistingUser: boolean }} Invite */
+/** @typedef {import("../../../api").V1["UserInvite"]} Invite */
 
 const NAME = {
   name: "name",

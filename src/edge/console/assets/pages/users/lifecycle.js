@@ -8,7 +8,7 @@ import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 
 /** @typedef {import("../../types").User} User */
-/** @typedef {{ id: string, name: string }} Asset */
+/** @typedef {import("../../../api").V1["UserAsset"]} Asset */
 
 /** @type {Record<string, string>} */
 const KINDS = {
@@ -26,7 +26,6 @@ const KINDS = {
  * @param {string} label
  */
 async function otherUser(user, label) {
-  /** @type {{ users: User[] }} */
   const { users } = await get("/user");
   const others = users.filter(({ id, disabled }) => id !== user.id && !disabled);
   const options = others.map(({ id, name, provider }) => ({
@@ -38,7 +37,6 @@ async function otherUser(user, label) {
 
 /** @param {User} user */
 export async function offboardUser(user) {
-  /** @type {{ assets: Asset[], taggedNodes: Asset[], lockKeys: string[] }} */
   const { assets, taggedNodes, lockKeys } = await get(`/user/${user.id}/assets`);
   /** @type {(items: Asset[], values: Record<string, string>, choice: string) => string[]} */
   const chosen = (items, values, choice) => items.map(({ id }) => id).filter((id) => values[id] === choice);
@@ -92,7 +90,7 @@ export async function mergeUser(user) {
 
 /**
  * @param {User} user
- * @param {string} [current]
+ * @param {string | null} current
  */
 export function setEndDate(user, current) {
   // The Swedish locale has the format of a date input.

@@ -11,7 +11,6 @@ import { callout, help } from "../../ui/layout.js";
 import { cell, table } from "../../ui/table.js";
 
 export async function manageScim() {
-  /** @type {{ connections: { domain: string, hasToken: boolean, users: number, groups: number }[] }} */
   const { connections } = await get("/scim");
   await dialog("SCIM provisioning", (close) => {
     const rows = connections.map(({ domain, hasToken, users, groups }) => [

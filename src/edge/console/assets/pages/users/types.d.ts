@@ -1,19 +1,8 @@
-import type { User, UserRole } from "../../types";
+import type { V1 } from "../../../api";
 
-export interface UserSummary {
-  user: User;
-  access: UserRole;
-  nodes: number;
-  groups?: string[];
-  hasAccount?: boolean;
-  isInvited?: boolean;
-  needsApproval?: boolean;
-  endsAt?: string;
-}
+export type UserSummary = V1["UserSummary"];
 
-export interface UserPage {
-  users: UserSummary[];
-  total: number;
+export interface UserPage extends Pick<V1["UserPage"], "users" | "total"> {
   offset: number;
   /** The query, so that a new filter with the same result still updates the empty state. */
   filter: string;

@@ -25,7 +25,7 @@ export const PROVIDERS = [
 ];
 
 /** @param {Webhook} webhook */
-const pathOf = (webhook) => `/api/v2/webhooks/${webhook.endpointId}`;
+const pathOf = (webhook) => /** @type {const} */ (`/api/v2/webhooks/${webhook.endpointId}`);
 
 /**
  * Returns the recent deliveries, newest first.

@@ -1,23 +1,4 @@
-export interface Webhook {
-  endpointId: string;
-  endpointUrl: string;
-  providerType: string;
-  subscriptions: string[];
-  inactiveSubscriptions?: string[];
-  secret?: string;
-  status: {
-    pendingEvents: number;
-    droppedEvents: number;
-    lastDroppedAt?: string;
-    consecutiveFailures: number;
-    nextAttemptAt?: string;
-  };
-}
+import type { V2 } from "../../../api";
 
-export interface Delivery {
-  time: string;
-  durationMs: number;
-  eventCount: number;
-  eventTypes: string[];
-  error?: string;
-}
+export type Webhook = V2["Webhook"];
+export type Delivery = V2["WebhookDelivery"];

@@ -59,7 +59,6 @@ export default async function webhooksPage(app) {
 }
 
 async function load() {
-  /** @type {{ webhooks: Webhook[] }} */
   const { webhooks } = await get(WEBHOOKS);
   return Promise.all(webhooks.map(async (webhook) => ({ webhook, last: (await deliveriesOf(webhook))[0] })));
 }
