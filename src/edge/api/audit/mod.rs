@@ -1,5 +1,6 @@
 //! The audit log.
 
+mod entry;
 mod resource;
 
 use crate::rest::operation::Operation;
@@ -7,9 +8,9 @@ use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::request::{RFC_3339, ReadState, id, invalid_param, parse_timestamp};
 use crate::types;
 use axum::Json;
+use entry::AuditEntry;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
-use quorumscale_log_stream::entry::FieldChange;
 use quorumscale_state::{AuditRecord, State, Time, shown_part};
 use resource::Resource;
 use schemars::JsonSchema;
@@ -67,15 +68,6 @@ struct AuditPage {
     resource: Option<String>,
 }
 
-#[derive(JsonSchema, Serialize)]
-struct AuditEntry {
-    #[serde(flatten)]
-    record: types::AuditRecord,
-    /// The fields that changed.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    changes: Vec<FieldChange>,
-}
-
 async fn list(ReadState(view): ReadState, Query(query): Query<AuditQuery>) -> Result<Json<AuditPage>, OperationError> {
     let filter = Filter::of(&query)?;
     let records = view
@@ -85,7 +77,7 @@ async fn list(ReadState(view): ReadState, Query(query): Query<AuditQuery>) -> Re
         .map(|record| view.audit_entry(record))
         .filter(|record| filter.matches(&view, record))
         .take(filter.limit)
-        .map(|record| AuditEntry { record: render_record(&record), changes: FieldChange::list(&view, record.id) });
+        .map(|record| AuditEntry::of(&view, &record));
     let [q, resource] = [query.q, query.resource].map(|text| Some(text).filter(|text| !text.is_empty()));
     Ok(Json(AuditPage { records: records.collect(), q, resource }))
 }

@@ -108,6 +108,21 @@ async fn socket_entries_name_the_os_user() {
 }
 
 #[tokio::test]
+async fn entries_have_typed_fields() {
+    let world = World::new();
+    world.join("web", Owner::User(world.user("alice").await)).await;
+    world.policy().await;
+    let last = async || world.ok("GET", "/audit", Value::Null).await["records"][0].clone();
+    world.ok("POST", "/node/1/expire", json!({"disableExpiry": true})).await;
+    assert_eq!(last().await["keyExpiry"], "never");
+    world.ok("POST", "/node/1/tags", json!({"tags": ["tag:web"]})).await;
+    let entry = last().await;
+    assert!(entry["author"].is_string(), "{entry}");
+    assert_eq!(entry["resource"], json!({"target": "node:1", "name": "web"}));
+    assert_eq!(entry["names"], json!({"node:1": "web", "user:1": "alice"}));
+}
+
+#[tokio::test]
 async fn entries_are_sorted_and_filtered() {
     let world = World::new();
     for name in ["alice", "bob", "carol"] {

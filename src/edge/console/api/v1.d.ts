@@ -136,13 +136,20 @@ export interface components {
       replica: number;
       verified_time: string | null;
     };
+    AuditAuthor: "apiKey" | "session" | "token" | "socket" | "node" | "providerUser" | "provider" | "cluster";
     AuditEntry: {
       action: string;
+      author?: components["schemas"]["AuditAuthor"];
       by: string;
       changes?: components["schemas"]["FieldChange"][];
       detail: string;
       from: string;
       id: string;
+      keyExpiry?: string;
+      names?: {
+        [key: string]: string;
+      };
+      resource?: components["schemas"]["AuditResource"];
       subject: string;
       time: string;
     };
@@ -159,6 +166,10 @@ export interface components {
       id: string;
       subject: string;
       time: string;
+    };
+    AuditResource: {
+      name?: string;
+      target: string;
     };
     AuthApproveRequestBody: {
       authId: string;

@@ -1,0 +1,114 @@
+//! An audit log entry with its typed fields, so that clients don't have to parse its text.
+
+use super::render_record;
+use crate::types;
+use quorumscale_log_stream::entry::FieldChange;
+use quorumscale_state::{AuditAuthor, AuditChange, AuditRecord, AuditTarget, Expiry, NodeId, State, UserId};
+use quorumscale_util::redact;
+use schemars::JsonSchema;
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct AuditEntry {
+    #[serde(flatten)]
+    record: types::AuditRecord,
+    /// The kind of actor. Absent in entries from 0.3.0 and earlier.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    author: Option<Author>,
+    /// The resource that the entry is about, if it records one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resource: Option<NamedResource>,
+    /// The key expiry that a node was given: `now`, `never` or a time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_expiry: Option<String>,
+    /// The fields that changed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    changes: Vec<FieldChange>,
+    /// The current names of the users and nodes in `changes`, by `user:ID` or `node:ID`. Deleted ones are absent.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    names: BTreeMap<String, String>,
+}
+
+/// The kind of caller that made a change.
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "AuditAuthor")]
+enum Author {
+    ApiKey,
+    Session,
+    Token,
+    Socket,
+    Node,
+    ProviderUser,
+    Provider,
+    Cluster,
+}
+
+/// The resource that an audit log entry is about.
+#[derive(JsonSchema, Serialize)]
+#[schemars(rename = "AuditResource")]
+struct NamedResource {
+    /// The resource, in the same form as the target of a change.
+    target: String,
+    /// Its name when the entry was written. Keys have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
+}
+
+impl AuditEntry {
+    pub(super) fn of(view: &State, record: &AuditRecord) -> Self {
+        let facts = view.audit_facts(record.id);
+        let author = facts.as_ref().map(|facts| Author::of(&facts.author));
+        let facts = facts.unwrap_or_default();
+        Self {
+            record: render_record(record),
+            author,
+            resource: facts.resource.map(|it| NamedResource { target: it.target.to_string(), name: it.name }),
+            key_expiry: facts.expiry.map(|expiry| match expiry {
+                Expiry::Never => "never".to_owned(),
+                Expiry::Now => "now".to_owned(),
+                Expiry::At(time) => time.to_string(),
+            }),
+            changes: FieldChange::list(view, record.id),
+            names: facts.changes.iter().flat_map(mentioned).filter_map(|target| with_name(view, &target)).collect(),
+        }
+    }
+}
+
+impl Author {
+    fn of(author: &AuditAuthor) -> Self {
+        match author {
+            AuditAuthor::ApiKey => Self::ApiKey,
+            AuditAuthor::Session => Self::Session,
+            AuditAuthor::Token { .. } => Self::Token,
+            AuditAuthor::Socket => Self::Socket,
+            AuditAuthor::Node => Self::Node,
+            AuditAuthor::ProviderUser => Self::ProviderUser,
+            AuditAuthor::Provider => Self::Provider,
+            AuditAuthor::Cluster => Self::Cluster,
+        }
+    }
+}
+
+/// Returns the target of a change, and the users or nodes whose IDs are its values.
+fn mentioned(change: &AuditChange) -> Vec<AuditTarget> {
+    let ids = [&change.before, &change.after].into_iter().filter_map(|value| value.as_str()?.parse::<u64>().ok());
+    let values = ids.filter_map(|id| match change.field.as_str() {
+        "creator" | "user" => Some(AuditTarget::User(UserId(id))),
+        "node" => Some(AuditTarget::Node(NodeId(id))),
+        _ => None,
+    });
+    values.chain([change.target.clone()]).collect()
+}
+
+/// Returns a target and its current name, if it is an existing user or node.
+fn with_name(view: &State, target: &AuditTarget) -> Option<(String, String)> {
+    let name = match target {
+        AuditTarget::User(id) => view.user(*id)?.name.as_str(),
+        AuditTarget::Node(id) => view.node(*id)?.given_name.as_str(),
+        _ => return None,
+    };
+    Some((target.to_string(), redact::text(name).into_owned()))
+}
