@@ -7,6 +7,7 @@ import { linkButton, writeButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { emptyState, pageHeader } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
+import { getOptional } from "../account/optional.js";
 import { peerConfig } from "../add/wireguard.js";
 import { connectivitySection } from "../connectivity/section.js";
 import { approve, handler, menuItems } from "./actions.js";
@@ -73,7 +74,8 @@ async function fetchMachine(app, id) {
     return { machine, connection, attributes: posture?.attributes, wireguard };
   } catch (error) {
     // During an upgrade, an older replica also returns 404 for an operation that it does not have.
-    if (error instanceof ApiError && error.message.includes("node not found")) return null;
+    // Every release has this one.
+    if (error instanceof ApiError && error.status === 404 && !(await getOptional(`/node/${id}`))) return null;
     throw error;
   }
 }
