@@ -74,6 +74,50 @@ async fn admin_filters_and_exports_the_log() {
     pages_do_not_overlap(&browser).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn history_shows_who_granted_access() {
+    let cluster = Cluster::start(1).await;
+    let carol = cluster.create_user(1, "carol");
+    cluster.create_user(1, "dave");
+    let file = cluster.dir().join("policy.hujson");
+    for members in [json!(["carol@", "dave@"]), json!(["dave@"])] {
+        let grant = json!({"src": ["group:prod"], "dst": ["10.1.0.0/16"], "ip": ["tcp:22"]});
+        let policy = json!({"groups": {"group:prod": members}, "grants": [grant]});
+        std::fs::write(&file, policy.to_string()).expect("a policy");
+        cluster.ok(1, &["policy", "set", "-f", file.to_str().expect("a path")]);
+    }
+    let browser = signed_in(&cluster, 1, "auditor").await;
+    open_page(&browser, &format!("#/audit?resource=user:{carol}")).await;
+    for text in ["carol · Policy groups", "added group:prod", "removed group:prod", "10.1.0.0/16", "Command line"] {
+        browser.shows(text, PAGE_TIMEOUT).await;
+    }
+    assert!(!browser.text().await.contains("dave"));
+    capture(&browser, "audit-history").await;
+    browser.press("Details of entry").await;
+    browser.shows("dave@", PAGE_TIMEOUT).await;
+    typed_fields_choose_the_sentence(&browser).await;
+}
+
+async fn typed_fields_choose_the_sentence(browser: &Chromium) {
+    for (action, field, expected) in [
+        ("user.rename", "name", "al renamed the user bo to new"),
+        ("user.access", "role", "al changed the role of bo from old to new"),
+        ("user.access", "groups", "al changed the groups of bo"),
+        ("node.expire", "expiry", "al disabled key expiry for bo"),
+    ] {
+        let record = json!({
+            "by": "al", "from": "", "action": action, "subject": "", "detail": "", "author": "socket",
+            "resource": {"target": "user:1", "name": "bo"}, "keyExpiry": "never",
+            "changes": [{"target": "user:1", "field": field, "before": "old", "after": "new"}],
+        });
+        let script = format!(
+            "const url = new URL('pages/audit/sentence.js', document.querySelector('script[type=module]').src);
+             return import(url).then((module) => module.auditSentence({record}).textContent)"
+        );
+        assert_eq!(browser.run(&script).await, expected);
+    }
+}
+
 async fn lists(browser: &Chromium, entries: usize) {
     browser.until(&format!("document.querySelectorAll('.audit-log li').length === {entries}"), PAGE_TIMEOUT).await;
 }

@@ -40,7 +40,8 @@ export async function entries(app) {
       const { records, next } = await fetchPage();
       if (sequence !== latest) return;
       filters.suggestActors(records.map((record) => actorOf(record).filter));
-      show(results, filterSummary(), records.length ? timeline(records) : noEntries(), paging(next, trail, turnTo));
+      const list = records.length ? timeline(records, query().get("resource")) : noEntries();
+      show(results, filterSummary(), list, paging(next, trail, turnTo));
     } catch (error) {
       if (sequence !== latest) return;
       show(results, filterSummary(), callout("bad", "The entries could not be loaded", errorText(error)));

@@ -30,7 +30,7 @@ async function exportAs(format) {
     const rows = entries.map((entry) => COLUMNS.map((column) => entry[column]));
     downloadCsv(fileName, [...COLUMNS], rows);
   } else {
-    saveFile(fileName, new Blob([JSON.stringify(entries, [...COLUMNS], 2), "\n"], { type: "application/json" }));
+    saveFile(fileName, new Blob([JSON.stringify(entries, null, 2), "\n"], { type: "application/json" }));
   }
   notify(`Exported ${count(entries.length, "entry", "entries")}.`);
 }

@@ -1,48 +1,59 @@
-// Turns the references in audit log entries, such as "node 7 (web)", into links.
+// Links the resources in audit log entries to their pages.
 
 import { href } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
 import { dateTime } from "../../ui/format.js";
+import { MENTION, resourceFromText } from "./from-text.js";
 
+/** @typedef {import("../../types").AuditRecord} AuditRecord */
 /** @typedef {import("../../types").Children} Children */
 
-/** Matches a node, a user or a time. */
-const INLINE = /(\b(?:node|user) \d+ \(\S*\)|\b\d{4}-\d\d-\d\dT[\d:.]+Z)/;
+/** @type {Record<string, (id: string) => string>} The page for each kind of resource. */
+const PAGES = {
+  apikey: () => "#/keys/api",
+  authkey: (q) => href("keys", { q }),
+  cluster: () => "#/cluster",
+  federatedidentity: () => "#/keys/federated",
+  funnel: () => "#/funnel",
+  lock: () => "#/lock",
+  node: (id) => `#/machines/${id}`,
+  oauthclient: () => "#/keys/oauth",
+  policy: () => "#/policy/history",
+  svc: (id) => `#/services/svc:${id}`,
+  tailnet: (q) => href("tailnets", { q }),
+  user: (id) => href("users", { id }),
+  webhook: () => "#/webhooks",
+};
 
-/**
- * The pattern of each kind of subject, and its page. The group `name` is displayed, or else `id`.
- * @type {[RegExp, ((id: string) => string) | null][]}
- */
-const SUBJECTS = [
-  [/^node (?<id>\d+) \((?<name>\S*)\)$/, (id) => `#/machines/${id}`],
-  [/^user (?<id>\d+) \((?<name>.*)\)$/, (id) => href("users", { id })],
-  [/^pre-auth key \d+ \((?<id>.+)\)$/, (q) => href("keys", { q })],
-  [/^API key \d+ \((?<id>.+)\)$/, () => "#/keys/api"],
-  [/^OAuth client (?<id>\S+)(?: \((?<name>.*)\))?$/, () => "#/keys/oauth"],
-  [/^federated identity (?<id>\S+)(?: \((?<name>.*)\))?$/, () => "#/keys/federated"],
-  [/^service (?<id>svc:[\w-]+)$/, (id) => `#/services/${id}`],
-  [/^(?<id>Funnel)$/, () => "#/funnel"],
-  [/^(?<id>tailnet lock)$/, () => "#/lock"],
-  [/^tailnet (?<id>\d+) \((?<name>\S*)\)$/, (q) => href("tailnets", { q })],
-  [/^policy (?<id>version \d+)$/, () => "#/policy/history"],
-  [/^(?<id>(?:replica|invitation) \S+)$/, () => "#/cluster"],
-  [/^webhook (?<id>\d+) \((?<name>.+)\)$/, () => "#/webhooks"],
-  [/^(?:outage )?session (?<id>\S+) \((?<name>.*)\)$/, null],
-  [/^machine "(?<id>.+)"$/, null],
-];
+/** @type {Record<string, string>} */
+const KINDS = { apikey: "API key", authkey: "auth key", node: "machine", "scim-group": "SCIM group" };
 
 /**
  * Renders the subject of an entry. A deleted resource has no page, so it is not linked.
- * @param {import("../../types").AuditRecord} record
+ * @param {AuditRecord} record
  * @returns {Children}
  */
-export function subjectLink({ action, subject }) {
+export function subjectLink({ action, subject, resource }) {
   const exists = !/\.(delete|remove|release)$|^service\.rename$/.test(action);
   if (action.startsWith("settings."))
     return subject.split(", ").map((key, n) => [n > 0 && ", ", link(key, `#/settings/${encodeURIComponent(key)}`)]);
   if (/^(dns|addresses)\./.test(action)) return link(subject, exists && "#/network");
   if (action.startsWith("logstream.")) return link(subject, exists && "#/audit/stream");
-  return reference(subject, exists) ?? withLinks(subject);
+  const named = resource?.name ? resource : resourceFromText(subject);
+  return named?.name ? link(named.name, exists && pageOf(named.target)) : withLinks(subject);
+}
+
+/**
+ * Renders a target such as `user:7`. Only the users and machines that still exist are linked.
+ * @param {AuditRecord} record
+ * @param {string} target
+ */
+export function targetLink({ names, changes }, target) {
+  const name = names?.[target];
+  if (name) return link(name, pageOf(target));
+  const [kind = "", id] = target.split(":");
+  const change = changes?.find((other) => other.target === target && other.field === "name");
+  return link(String(change?.after ?? change?.before ?? (kind === "svc" ? target : `${KINDS[kind] ?? kind} ${id}`)));
 }
 
 /**
@@ -51,29 +62,27 @@ export function subjectLink({ action, subject }) {
  * @returns {Children}
  */
 export function withLinks(text) {
-  return text.split(INLINE).map((part, n) => {
+  return text.split(MENTION).map((part, n) => {
     if (n % 2 === 0) return part;
-    return reference(part, true) ?? (Number.isNaN(Date.parse(part)) ? part : dateTime(part));
+    const resource = resourceFromText(part);
+    return resource ? link(resource.name, pageOf(resource.target)) : localTime(part);
   });
 }
 
-/**
- * @param {string} text
- * @param {boolean} exists
- */
-function reference(text, exists) {
-  for (const [pattern, page] of SUBJECTS) {
-    const { id, name } = pattern.exec(text)?.groups ?? {};
-    if (id) return link(name || id, exists && page?.(id));
-  }
-  return null;
+/** @param {string} text */
+export const localTime = (text) => (Number.isNaN(Date.parse(text)) ? text : dateTime(text));
+
+/** @param {string} target */
+function pageOf(target) {
+  const [kind = "", id = ""] = target.split(":");
+  return PAGES[kind]?.(id);
 }
 
 /**
  * @param {string} text
- * @param {string | false | undefined} target
+ * @param {string | false} [page]
  */
-function link(text, target) {
+function link(text, page) {
   // Names come from clients, and must not be able to reverse the direction of the sentence.
-  return target ? h("a", { href: target, dir: "ltr" }, text) : h("b", { dir: "ltr" }, text);
+  return page ? h("a", { href: page, dir: "ltr" }, text) : h("b", { dir: "ltr" }, text);
 }

@@ -3,9 +3,11 @@
 import { button, iconButton } from "../../ui/buttons.js";
 import { dialog } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
+import { count } from "../../ui/format.js";
 import { icon } from "../../ui/icons.js";
 import { definitions } from "../../ui/layout.js";
 import { actorOf } from "./actor.js";
+import { allChanges, changeList, notableChanges } from "./changes.js";
 import { auditIcon, auditNote, auditSentence } from "./sentence.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
@@ -13,25 +15,47 @@ import { auditIcon, auditNote, auditSentence } from "./sentence.js";
 const DAY = new Intl.DateTimeFormat("en", { dateStyle: "full" });
 const CLOCK = new Intl.DateTimeFormat("en", { timeStyle: "medium" });
 
-/** @param {AuditRecord[]} records */
-export function timeline(records) {
+/** The number of changes to list below a sentence. */
+const MAX_CHANGES = 4;
+
+/**
+ * @param {AuditRecord[]} records
+ * @param {string | null} [focus] The resource whose history this is, such as `user:7`.
+ */
+export function timeline(records, focus) {
   const dayOf = (/** @type {AuditRecord} */ record) => DAY.format(new Date(record.time));
   const days = [...new Set(records.map(dayOf))].map((day) => [
     h("h2", {}, day),
-    h("ol", {}, records.filter((record) => dayOf(record) === day).map(entry)),
+    h(
+      "ol",
+      {},
+      records.filter((record) => dayOf(record) === day).map((record) => entry(record, focus)),
+    ),
   ]);
   return h("div", { class: "audit-log" }, days);
 }
 
-/** @param {AuditRecord} record */
-function entry(record) {
+/**
+ * @param {AuditRecord} record
+ * @param {string | null} [focus]
+ */
+function entry(record, focus) {
+  const changes = notableChanges(record, focus);
+  const omitted = changes.length - MAX_CHANGES;
   const note = auditNote(record);
   const isRemoval = /\.(delete|remove|reject|revoke|disable|unapprove)/.test(record.action);
   return h(
     "li",
     {},
     h("span", { class: isRemoval ? "audit-icon audit-removal" : "audit-icon" }, icon(auditIcon(record))),
-    h("div", { class: "audit-text" }, auditSentence(record), note && h("div", { class: "audit-note" }, note)),
+    h(
+      "div",
+      { class: "audit-text" },
+      auditSentence(record),
+      note && h("div", { class: "audit-note" }, note),
+      changeList(record, changes.slice(0, MAX_CHANGES)),
+      omitted > 0 && button(count(omitted, "more change"), () => showDetails(record), { class: "ghost small" }),
+    ),
     h(
       "div",
       { class: "audit-origin" },
@@ -43,10 +67,12 @@ function entry(record) {
 }
 
 /**
- * Shows an entry exactly as it is stored.
+ * Shows an entry as it is stored, with all of its changes.
  * @param {AuditRecord} record
  */
-function showDetails({ id, time, by, from, action, subject, detail }) {
+function showDetails(record) {
+  const { id, time, by, from, action, subject, detail } = record;
+  const changes = changeList(record, allChanges(record));
   return dialog(`Audit log entry ${id}`, (close) => [
     definitions([
       ["Time", time],
@@ -56,6 +82,7 @@ function showDetails({ id, time, by, from, action, subject, detail }) {
       ["Subject", subject],
       detail !== "" && ["Detail", detail],
     ]),
+    changes && [h("h3", {}, "Changes"), changes],
     h(
       "div",
       { class: "actions" },

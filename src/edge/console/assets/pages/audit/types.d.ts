@@ -1,4 +1,25 @@
-import type { V2 } from "../../../api";
+import type { V1, V2 } from "../../../api";
 
 export type StreamConfig = V2["LogStreamConfiguration"];
 export type StreamStatus = V2["LogStreamStatus"];
+export type Author = V1["AuditAuthor"];
+export type Change = V1["FieldChange"];
+
+export interface Actor {
+  name: string;
+  /** How the change was made, such as "Console". */
+  via: string;
+  /** The value of the actor filter that finds this actor. */
+  filter: string;
+}
+
+/** The sentence for one entry. */
+export interface Wording {
+  /** `{phrase}` stands for the action's general sentence, and `{1}` for the first value. */
+  template: string;
+  values?: string[];
+  /** The details that the sentence leaves out. */
+  note?: string;
+  /** A change that the sentence describes fully, so that it is not listed again. */
+  covers?: Change;
+}

@@ -1,0 +1,141 @@
+// Renders the fields that an audit log entry changed.
+
+import { h } from "../../ui/dom.js";
+import { localTime, targetLink } from "./links.js";
+import { wordingOf } from "./wording.js";
+
+/** @typedef {import("../../types").AuditRecord} AuditRecord */
+/** @typedef {import("../../types").Children} Children */
+/** @typedef {import("./types").Change} Change */
+
+/** The targets whose fields are keys or names, which keep their spelling. */
+const VERBATIM = ["addresses", "dns", "policy", "settings"];
+
+const LABELS = new Map([
+  ["idTokenKey", "ID token key"],
+  ["ipv4", "IPv4"],
+  ["ipv6", "IPv6"],
+  ["scimActive", "Active in SCIM"],
+  ["scimDomain", "SCIM domain"],
+  ["scimName", "SCIM name"],
+]);
+
+/** The fields that hold the ID of a resource, and its kind. */
+const REFERENCES = new Map([
+  ["creator", "user"],
+  ["node", "node"],
+  ["user", "user"],
+]);
+
+const TIMES = ["endDate", "expiry", "revoked"];
+
+/** The actions that create or remove a whole record, or whose sentence already has the values. */
+const SUMMARIZED =
+  /\.(create|delete|invite|owner|restore|uninvite|wireguard)$|^(addresses|console|dns|invitation|login)\.|^service\.rename$/;
+
+/** The end of a list or an item that the server truncated. */
+const TRUNCATED = "…";
+
+/** @param {unknown} value */
+const isBlank = (value) => value === null || value === "" || (typeof value === "object" && !Object.keys(value).length);
+
+/** @type {(value: unknown) => value is Record<string, unknown>} */
+const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
+
+/**
+ * Returns the changes to list below an entry's sentence.
+ * @param {AuditRecord} record
+ * @param {string | null} [focus] The target whose history is shown. Its changes replace those of other targets.
+ */
+export function notableChanges(record, focus) {
+  const { covers } = wordingOf(record);
+  const all = allChanges(record).filter(({ target, field }) => target !== "policy" || field !== "version");
+  const own = all.filter(({ target }) => target === focus);
+  // A user can get access as soon as they are created.
+  const grantsAccess = (/** @type {Change} */ { target, field, after }) =>
+    target.startsWith("user:") && ["groups", "role"].includes(field) && after !== null && after !== "member";
+  const isSummarized = SUMMARIZED.test(record.action);
+  return (own.length ? own : all).filter((change) => change !== covers && (!isSummarized || grantsAccess(change)));
+}
+
+/**
+ * Returns an entry's changes, except for the empty fields of new and deleted records.
+ * @param {AuditRecord} record
+ */
+export const allChanges = ({ changes = [] }) =>
+  changes.filter(({ target, before, after }) => VERBATIM.includes(target) || !isBlank(before) || !isBlank(after));
+
+/**
+ * @param {AuditRecord} record
+ * @param {Change[]} changes
+ */
+export function changeList(record, changes) {
+  const rows = changes.map((change) => {
+    const { target } = change;
+    const isOther = target.includes(":") && target !== record.resource?.target;
+    const name = h("dt", {}, isOther && [targetLink(record, target), " · "], label(change));
+    return h("div", {}, name, h("dd", {}, difference(record, change)));
+  });
+  return rows.length > 0 && h("dl", { class: "audit-changes" }, rows);
+}
+
+/**
+ * Converts a field such as `approvedRoutes` to "Approved routes".
+ * @param {Change} change
+ */
+function label({ target, field }) {
+  if (VERBATIM.includes(target) || !/^[a-z]+$/i.test(field)) return field;
+  return LABELS.get(field) ?? field.charAt(0).toUpperCase() + field.slice(1).replace(/[A-Z]/g, " $&").toLowerCase();
+}
+
+/**
+ * @param {AuditRecord} record
+ * @param {Change} change
+ * @returns {Children}
+ */
+function difference(record, change) {
+  const { before, after } = change;
+  const mark = (/** @type {"ins" | "del"} */ tag, /** @type {unknown} */ value) =>
+    h(tag, { dir: "ltr" }, display(record, change, value));
+  const [old, current] = [before, after].map(itemsOf);
+  if (old && current) {
+    /** @type {(verb: string, tag: "ins" | "del", items: Set<string>, others: Set<string>) => Children[]} */
+    const only = (verb, tag, items, others) => {
+      const shown = [...items].filter((item) => item.endsWith(TRUNCATED) || !others.has(item));
+      const marks = shown.map((item) => [" ", item === TRUNCATED ? "and more" : mark(tag, item)]);
+      return marks.length ? [h("div", {}, verb, marks)] : [];
+    };
+    const lines = [...only("added", "ins", current, old), ...only("removed", "del", old, current)];
+    // A list can also change only its order.
+    if (lines.length) return lines;
+  }
+  if (before === null) return ["set to ", mark("ins", after)];
+  if (after === null) return ["removed ", mark("del", before)];
+  return ["from ", mark("del", before), " to ", mark("ins", after)];
+}
+
+/**
+ * Returns the items of a list or the members of an object, or `null` for a single value.
+ * @param {unknown} value
+ */
+function itemsOf(value) {
+  const items = isObject(value)
+    ? Object.entries(value).flatMap(([key, item]) => (item === null ? [] : `${key}: ${asText(item)}`))
+    : (value ?? []);
+  return Array.isArray(items) ? new Set(items.map(asText)) : null;
+}
+
+/** @param {unknown} value */
+const asText = (value) => (typeof value === "string" ? value : JSON.stringify(value));
+
+/**
+ * @param {AuditRecord} record
+ * @param {Change} change
+ * @param {unknown} value
+ */
+function display(record, { target, field }, value) {
+  if (isBlank(value)) return "(empty)";
+  if (VERBATIM.includes(target)) return asText(value);
+  if (REFERENCES.has(field)) return targetLink(record, `${REFERENCES.get(field)}:${value}`);
+  return TIMES.includes(field) ? localTime(asText(value)) : asText(value);
+}
