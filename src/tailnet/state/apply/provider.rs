@@ -21,11 +21,15 @@ pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
     if txn.has_join_rules() {
         return people::identity::log_in(txn, new, &txn.caller.providers.clone());
     }
-    Ok(Done::User(store(txn, new, false)))
+    Ok(Done::User(store(txn, new, None)))
 }
 
-/// Stores a login's profile. `is_barred` disables a new user.
-pub(crate) fn store(txn: &mut Transaction, new: &ProviderUser, is_barred: bool) -> User {
+/// Stores a login's profile. `exclusion` applies to a new user.
+pub(crate) fn store(
+    txn: &mut Transaction,
+    new: &ProviderUser,
+    exclusion: Option<people::admission::Exclusion>,
+) -> User {
     let mut existing = txn.user_by_provider_id(&new.provider_id).cloned();
     if existing.is_none() && !txn.has_join_rules() {
         existing = people::directory::link(txn, new).and_then(|id| txn.user(id).cloned());
@@ -48,11 +52,11 @@ pub(crate) fn store(txn: &mut Transaction, new: &ProviderUser, is_barred: bool) 
         provider: PROVIDER.into(),
         provider_id: new.provider_id.clone(),
         access: existing.as_ref().map(|user| user.access.clone()).unwrap_or_default(),
-        suspended: existing.as_ref().map_or(is_barred, |user| user.suspended),
+        suspended: existing.as_ref().is_some_and(|user| user.suspended),
         created: existing.as_ref().map_or(txn.now(), |user| user.created),
     };
-    if existing.is_none() && !is_barred {
-        people::admit(txn, &mut user);
+    if existing.is_none() {
+        people::admit(txn, &mut user, exclusion);
     }
     if existing.is_none_or(|existing| *existing != user) {
         txn.put::<Users>(id, user.clone());

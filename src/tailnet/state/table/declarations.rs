@@ -158,7 +158,7 @@ declare! {
     // Logins and SSH checks
     Logins: Counted, Portable, unaudited(), [];
     SupersededLogins: Exempt, Portable, unaudited(), [part_of(Parent::Login, Cascade)];
-    LoginRetryDeadlines: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Cleared)];
+    LoginRetryDeadlines: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Kept)];
     TakeoverPermits: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Cleared)];
     StaleMaps: Exempt, Portable, unaudited(), [of_node(Stays, Lost, Kept)];
     SshChecks: Counted, Portable, unaudited(), [

@@ -6,7 +6,7 @@ use crate::apply::{self, Transaction, Write};
 use crate::command::rules::Reach;
 use crate::refusal::{Limit, TailnetConflict};
 use crate::table::declaration::Quota;
-use crate::table::{self, Logins, Table};
+use crate::table::{self, Logins};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
 use crate::*;

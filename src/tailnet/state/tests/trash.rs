@@ -120,7 +120,8 @@ fn merged_user_skips_the_trash() {
     world.ok(Command::DeleteNode { id });
     world.edit(FeatureEdit::People(PeopleEdit::Merge { from: UserId(1), into: UserId(2) })).unwrap();
     assert_eq!(targets(&world), ["node:1"]);
-    assert!(restore(&mut world, "node:1").unwrap_err().to_string().contains("was purged or merged: log in again"));
+    restore(&mut world, "node:1").unwrap();
+    assert_eq!(world.get(id).owner, Owner::User(UserId(2)));
 }
 
 #[test]

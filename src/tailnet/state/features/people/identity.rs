@@ -5,6 +5,7 @@
 //! the same person are merged.
 
 use super::addresses::{Addresses, Provider};
+use super::admission::Exclusion;
 use super::directory::{Directory, DirectoryUser, LinkBy};
 use super::*;
 use crate::apply::provider;
@@ -15,13 +16,13 @@ use std::collections::BTreeMap;
 pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[Provider]) -> Outcome {
     let id = &login.provider_id;
     let vouched = Addresses::for_login(txn, providers, id).vouched(login);
-    if let Some(user) = moving::awaited(txn, id, &vouched) {
+    if let Some(user) = awaited(txn, id, &vouched) {
         assign(txn, user, id)?;
     }
     if let Some(user) = provisioned_user(txn, id, &vouched) {
         assign(txn, user, id)?;
     }
-    let is_barred = txn.user_by_provider_id(id).is_none() && has_lost_access(txn, id, &vouched);
+    let exclusion = txn.user_by_provider_id(id).is_none().then(|| inherited_exclusion(txn, id, &vouched)).flatten();
     let mut profile = login.clone();
     // A command without providers was settled before it was written, as in releases before 0.5.0.
     if !providers.is_empty() {
@@ -29,23 +30,40 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
             txn.put::<Users>(user.id, user);
         }
     }
-    let user = provider::store(txn, &profile, is_barred);
+    let user = provider::store(txn, &profile, exclusion);
     let withheld = vouched.into_iter().find(|address| !user.has_label(address));
     edit_person(txn, user.id, |person| person.withheld_address = withheld);
     Ok(Done::User(find(txn, user.id)?))
 }
 
-/// Returns true if a first login belongs to someone whose access was ended under another identity.
-fn has_lost_access(state: &State, id: &str, vouched: &[String]) -> bool {
+/// Finds the user whom an admin has moved to a login's provider.
+fn awaited(state: &State, id: &str, vouched: &[String]) -> Option<UserId> {
+    let is_awaited = |(user, person): &(&User, &Person)| {
+        let has_address =
+            moving::address(user).is_some_and(|own| vouched.iter().any(|it| it.eq_ignore_ascii_case(own)));
+        let has_record =
+            || directory::user(state, user.id).is_some_and(|it| evidence(state, it, id, vouched).is_some());
+        person.moves_to.as_ref().is_some_and(|issuer| provider_id::subject(id, issuer).is_some())
+            && (has_address || has_record())
+    };
+    all(state).find(is_awaited).map(|(user, _)| user.id)
+}
+
+/// Keeps out the first login of someone whose access was ended under another identity.
+fn inherited_exclusion(state: &State, id: &str, vouched: &[String]) -> Option<Exclusion> {
     let is_same = |user: &User, record: Option<&DirectoryUser>| {
         user.provider_id == id
             || vouched.iter().any(|address| user.has_label(address))
             || record.is_some_and(|record| evidence(state, record, id, vouched).is_some())
     };
-    admission::is_barred(state, &is_same)
-        || state.tables.directory_users.iter().any(|(user, record)| {
-            record.content.was_disabled_here && state.user(user).is_some_and(|user| is_same(user, Some(record)))
-        })
+    if admission::is_barred(state, &is_same) {
+        return Some(Exclusion::Admin);
+    }
+    let mut deactivated = state.tables.directory_users.iter().filter(|(_, record)| record.content.was_disabled_here);
+    // The directory can approve the new user by provisioning them.
+    let was_deactivated =
+        deactivated.any(|(user, record)| state.user(user).is_some_and(|it| is_same(it, Some(record))));
+    was_deactivated.then_some(Exclusion::AwaitingApproval)
 }
 
 /// Gives a user an identity at a provider. A second user who already has it is merged with them, unless that needs an
@@ -100,7 +118,9 @@ fn provisioned_user(state: &State, id: &str, vouched: &[String]) -> Option<UserI
         return None;
     }
     let domains = directory::all(state).filter(|(_, it)| provider_id::is_from(id, &it.issuer));
-    let waiting = domains.flat_map(|(domain, _)| unlinked(state, domain));
+    let former = all(state).filter_map(|(user, person)| Some((user, person.former_record.as_ref()?)));
+    let former = former.filter(|(user, _)| user.provider_id.is_empty());
+    let waiting = domains.flat_map(|(domain, _)| unlinked(state, domain)).chain(former);
     // Of two records with the same address, the one whose user has it counts.
     let rate = |(user, record): (&User, _)| {
         Some((evidence(state, record, id, vouched)?, vouched.iter().any(|it| user.has_label(it)), user.id))
@@ -118,7 +138,10 @@ pub fn unlinked<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = (&'s
 pub fn unprovisioned<'s>(state: &'s State, directory: &Directory) -> impl Iterator<Item = &'s User> {
     let is_outside = |user: &&User| !user.provider_id.is_empty() && directory::user(state, user.id).is_none();
     let users = state.users().map(AsRef::as_ref).filter(is_outside);
-    users.filter(|user| provider_id::subject(&user.provider_id, &directory.issuer).is_some())
+    users.filter(|user| {
+        provider_id::subject(&user.provider_id, &directory.issuer).is_some()
+            || moving::is_moving(state, user.id, &directory.issuer)
+    })
 }
 
 /// The logins that a directory's records can still be linked to.
@@ -137,7 +160,10 @@ impl Logins {
         let candidates = [by_id, by_address(&record.content.profile.email), by_address(&record.name)];
         candidates.into_iter().flatten().map(AsRef::as_ref).find(|user| {
             let vouched: Vec<_> = addresses_of(user).collect();
-            directory::user(state, user.id).is_none() && evidence(state, record, &user.provider_id, &vouched).is_some()
+            // A user who is waiting for a move is known only by their address.
+            let is_same = moving::is_moving(state, user.id, issuer)
+                || evidence(state, record, &user.provider_id, &vouched).is_some();
+            is_same && directory::user(state, user.id).is_none()
         })
     }
 

@@ -105,6 +105,7 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
         person.requests.extend(moved.requests.into_iter().filter(|request| request.end().is_some()));
         person.end = person.end.into_iter().chain(moved.end).min();
         person.admin_until = person.admin_until.max(moved.admin_until);
+        person.former_record = person.former_record.take().or(moved.former_record);
         person.keeps_name |= keeps_name;
         (person.needs_approval, person.moves_to, person.withheld_address) = (needs_approval, moves_to, None);
     });

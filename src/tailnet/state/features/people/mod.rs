@@ -56,7 +56,7 @@ pub struct Person {
     pub admin_until: Option<Time>,
     /// The directory's last record of the user, by which a new one is recognized.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub former_record: Option<directory::FormerRecord>,
+    pub former_record: Option<directory::DirectoryUser>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -169,9 +169,9 @@ fn update_groups(txn: &mut Transaction, id: UserId) {
 }
 
 /// Handles a user who was just created by a login at an identity provider.
-pub(crate) fn admit(txn: &mut Transaction, user: &mut User) {
-    if requires_approval(txn) {
-        user.suspended = true;
+pub(crate) fn admit(txn: &mut Transaction, user: &mut User, inherited: Option<admission::Exclusion>) {
+    user.suspended = inherited.is_some() || requires_approval(txn);
+    if user.suspended && inherited != Some(admission::Exclusion::Admin) {
         edit_person(txn, user.id, |person| person.needs_approval = true);
         alert(txn, AlertKind::UserNeedsApproval, user);
     }

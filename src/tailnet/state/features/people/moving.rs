@@ -52,9 +52,8 @@ impl ProviderMove {
             }
         };
         // Some people have not logged in since an earlier move.
-        let is_waiting =
-            |person: &Person| person.moves_to.as_ref().is_some_and(|it| provider_id::is_same_issuer(it, &self.from));
-        let waiting = all(state).filter(|(_, person)| is_waiting(person)).map(|(user, _)| (user, None));
+        let waiting =
+            all(state).filter(|(user, _)| is_moving(state, user.id, &self.from)).map(|(user, _)| (user, None));
         let everyone = users(state, &self.from).map(|(user, subject)| (user, Some(subject))).chain(waiting);
         let plan: Vec<_> = everyone.map(|(user, subject)| (user, step(user, subject))).collect();
         if plan.is_empty() { Err(UserConflict::NoProviderUsers(&self.from).into()) } else { Ok(plan) }
@@ -94,11 +93,8 @@ pub fn address(user: &User) -> Option<&str> {
     [user.email.as_str(), &user.name].into_iter().find(|text| text.contains('@'))
 }
 
-/// Finds the user whom an admin has moved to a login's provider.
-pub(super) fn awaited(state: &State, id: &str, vouched: &[String]) -> Option<UserId> {
-    let is_awaited = |(user, person): &(&User, &Person)| {
-        person.moves_to.as_ref().is_some_and(|issuer| provider_id::subject(id, issuer).is_some())
-            && address(user).is_some_and(|own| vouched.iter().any(|it| it.eq_ignore_ascii_case(own)))
-    };
-    all(state).find(is_awaited).map(|(user, _)| user.id)
+/// Returns true if a user moves to this issuer at their next login there.
+pub(super) fn is_moving(state: &State, user: UserId, issuer: &str) -> bool {
+    let target = state.tables.people.get(&user).and_then(|person| person.moves_to.as_ref());
+    target.is_some_and(|target| provider_id::is_same_issuer(target, issuer))
 }

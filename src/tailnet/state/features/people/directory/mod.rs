@@ -68,15 +68,6 @@ pub struct Provisioned {
     pub was_disabled_here: bool,
 }
 
-/// Identifies a record that a directory has deleted, or that was removed with its directory.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FormerRecord {
-    pub domain: String,
-    pub name: String,
-    pub external_id: String,
-    pub was_disabled_here: bool,
-}
-
 pub type DirectoryUser = Resource<Provisioned>;
 /// A group with the resource IDs of its members.
 pub type DirectoryGroup = Resource<BTreeSet<u64>>;

@@ -27,13 +27,13 @@ pub(super) fn put(
         set_disabled(txn, id, true)?;
     }
     let before = find(txn, id)?;
+    let Person { needs_approval, former_record, .. } = person(txn, id);
     if may_copy {
-        profile::copy(txn, &before, old.as_ref(), &record);
+        profile::copy(txn, &before, old.as_ref().or(former_record.as_ref()), &record);
     }
     // Provisioning takes the place of an admin's approval.
-    let Person { needs_approval, former_record, .. } = person(txn, id);
     let was_waiting =
-        needs_approval || former_record.as_ref().is_some_and(|it| it.was_disabled_here && it.domain == domain);
+        needs_approval || former_record.as_ref().is_some_and(|it| it.content.was_disabled_here && it.domain == domain);
     let may_enable = user(txn, id).map_or(was_waiting, |stored| stored.content.was_disabled_here);
     if former_record.is_some() {
         edit_person(txn, id, |person| person.former_record = None);
@@ -132,8 +132,7 @@ pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Resu
 /// Keeps what identifies a user's record, which is about to be deleted.
 pub(super) fn remember(txn: &mut Transaction, id: UserId) {
     let Some(record) = user(txn, id).filter(|_| txn.has_join_rules()).cloned() else { return };
-    let Resource { domain, name, external_id, content: Provisioned { was_disabled_here, .. }, .. } = record;
-    edit_person(txn, id, |it| it.former_record = Some(FormerRecord { domain, name, external_id, was_disabled_here }));
+    edit_person(txn, id, |person| person.former_record = Some(Resource { attributes: String::new(), ..record }));
 }
 
 /// Handles a deleted user.
@@ -154,8 +153,9 @@ pub(in crate::features::people) fn keep_disabled(txn: &mut Transaction, id: User
         record.content.was_disabled_here = false;
         txn.put::<DirectoryUsers>(id, record);
     }
-    if let Some(former) = person(txn, id).former_record {
-        edit_person(txn, id, |person| person.former_record = Some(FormerRecord { was_disabled_here: false, ..former }));
+    if let Some(mut former) = person(txn, id).former_record {
+        former.content.was_disabled_here = false;
+        edit_person(txn, id, |person| person.former_record = Some(former));
     }
 }
 
