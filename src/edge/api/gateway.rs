@@ -17,7 +17,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use quorumscale_admin::LocalSettings;
 use quorumscale_admin::auth::{ClientSecret, PresentedKey, token};
-use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::error::{ErrorKind, OperationError, Reason};
 use quorumscale_admin::tailnets::not_found;
 use quorumscale_cluster::tailnets::Opener;
 #[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
@@ -185,7 +185,8 @@ async fn home(
     match default.view().hosted(id).and_then(|state| state.tailnet()) {
         Some(tailnet) if tailnet.deletion.is_some() => Ok(TailnetId::DEFAULT),
         Some(tailnet) if tailnet.is_suspended => {
-            Err(OperationError::forbidden("this tailnet is suspended: ask a cluster operator"))
+            Err(OperationError::forbidden("this tailnet is suspended: ask a cluster operator")
+                .with_reason(Reason::TailnetClosed))
         }
         _ => Ok(id),
     }

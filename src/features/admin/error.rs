@@ -2,6 +2,7 @@
 
 use crate::error_text::{scrub, scrub_value};
 use quorumscale_cluster::{MembershipError, Unavailable, WriteError};
+use quorumscale_policy::Diagnostic;
 use quorumscale_state::{NodeId, Refused, ServiceConflict, tagged_devices};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -47,13 +48,38 @@ pub struct OperationError {
     omitted: usize,
     /// When to retry, in seconds.
     pub retry_after: Option<u64>,
+    pub reason: Option<Box<Reason>>,
+}
+
+/// What a program needs to handle an error, so that it doesn't have to read the message.
+#[derive(Debug, schemars::JsonSchema, serde::Serialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+#[schemars(rename = "ProblemReason")]
+pub enum Reason {
+    /// The tailnet is suspended or does not exist.
+    TailnetClosed,
+    InvalidPolicy {
+        errors: Vec<Diagnostic>,
+    },
+    FailedPolicyTests {
+        errors: Vec<Diagnostic>,
+    },
 }
 
 impl OperationError {
     /// Creates an error without a cause.
     pub fn new(kind: ErrorKind, detail: impl Into<String>) -> Self {
         let retry_after = (kind == ErrorKind::Unavailable).then_some(RETRY_AFTER_SECONDS);
-        Self { kind, detail: scrub(&detail.into()), causes: Vec::new(), omitted: 0, retry_after }
+        Self { kind, detail: scrub(&detail.into()), causes: Vec::new(), omitted: 0, retry_after, reason: None }
+    }
+
+    pub fn with_reason(self, mut reason: Reason) -> Self {
+        if let Reason::InvalidPolicy { errors } | Reason::FailedPolicyTests { errors } = &mut reason {
+            for text in errors.iter_mut().flat_map(|error| error.subject.iter_mut().chain([&mut error.message])) {
+                *text = scrub(text);
+            }
+        }
+        Self { reason: Some(reason.into()), ..self }
     }
 
     pub fn bad_request(detail: impl Into<String>) -> Self {

@@ -2,7 +2,7 @@
 
 use crate::audit::{AdminActions, admin_action};
 use crate::auth::CLIENT_PREFIX;
-use crate::error::{ErrorKind, OperationError, unexpected};
+use crate::error::{ErrorKind, OperationError, Reason, unexpected};
 use crate::{Options, WriteContext, revoked_everywhere, task};
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_cluster::tailnets::OpenTailnets;
@@ -132,4 +132,5 @@ pub fn not_found(name: &str) -> OperationError {
     OperationError::not_found(format!(
         "tailnet {name:?} not found: a cluster operator can run \"quorumscale tailnets list\""
     ))
+    .with_reason(Reason::TailnetClosed)
 }

@@ -13,6 +13,7 @@ use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::error::Reason;
 use quorumscale_admin::policy::validation::{diagnose, refused};
 use quorumscale_admin::{RequestAuthor, WriteContext, formats, policy};
 use quorumscale_policy::{Diagnosis, Diagnostic, PolicyError};
@@ -89,11 +90,14 @@ async fn check(
     ReadState(view): ReadState,
     Body(body): Body<PolicyBody>,
 ) -> Result<Json<PolicyCheck>, OperationError> {
-    let Diagnosis { policy, warnings, .. } = diagnose(&options, view, body.policy).await?;
+    let Diagnosis { policy, warnings, errors } = diagnose(&options, view, body.policy).await?;
     match policy {
         Ok(_) => Ok(Json(PolicyCheck { warnings })),
         // Headscale repeats the error in both the detail and the cause.
-        Err(error) => Err(refused(error.to_string(), &error)),
+        Err(error) => Err(refused(error.to_string(), &error).with_reason(match error.is_test_failure() {
+            true => Reason::FailedPolicyTests { errors },
+            false => Reason::InvalidPolicy { errors },
+        })),
     }
 }
 

@@ -5,7 +5,7 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::error::{ErrorKind, OperationError, Reason};
 use quorumscale_util::request_id::TraceId;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -55,6 +55,9 @@ pub struct ProblemResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String")]
     request_id: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Reason")]
+    reason: Option<Box<Reason>>,
 }
 
 /// An error as a response. Handlers return the inner type.
@@ -91,11 +94,11 @@ pub fn status(kind: ErrorKind) -> StatusCode {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let (status, message) = (status(self.0.kind()), self.0.to_string());
-        let OperationError { detail, causes, retry_after, .. } = self.0;
+        let OperationError { detail, causes, retry_after, reason, .. } = self.0;
         let title = status.canonical_reason().unwrap_or("Error").into();
         let problem =
             Problem { title, status: status.as_u16(), detail, errors: causes, code: grpc_code(status), message };
-        let body = ProblemResponse { problem, request_id: TraceId::current().map(|id| id.to_string()) };
+        let body = ProblemResponse { problem, reason, request_id: TraceId::current().map(|id| id.to_string()) };
         let mut response = (status, axum::Json(body)).into_response();
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM));

@@ -9,14 +9,16 @@ export class ApiError extends Error {
   /**
    * @param {number} status The HTTP status, or 0 if the server did not respond.
    * @param {string} message
+   * @param {V1["ProblemReason"]} [reason]
    */
-  constructor(status, message) {
+  constructor(status, message, reason) {
     super(message);
     this.status = status;
     /** Whether the same request can succeed later. */
     this.isTemporary = status === 0 || status === 503;
-    /** Whether the tailnet is suspended or does not exist, if this is the response to a session check. */
-    this.isTailnetClosed = [403, 404].includes(status) && /\btailnet\b/.test(message);
+    /** Whether the tailnet is suspended or does not exist. */
+    this.isTailnetClosed = reason?.type === "tailnetClosed";
+    this.reason = reason;
   }
 }
 
@@ -152,6 +154,7 @@ function toApiError(response, text) {
   return new ApiError(
     response.status,
     data?.message || data?.detail || text.trim() || `The server responded with status ${response.status}.`,
+    data?.reason,
   );
 }
 

@@ -56,26 +56,23 @@ export async function diagnose(policy) {
     const { warnings = [] } = await request("POST", "/policy/check", { policy });
     return warnings.map((warning) => ({ ...warning, severity: "warning" }));
   } catch (error) {
-    if (error instanceof ApiError && error.status === 409) return parseErrors(error.message);
+    if (error instanceof ApiError && error.status === 409) return errorsOf(error);
     throw error;
   }
 }
 
 /**
- * Splits the message for a rejected policy, which has one error per line. Failed tests follow a heading.
- * @param {string} text
+ * @param {ApiError} error
  * @returns {Diagnostic[]}
  */
-function parseErrors(text) {
-  const lines = text.replace(/^parsing policy: /, "").split("\n");
-  const areTests = lines[0]?.endsWith("failed:");
-  return lines.slice(areTests ? 1 : 0).map((entry) => {
-    const position =
-      /^parsing HuJSON: hujson: line (\d+), column (\d+): /.exec(entry) ?? / \(line (\d+), column (\d+)\)$/.exec(entry);
-    if (!position) return { severity: "error", message: entry };
-    const message = (areTests ? "Test failed: " : "") + withUserHint(entry.replace(position[0], ""));
-    return { severity: "error", message, line: Number(position[1]), column: Number(position[2]) };
-  });
+function errorsOf({ reason, message }) {
+  // A replica with an older release sends only the message.
+  const errors = reason && "errors" in reason ? reason.errors : [{ message }];
+  return errors.map((error) => ({
+    ...error,
+    severity: "error",
+    message: (reason?.type === "failedPolicyTests" && error.line ? "Test failed: " : "") + withUserHint(error.message),
+  }));
 }
 
 /**
