@@ -163,8 +163,8 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
     if context.can_ask() && values.keys().any(|key| key.starts_with("oidc.")) {
         let preview: Result<SettingsPreview, _> =
             client.send("checking settings", V1::previewSettings, &json!({ "values": values })).await;
-        for warning in preview.map(|preview| preview.warnings).unwrap_or_default() {
-            context.require_confirmation(&format!("{}. Continue?", crate::cli::table::sanitize(&warning)))?;
+        for removed in preview.map(|preview| preview.removed_providers).unwrap_or_default() {
+            context.require_confirmation(&format!("{}. Continue?", crate::cli::table::sanitize(&removed.warning)))?;
         }
     }
     let mut list: SettingList =

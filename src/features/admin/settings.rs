@@ -6,7 +6,7 @@ use crate::error::OperationError;
 use crate::{Options, WriteContext};
 use quorumscale_config::settings::{Access, Setting};
 use quorumscale_dns::Certificates;
-use quorumscale_settings::{ChangeError, Changes, Imported};
+use quorumscale_settings::{ChangeError, Changes, Imported, RemovedProvider};
 use quorumscale_state::State as View;
 use quorumscale_state::tailnets::SettingScope;
 
@@ -33,7 +33,7 @@ pub async fn preview(
     options: &Options,
     principal: &Principal,
     changes: &Changes,
-) -> Result<Vec<String>, OperationError> {
+) -> Result<Vec<RemovedProvider>, OperationError> {
     check_permissions(options, principal, changes)?;
     options.settings.consequences(&*options.cluster.linearizable().await?, changes).map_err(refusal)
 }

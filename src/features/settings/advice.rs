@@ -3,7 +3,6 @@
 use crate::{ProviderCheck, VirtualIpCheck};
 use quorumscale_config::Config;
 use quorumscale_config::duration::display_prometheus;
-use quorumscale_state::people::{moving, person, provider_id};
 use quorumscale_state::{ReplicaId, State};
 use std::time::Duration;
 
@@ -42,7 +41,7 @@ pub(super) fn of(view: &State, check: VirtualIpCheck, before: &Config, after: &C
             display_prometheus(expiry)
         ));
     }
-    warnings.extend(stranded_users(view, before, after));
+    warnings.extend(crate::RemovedProvider::all(view, before, after).iter().map(ToString::to_string));
     warnings.extend(virtual_ip(check, before, after));
     let preferred = after.cluster.preferred_leader.filter(|id| Some(*id) != before.cluster.preferred_leader);
     if let Some(id) = preferred.filter(|id| view.replica(ReplicaId(*id)).is_none()) {
@@ -51,24 +50,6 @@ pub(super) fn of(view: &State, check: VirtualIpCheck, before: &Config, after: &C
         ));
     }
     warnings
-}
-
-/// Warns about the users of each provider that a change removes.
-pub(super) fn stranded_users(view: &State, before: &Config, after: &Config) -> Vec<String> {
-    let issuers = before.oidc.iter().map(|provider| &provider.issuer);
-    let removed = issuers.filter(|old| !after.oidc.iter().any(|new| provider_id::is_same_issuer(old, &new.issuer)));
-    let warn = |old: &String| {
-        let users = match moving::users(view, old).filter(|(it, _)| person(view, it.id).moves_to.is_none()).count() {
-            0 => return None,
-            1 => "1 user comes".into(),
-            count => format!("{count} users come"),
-        };
-        Some(format!(
-            "{users} from {old}. Their nodes keep running, but their sessions end, and a login under another issuer creates \
-             a second user. After this change, run \"quorumscale users move-provider --from {old}\""
-        ))
-    };
-    removed.filter_map(warn).collect()
 }
 
 fn wrong_port(view: &State, config: &Config) -> Option<String> {

@@ -2,6 +2,7 @@
 
 use super::examples::first_few;
 use super::{TailnetSettings, advice, core_record, core_settings};
+use crate::RemovedProvider;
 use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
 use quorumscale_config::settings::{
     ImportNote, Importable, InvalidValue, Kind, Resolved, Setting, SettingValues, SkipReason, UnknownSetting,
@@ -186,9 +187,9 @@ impl TailnetSettings {
 
     /// Returns the consequences of a change that an admin should confirm first.
     #[doc(hidden)]
-    pub fn consequences(&self, view: &State, changes: &Changes) -> Result<Vec<String>, ChangeError> {
+    pub fn consequences(&self, view: &State, changes: &Changes) -> Result<Vec<RemovedProvider>, ChangeError> {
         self.plan(view, changes)
-            .map(|Plan { before, after, .. }| crate::advice::stranded_users(view, &before.config, &after.config))
+            .map(|Plan { before, after, .. }| RemovedProvider::all(view, &before.config, &after.config))
     }
 
     /// Returns the configuration of this replica with the settings of `view` applied.

@@ -41,6 +41,7 @@ mod drift;
 mod examples;
 mod follow;
 mod initial;
+mod removed_provider;
 #[cfg(test)]
 mod tests;
 
@@ -49,6 +50,7 @@ pub use core_record::core_settings;
 pub use follow::restart_on_change;
 pub use initial::INITIAL_SETTINGS;
 pub use quorumscale_state::setting_rules::{MAX_NAMESERVERS, MAX_SEARCH_DOMAINS};
+pub use removed_provider::RemovedProvider;
 
 use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;

@@ -188,3 +188,42 @@ async fn forms_edit_the_policy_and_set_up_a_provider() {
     admin.shows("Single sign-on is set up", TIMEOUT).await;
     assert!(cluster.cli(1, "settings get oidc.scope").contains("offline_access"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn admin_moves_people_to_a_provider_with_unverified_addresses() {
+    let ((cluster, old), new) = (with_provider().await, Provider::start().await);
+    single_sign_on(&cluster, &old, "login", "ann").await;
+    cluster.cli(1, "scim connect example.com");
+    let admin = signed_in(&cluster, 1, "admin").await;
+    open(&admin, "settings/oidc.issuer", "Set up single sign-on").await;
+    admin.press("Set up single sign-on").await;
+    admin.fill("#field-provider", "Pocket ID").await;
+    admin.press("Continue").await;
+    for (field, value) in [
+        ("issuer", &*new.issuer),
+        ("client", "quorumscale"),
+        ("secret", "a secret: with + signs"),
+        ("domains", "example.com"),
+        ("addresses", "admins"),
+    ] {
+        admin.fill(&format!("#field-{field}"), value).await;
+    }
+    capture(&admin, "provider-preset").await;
+    admin.press("Save").await;
+    admin.shows("has 1 user", TIMEOUT).await;
+    assert_eq!(cluster.cli(1, "settings get oidc.issuer"), old.issuer);
+    admin.press("Change provider").await;
+    admin.press("Preview").await;
+    admin.shows("moves at the next login as ann@example.com", TIMEOUT).await;
+    capture(&admin, "provider-move").await;
+    admin.press("Move users").await;
+    admin.shows("Moved 1 of 1 user", TIMEOUT).await;
+    assert_eq!(single_sign_on(&cluster, &new, "login", "ann.unverified").await.status, 302);
+    let users = cluster.json(1, &["users", "list"]);
+    assert!(users[1].is_null() && users[0].to_string().contains(&new.issuer), "{users}");
+
+    open(&admin, "users", "ann").await;
+    admin.press("SCIM").await;
+    admin.shows("example.com cannot deactivate 1 user", TIMEOUT).await;
+    capture(&admin, "scim-unlinked").await;
+}

@@ -94,7 +94,7 @@ async fn check(
     match policy {
         Ok(_) => Ok(Json(PolicyCheck { warnings })),
         // Headscale repeats the error in both the detail and the cause.
-        Err(error) => Err(refused(error.to_string(), &error).with_reason(match error.is_test_failure() {
+        Err(error) => Err(refused(error.to_string(), &error).with_reason(match error.is_failed_test() {
             true => Reason::FailedPolicyTests { errors },
             false => Reason::InvalidPolicy { errors },
         })),

@@ -57,8 +57,17 @@ pub struct SettingEntry {
 }
 
 #[derive(JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct SettingsPreview {
-    pub warnings: Vec<String>,
+    /// The identity providers that the change removes, and that still have users.
+    pub removed_providers: Vec<RemovedProvider>,
+}
+
+#[derive(JsonSchema, Serialize, Deserialize)]
+pub struct RemovedProvider {
+    pub issuer: String,
+    pub users: usize,
+    pub warning: String,
 }
 
 /// The result of an import.
@@ -141,7 +150,9 @@ async fn preview(
     Body(body): Body<NewValues>,
 ) -> Result<Json<SettingsPreview>, OperationError> {
     let changes = Changes::parse(body.values).map_err(refusal)?;
-    Ok(Json(SettingsPreview { warnings: settings::preview(&options, &principal, &changes).await? }))
+    let removed = settings::preview(&options, &principal, &changes).await?.into_iter();
+    let removed = removed.map(|it| RemovedProvider { warning: it.to_string(), issuer: it.issuer, users: it.users });
+    Ok(Json(SettingsPreview { removed_providers: removed.collect() }))
 }
 
 async fn import(

@@ -59,6 +59,17 @@ async fn trusted_name_is_an_address() {
 }
 
 #[tokio::test]
+async fn only_a_trusted_name_counts_for_allowed_domains() {
+    for (usernames, status) in [(Usernames::Trusted, 302), (Usernames::KeepStored, 401)] {
+        let world =
+            World::with(|rules| config::Oidc { usernames, allowed_domains: vec!["example.com".into()], ..rules }).await;
+        assert_eq!(world.sign_in("upn", named_boss()).await.status, status);
+        let guest = json!({ "preferred_username": "eve@example.org", "email": BOSS, "email_verified": null });
+        assert_eq!(world.sign_in("eve", guest).await.status, 401);
+    }
+}
+
+#[tokio::test]
 async fn stored_name_survives_upgrade() {
     let world = upgraded(Usernames::KeepStored).await;
     assert_eq!(bosses(&world), ["old"]);

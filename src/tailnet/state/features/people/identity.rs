@@ -118,9 +118,7 @@ fn provisioned_user(state: &State, id: &str, vouched: &[String]) -> Option<UserI
         return None;
     }
     let domains = directory::all(state).filter(|(_, it)| provider_id::is_from(id, &it.issuer));
-    let former = all(state).filter_map(|(user, person)| Some((user, person.former_record.as_ref()?)));
-    let former = former.filter(|(user, _)| user.provider_id.is_empty());
-    let waiting = domains.flat_map(|(domain, _)| unlinked(state, domain)).chain(former);
+    let waiting = domains.flat_map(|(domain, _)| waiting(state, domain));
     // Of two records with the same address, the one whose user has it counts.
     let rate = |(user, record): (&User, _)| {
         Some((evidence(state, record, id, vouched)?, vouched.iter().any(|it| user.has_label(it)), user.id))
@@ -132,6 +130,12 @@ fn provisioned_user(state: &State, id: &str, vouched: &[String]) -> Option<UserI
 pub fn unlinked<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = (&'s User, &'s DirectoryUser)> {
     let users = directory::users(state, domain).filter_map(|(id, record)| Some((&**state.user(id)?, record)));
     users.filter(|(user, _)| user.provider_id.is_empty())
+}
+
+/// Like [`unlinked`], but includes the users who have outlasted their record.
+fn waiting<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = (&'s User, &'s DirectoryUser)> {
+    let former = all(state).filter_map(|(user, person)| Some((user, person.former_record.as_ref()?)));
+    unlinked(state, domain).chain(former.filter(move |(user, it)| user.provider_id.is_empty() && it.domain == domain))
 }
 
 /// Returns the users of a directory's provider who are in no directory. A deactivation cannot reach them.
@@ -169,7 +173,10 @@ impl Logins {
 
     /// Links a provisioned user to the login that matches `record`, and returns the user who then has the record.
     pub fn link(&self, txn: &mut Transaction, id: UserId, record: &DirectoryUser) -> Result<UserId, Refused> {
-        let Some(login) = self.find(txn, record).cloned() else { return Ok(id) };
+        let Some(login) = self.find(txn, record).filter(|login| login.id != id && txn.user(id).is_some()).cloned()
+        else {
+            return Ok(id);
+        };
         assign(txn, id, &login.provider_id)?;
         Ok(if txn.user(id).is_some() { id } else { login.id })
     }
@@ -183,7 +190,7 @@ fn addresses_of(user: &User) -> impl Iterator<Item = String> {
 /// Links all of a directory's users that can be linked.
 pub(super) fn link_all(txn: &mut Transaction, domain: &str) -> Result<(), Refused> {
     let logins = Logins::of(txn, domain);
-    let linkable = unlinked(txn, domain).filter(|(_, record)| logins.find(txn, record).is_some());
+    let linkable = waiting(txn, domain).filter(|(_, record)| logins.find(txn, record).is_some());
     for (id, record) in linkable.map(|(user, record)| (user.id, record.clone())).collect::<Vec<_>>() {
         logins.link(txn, id, &record)?;
     }

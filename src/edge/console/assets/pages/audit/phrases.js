@@ -128,6 +128,7 @@ export const PHRASES = {
   "user.end_date": "{actor} set the end date of {subject}",
   "user.invite": "{actor} invited {subject}",
   "user.merge": "{actor} merged another user into {subject}",
+  "user.move_provider": "{actor} moved the users of {subject}",
   "user.offboard": "{actor} offboarded {subject}",
   "user.rename": "{actor} renamed the user {subject}",
   "user.uninvite": "{actor} revoked the invitation of {subject}",

@@ -68,6 +68,18 @@ function keyMenu(key, reload) {
   return menu(`Actions for ${name}`, [
     !isExpired(key) &&
       confirmedItem({ verb: "Expire", name, text }, () => request("POST", "/apikey/expire", { id }), reload),
+    {
+      ...confirmedItem(
+        {
+          verb: "Revoke",
+          name,
+          text: "Use this if the key has leaked. It also revokes the keys, clients, tokens, webhooks and invitations that were created with it.",
+        },
+        () => request("POST", "/apikey/revoke-chain", { id }),
+        reload,
+      ),
+      label: "Revoke with all it created",
+    },
     confirmedItem({ verb: "Delete", name, text }, () => request("DELETE", `/apikey/?id=${id}`), reload),
   ]);
 }

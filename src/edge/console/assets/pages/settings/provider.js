@@ -7,9 +7,10 @@ import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { notify } from "../../ui/toast.js";
 import { splitList } from "../policy/list-input.js";
+import { moveUsers } from "./move-users.js";
 import { saveSettings } from "./save.js";
 
-/** @type {Record<string, { example: string, scopes: string[], settings?: Record<string, unknown> }>} */
+/** @type {Record<string, { example: string, scopes: string[], settings?: Record<string, unknown>, isUnverified?: boolean }>} */
 const PRESETS = {
   Google: {
     example: "https://accounts.google.com",
@@ -27,8 +28,12 @@ const PRESETS = {
     scopes: ["offline_access"],
     settings: { "oidc.omits_empty_groups": true },
   },
-  Authentik: { example: "https://id.example.com/application/o/quorumscale/", scopes: ["offline_access"] },
-  "Pocket ID": { example: "https://id.example.com", scopes: ["groups"] },
+  Authentik: {
+    example: "https://id.example.com/application/o/quorumscale/",
+    scopes: ["offline_access"],
+    isUnverified: true,
+  },
+  "Pocket ID": { example: "https://id.example.com", scopes: ["groups"], isUnverified: true },
   Other: { example: "https://id.example.com", scopes: [] },
 };
 /** One preset's values must not outlive a switch to another. */
@@ -51,6 +56,7 @@ export function providerActions(server, isConfigured) {
     { class: "actions" },
     writeButton("Set up single sign-on", () => setUp(base, test), { class: "main" }),
     test,
+    isConfigured && writeButton("Move users from another provider", () => moveUsers()),
   );
 }
 
@@ -69,24 +75,39 @@ async function setUp(server, test) {
   if (!preset) return;
   // Anyone can have a Google account.
   const isPublic = name === "Google";
+  /** @type {import("../../ui/form.js").Fields} */
   const fields = [
     !isPublic && { name: "issuer", label: "Issuer URL", hint: `For example, ${preset.example}`, required: true },
     { name: "client", label: "Client ID", required: true },
     { name: "secret", label: "Client secret", type: "password", required: true },
     { name: "domains", label: "Allowed email domains", placeholder: "example.com", required: isPublic },
+    preset.isUnverified && {
+      name: "addresses",
+      label: "Who vouches for email addresses?",
+      required: true,
+      when: ({ domains }) => Boolean(domains),
+      options: [
+        { value: "", label: "Choose one" },
+        { value: "admins", label: `Only admins can set them in ${name}` },
+        { value: "verified", label: `I have set up ${name} to report them as verified` },
+      ],
+      hint: `${name} reports addresses as unverified by default. If people can change their own, leave the domains empty and restrict the application in ${name}.`,
+    },
   ];
   /** @param {Record<string, string>} values */
-  const save = async ({ issuer = preset.example, client, secret, domains }) => {
-    await saveSettings({
+  const save = async ({ issuer = preset.example, client, secret, domains, addresses }) => {
+    const saved = await saveSettings({
       ...UNSET,
       ...preset.settings,
       ...(domains && { "oidc.allowed_domains": splitList(domains) }),
+      "oidc.email_verified_required": domains && addresses === "admins" ? false : null,
       "oidc.issuer": issuer,
       "oidc.client_id": client,
       "oidc.client_secret": secret,
       "oidc.pkce.enabled": true,
       "oidc.scope": ["openid", "profile", "email", ...preset.scopes],
     });
+    if (!saved) return;
     test.removeAttribute("hidden");
     notify("Single sign-on is set up. Use Test login to check its claims.");
   };

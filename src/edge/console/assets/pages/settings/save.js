@@ -4,7 +4,10 @@ import { get, request } from "../../core/api.js";
 import { button } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
 import { saveFile } from "../../ui/csv.js";
+import { confirm } from "../../ui/dialog.js";
 import { form } from "../../ui/form.js";
+import { count } from "../../ui/format.js";
+import { moveUsers } from "./move-users.js";
 
 /** @typedef {import("../../types").Settings} Settings */
 /** @typedef {Record<string, unknown>} Values */
@@ -22,6 +25,7 @@ let pendingKey = "";
  * @returns {Promise<Settings | undefined>}
  */
 export async function saveSettings(values) {
+  if ("oidc.issuer" in values || "oidc.providers" in values) return saveProviders(values);
   const needsKey = [BACKUPS_ENABLED, ...BACKUP_DESTINATIONS].some((key) => values[key]) && !values[BACKUP_KEY];
   if (!needsKey || (await hasBackupKey())) return patch(values);
   return withNewKey(
@@ -34,6 +38,17 @@ export async function saveSettings(values) {
       return patch({ ...values, [BACKUP_KEY]: key });
     },
   );
+}
+
+/** @param {Values} values */
+async function saveProviders(values) {
+  const { removedProviders } = await request("POST", "/settings/preview", { values });
+  if (removedProviders.length === 0) return patch(values);
+  const text = `${removedProviders.map(({ issuer, users }) => `${issuer} has ${count(users, "user")}.`).join(" ")} Their machines keep running, but they are signed out of the console, including you if you are one of them. Next, move them to the new provider.`;
+  if (!(await confirm({ title: "Change the identity provider?", text, action: "Change provider" }))) return undefined;
+  const saved = await patch(values);
+  if (values["oidc.issuer"]) await moveUsers(removedProviders[0]?.issuer);
+  return saved;
 }
 
 /** Replaces the backup key. Returns `undefined` if the user cancels. */

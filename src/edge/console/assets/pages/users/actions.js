@@ -49,11 +49,20 @@ export function editRole(user, role) {
 }
 
 /** @param {User} user */
-export function renameUser(user) {
-  const hint = `If the policy refers to ${user.name}@, their machines lose that access until you update it.`;
-  const field = { name: "name", label: "New name", value: user.name, hint, required: true };
-  return form(`Rename ${user.name}`, [field], "Rename", async ({ name = "" }) => {
-    await request("POST", `/user/${user.id}/rename/${encodeURIComponent(name)}`);
+export async function renameUser(user) {
+  const { isNamedInPolicy } = await get(`/user/${user.id}/assets`);
+  const fields = [
+    { name: "name", label: "New name", value: user.name, required: true },
+    isNamedInPolicy && {
+      name: "policy",
+      label: "Update the policy too",
+      type: "checkbox",
+      checked: true,
+      hint: `The policy names ${user.name}. Without this, their machines lose that access.`,
+    },
+  ];
+  await form(`Rename ${user.name}`, fields, "Rename", async ({ name = "", policy = "false" }) => {
+    await request("POST", `/user/${user.id}/rename/${encodeURIComponent(name)}?updatePolicy=${policy}`);
     notify(`Renamed ${user.name} to ${name}.`);
   });
 }
@@ -67,7 +76,7 @@ export async function enableUser(user) {
 /** @param {User} user */
 export async function disableUser(user) {
   const text =
-    "Their machines, auth keys and console sessions lose access, as do the API keys that they own or created in the console. Tagged machines are not affected.";
+    "Their machines, auth keys and console sessions lose access, as do the API keys that they own or created, and any invitation links that they could read. Tagged machines are not affected.";
   if (!(await confirm({ title: `Disable ${user.name}?`, text, action: "Disable user" }))) return;
   await request("POST", `/user/${user.id}/disable`);
   notify(`Disabled ${user.name}.`);

@@ -18,6 +18,9 @@ const KINDS = {
   webhook: "Webhook",
   "scim-token": "SCIM token for",
   invitation: "Invitation for",
+  "replica-invitation": "Replica invitation",
+  share: "Share of",
+  "share-link": "Link to share",
 };
 
 /**
@@ -62,7 +65,7 @@ export async function offboardUser(user) {
   ];
   const total = count(assets.length + taggedNodes.length, "item");
   const description = [
-    `This disables ${user.name} and deletes their sign-in methods. Revoked machines go to the trash. They own or created ${total}.`,
+    `This disables ${user.name} and deletes their sign-in methods. Revoked machines go to the trash. They own, created or could read ${total}.`,
     lockKeys.length > 0 &&
       callout("warn", "First run this on a signing machine", copyable(`tailscale lock remove ${lockKeys.join(" ")}`)),
   ];

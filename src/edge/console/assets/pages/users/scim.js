@@ -23,6 +23,7 @@ export async function manageScim() {
         "guides/oidc#provision-users-with-scim",
       ),
       table(["Domain", "Actions"], rows, "No domain is connected."),
+      connections.filter(({ issuer }) => issuer).map(missingLinks),
       h(
         "div",
         { class: "actions" },
@@ -31,6 +32,21 @@ export async function manageScim() {
       ),
     ];
   });
+}
+
+/** @param {import("../../../api").V1["ScimConnection"]} connection */
+function missingLinks({ domain, unlinkedUsers = [], unprovisionedUsers = [] }) {
+  /** @param {string[]} all */
+  const names = (all) => all.slice(0, 10).join(", ") + (all.length > 10 ? ` and ${all.length - 10} more` : "");
+  return [
+    unprovisionedUsers.length > 0 &&
+      callout(
+        "warn",
+        `${domain} cannot deactivate ${count(unprovisionedUsers.length, "user")}`,
+        `${names(unprovisionedUsers)} logged in without a matching record. Provision them, or merge them if they have a second user.`,
+      ),
+    unlinkedUsers.length > 0 && help(`Not linked to a login yet in ${domain}: ${names(unlinkedUsers)}.`),
+  ];
 }
 
 function connect() {
@@ -46,9 +62,9 @@ function connect() {
       name: "linkBy",
       label: "Match logins by",
       options: [
-        { value: "", label: "Email address, or the domain's current choice" },
-        { value: "email", label: "Email address" },
-        { value: "external-id", label: "External ID" },
+        { value: "", label: "The default, or the domain's current choice" },
+        { value: "email", label: "External ID or email address" },
+        { value: "external-id", label: "External ID only" },
       ],
     },
     { name: "issuer", label: "Issuer URL", placeholder: "Optional", hint: "Needed only with several providers." },
