@@ -81,6 +81,9 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         table.render(context.terminal.style())
     };
     context.show(text, &connections)?;
+    for ScimConnection { domain, warning, .. } in &connections {
+        warning.iter().for_each(|warning| context.warn(&sanitize(&format!("{domain}: {warning}"))));
+    }
     for connection in
         connections.iter().filter(|it| !it.issuer.is_empty() && context.format == Format::Human).collect::<Vec<_>>()
     {

@@ -228,12 +228,20 @@ async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), E
         let expiration = key.expiration.as_deref().and_then(|time| time.parse::<Timestamp>().ok());
         expiration.is_none_or(|end| end > Timestamp::now())
     };
+    let mut listed = Vec::new();
     for key in super::apikeys::keys(&client).await?.iter().filter(|key| is_labeled(key) && is_valid(key)) {
         let (prefix, id) = (&key.prefix, &key.id);
+        listed.push(format!("api-key:{id}"));
         text += &format!(
             "\nTheir API key {prefix} stops working too, if all replicas run 0.4.0 or later. To revoke it \
              permanently, run \"{program} apikeys expire --id {id}\"."
         );
+    }
+    let assets: Result<UserAssets, _> = client.call("listing the user's items", V1::listUserAssets.at([&id])).await;
+    for key in assets.iter().flat_map(|all| &all.assets).filter(|asset| asset.id.starts_with("api-key:")) {
+        if !listed.contains(&key.id) {
+            text += &format!("\nThe API key {} stops working too, because it came from them.", sanitize(&key.name));
+        }
     }
     context.show(text, &response.user)
 }

@@ -82,6 +82,17 @@ pub async fn provision(
 }
 
 impl NewConnection {
+    /// Warns if the default issuer would let what looks like a partner manage the main provider's users.
+    pub fn caution(&self, options: &Options) -> Option<String> {
+        let (view, allowed) = (options.cluster.view(), options.setting(key::OIDC_ALLOWED_DOMAINS));
+        let known: Vec<&str> =
+            directory::all(&view).map(|(domain, _)| domain).chain(allowed.iter().map(String::as_str)).collect();
+        let is_foreign = !known.is_empty() && !known.iter().any(|domain| domain.eq_ignore_ascii_case(&self.domain));
+        (is_foreign && self.issuer.is_none()).then(|| {
+            "this token can manage the users of oidc.issuer. If it is for a partner, connect again with their issuer".into()
+        })
+    }
+
     fn domain(&self) -> Result<String, OperationError> {
         let is_label = |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
         let is_valid = self.domain.len() <= 253 && self.domain.contains('.') && self.domain.split('.').all(is_label);

@@ -38,6 +38,7 @@ impl State {
             None => key.role,
             Some(user) => key.role.min(self.active_role(user)?),
         };
+        let role = role.min(issuance::role_limit(self, &AssetId::ApiKey(key.id))?);
         let is_valid = role != Role::Member && !self.has_lost_owner(key) && key.expiration.is_none_or(|end| now < end);
         let root = Root::ApiKey(key.id);
         is_valid.then_some(Authority { role, root, user: key.user, expires: key.expiration, depth: 0 })
@@ -46,7 +47,7 @@ impl State {
     /// Returns the permissions of a session or link. Returns `None` if it has expired, or if its issuer was revoked or
     /// no longer has the session's role.
     pub fn session_authority(&self, session: &ConsoleSession, now: Time) -> Option<Authority> {
-        if session.expires <= now || !issuance::has_admitted_people(self, &AssetId::Session(session.id.clone())) {
+        if session.expires <= now || issuance::role_limit(self, &AssetId::Session(session.id.clone()))? < session.role {
             return None;
         }
         let rooted = |role, root, user| Authority { role, root, user, expires: Some(session.expires), depth: 1 };

@@ -1,7 +1,6 @@
 //! The owners of API keys. A key works only while its owner has access.
 
 use super::{ApiKey, State, User, UserId};
-use crate::people::{assets::AssetId, issuance};
 
 impl User {
     /// Returns true if an owner label is this user's name or email address.
@@ -19,9 +18,8 @@ impl State {
             .filter(|_| self.has_feature_format())
     }
 
-    /// Returns true if a person behind the key is no longer admitted.
+    /// Returns true if the key's owner is a user who has been disabled or deleted.
     pub(crate) fn has_lost_owner(&self, key: &ApiKey) -> bool {
-        !issuance::has_admitted_people(self, &AssetId::ApiKey(key.id))
-            || self.key_owner(key).is_some_and(|user| self.user(user).is_none_or(|user| user.is_disabled()))
+        self.key_owner(key).is_some_and(|user| self.user(user).is_none_or(|user| user.is_disabled()))
     }
 }

@@ -52,13 +52,16 @@ impl State {
 
     /// Returns the newest auth key from before the removal of a user's provider, if it has been removed.
     pub(crate) fn provider_removal(&self, user: &User) -> Option<AuthKeyId> {
+        self.provider_of(user)?.1
+    }
+
+    /// Returns the prefix of a user's provider, with its [removal](Self::provider_removal).
+    pub(crate) fn provider_of(&self, user: &User) -> Option<(&String, Option<AuthKeyId>)> {
         let registry = self.tables.providers.get(&())?;
         let removed = registry.removed.iter().map(|(provider, key)| (provider, Some(*key)));
         let all = registry.used.iter().map(|(provider, _)| (provider, None)).chain(removed);
         // One issuer's URL can be a prefix of another's.
-        all.filter(|(provider, _)| user.provider_id.starts_with(*provider))
-            .max_by_key(|(provider, _)| provider.len())?
-            .1
+        all.filter(|(provider, _)| user.provider_id.starts_with(*provider)).max_by_key(|(provider, _)| provider.len())
     }
 
     pub(crate) fn last_auth_key(&self) -> AuthKeyId {

@@ -188,6 +188,8 @@ pub(crate) enum UserConflict<'a> {
     LosesRules { lost: &'a str, kept: &'a str },
     #[error("a policy cannot refer to {0:?}: choose a name without colons, commas or asterisks")]
     UnusableInPolicy(&'a str),
+    #[error("the identity provider would replace the name {0}: choose a plain name, or change the address there")]
+    NameFromProvider(&'a str),
     #[error("{0} is both the old and the new issuer: change oidc.issuer first, or name another one")]
     SameProvider(&'a str),
     #[error("no user comes from {0:?}: find the old issuer in the output of \"quorumscale users list -o json\"")]

@@ -174,7 +174,11 @@ async fn revoke_chain(
     ctx: WriteContext,
     Body(body): Body<KeySelector>,
 ) -> Result<Json<Offboarded>, OperationError> {
-    let id = find(&options, &body.id, &body.prefix).await?;
+    // The key itself may have been deleted.
+    let id = match body.id.parse() {
+        Ok(id) if body.prefix.is_empty() => id,
+        _ => find(&options, &body.id, &body.prefix).await?,
+    };
     Ok(Json(Offboarded { results: api_keys::revoke_chain(&options, ctx, id).await? }))
 }
 

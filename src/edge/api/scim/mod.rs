@@ -61,10 +61,12 @@ pub struct ScimConnection {
     pub has_token: bool,
     pub users: usize,
     pub groups: usize,
-    /// The names of the provisioned users who are not linked to a login yet.
+    /// Why no logins are linked, although single sign-on is set up.
+    pub warning: Option<String>,
+    /// The provisioned users who are not linked to a login yet.
     #[serde(default)]
     pub unlinked_users: Vec<String>,
-    /// The names of the provider's users who are in no directory, and whom a deactivation therefore cannot reach.
+    /// The provider's users who are in no directory, and whom a deactivation therefore cannot reach.
     #[serde(default)]
     pub unprovisioned_users: Vec<String>,
 }
@@ -75,11 +77,11 @@ pub struct ScimToken {
     pub token: String,
     /// Empty if no logins are linked to the provisioned users.
     pub issuer: String,
-    /// Why logins will not be linked to the provisioned users.
+    /// Why logins will not be linked to the provisioned users, or may be linked by mistake.
     pub warning: Option<String>,
 }
 
-async fn list(ReadState(view): ReadState) -> Json<ScimConnections> {
+async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<ScimConnections> {
     let connections = directory::all(&view).map(|(domain, connection)| ScimConnection {
         domain: domain.into(),
         issuer: connection.issuer.clone(),
@@ -87,10 +89,21 @@ async fn list(ReadState(view): ReadState) -> Json<ScimConnections> {
         has_token: connection.token.is_some(),
         users: directory::users(&view, domain).count(),
         groups: directory::groups(&view, domain).count(),
-        unlinked_users: identity::unlinked(&view, domain).map(|(user, _)| user.name.clone()).collect(),
-        unprovisioned_users: identity::unprovisioned(&view, connection).map(|user| user.name.clone()).collect(),
+        warning: issuer_warning(&options, &connection.issuer).filter(|_| options.has_provider.get()),
+        unlinked_users: identity::unlinked(&view, domain)
+            .map(|(user, record)| label(user, &record.content.profile.email))
+            .collect(),
+        unprovisioned_users: identity::unprovisioned(&view, connection)
+            .filter(|user| !user.suspended)
+            .map(|user| label(user, &user.email))
+            .collect(),
     });
     Json(ScimConnections { connections: connections.collect() })
+}
+
+fn label(user: &quorumscale_state::User, address: &str) -> String {
+    let address = if address.is_empty() || address == user.name { String::new() } else { format!(", {address}") };
+    format!("{} (ID {}{address})", user.name, user.id)
 }
 
 async fn connect(
@@ -99,12 +112,21 @@ async fn connect(
     ctx: WriteContext,
     Body(body): Body<NewConnection>,
 ) -> Result<Json<ScimToken>, OperationError> {
+    let caution = body.caution(&options);
     let (token, issuer) = scim::connect(&options, &principal, ctx, body).await?;
-    Ok(Json(ScimToken { url: endpoint::base_url(&options), token, warning: issuer_warning(&options, &issuer), issuer }))
+    Ok(Json(ScimToken {
+        url: endpoint::base_url(&options),
+        token,
+        warning: issuer_warning(&options, &issuer).or(caution),
+        issuer,
+    }))
 }
 
 /// Only warns, because an admin may set up provisioning before single sign-on.
 fn issuer_warning(options: &Options, issuer: &str) -> Option<String> {
+    if issuer.is_empty() && options.has_provider.get() {
+        return Some("this directory has no issuer, so a deactivation reaches no login: connect it again".into());
+    }
     if issuer.is_empty() {
         return Some("oidc.issuer is not set. If you add single sign-on, create a new token to link its logins".into());
     }
@@ -112,7 +134,8 @@ fn issuer_warning(options: &Options, issuer: &str) -> Option<String> {
     let others = others.as_object().into_iter().flatten().map(|(_, provider)| &provider["issuer"]);
     let mut configured = others.filter_map(|url| url.as_str()).chain([main.as_str()]);
     (!configured.any(|url| url.trim_end_matches('/') == issuer.trim_end_matches('/'))).then(|| {
-        format!("no identity provider has the issuer {issuer}, so no logins will be linked: check the oidc settings")
+        format!("no identity provider has the issuer {issuer}, so no logins will be linked: check the oidc settings, or run \
+             \"quorumscale users move-provider\"")
     })
 }
 

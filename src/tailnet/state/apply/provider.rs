@@ -21,15 +21,11 @@ pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
     if txn.has_join_rules() {
         return people::identity::log_in(txn, new, &txn.caller.providers.clone());
     }
-    Ok(Done::User(store(txn, new, None)))
+    Ok(Done::User(store(txn, new, Default::default())))
 }
 
-/// Stores a login's profile. `exclusion` applies to a new user.
-pub(crate) fn store(
-    txn: &mut Transaction,
-    new: &ProviderUser,
-    exclusion: Option<people::admission::Exclusion>,
-) -> User {
+/// Stores a login's profile. `inherited` applies to a new user.
+pub(crate) fn store(txn: &mut Transaction, new: &ProviderUser, inherited: people::admission::Inherited) -> User {
     let mut existing = txn.user_by_provider_id(&new.provider_id).cloned();
     if existing.is_none() && !txn.has_join_rules() {
         existing = people::directory::link(txn, new).and_then(|id| txn.user(id).cloned());
@@ -56,7 +52,7 @@ pub(crate) fn store(
         created: existing.as_ref().map_or(txn.now(), |user| user.created),
     };
     if existing.is_none() {
-        people::admit(txn, &mut user, exclusion);
+        people::admit(txn, &mut user, inherited);
     }
     if existing.is_none_or(|existing| *existing != user) {
         txn.put::<Users>(id, user.clone());

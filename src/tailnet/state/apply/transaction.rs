@@ -132,6 +132,7 @@ impl<'a> Transaction<'a> {
         super::clock::record_jump(self);
         if self.has_join_rules() && !had_join_rules {
             people::issuance::bind_earlier_labels(self);
+            people::identity::schedule_links(self);
         }
     }
 

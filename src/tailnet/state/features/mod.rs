@@ -132,7 +132,8 @@ impl Features {
     /// Returns the earliest time at which [`Self::expire`] has work.
     pub fn next_due(state: &State) -> Option<Time> {
         let access_end = state.indexes.features.access_end.get_min().map(|(time, _)| *time);
-        [trash::next_due(state), retired_relays::next_due(state), access_end].into_iter().flatten().min()
+        let links = (!state.tables.pending_links.is_empty()).then(|| state.clock());
+        [trash::next_due(state), retired_relays::next_due(state), access_end, links].into_iter().flatten().min()
     }
 
     pub fn expire(txn: &mut Transaction) -> Result<(), Refused> {

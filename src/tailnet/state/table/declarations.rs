@@ -81,6 +81,7 @@ declare! {
         refers(Parent::User, Handled, |_, it| vec![it.user]),
         names_user(Stays, |it| it.inviter.as_mut()),
     ];
+    PendingLinks: Exempt, Portable, unaudited(), [];
     SignInBuckets: Exempt, Portable, unaudited(), [];
     Directories: Counted, Portable, audited(|_| Target::Tailnet, |domain, it| fields::directory(domain, it)), [
         names_user(Stays, |it| it.creator.as_mut()),

@@ -286,6 +286,7 @@ tables! {
     117 StaleMaps stale_maps: ByKey<NodeId, joining::stale_maps::StaleMap>, joining::stale_maps::reindex, write_set::none;
     118 RetiredRelays retired_relays: Few<ReplicaId, retired_relays::RetiredRelay>, index::none, write_set::replica;
     119 Issuances issuances: ByKey<String, people::issuance::Issuance>, index::none, write_set::none;
+    120 PendingLinks pending_links: Single<(), ()>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

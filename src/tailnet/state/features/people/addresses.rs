@@ -104,6 +104,9 @@ impl<'a> Addresses<'a> {
     /// addresses to which they have a weaker claim.
     pub fn settle(&self, profile: &mut ProviderUser) -> Vec<User> {
         let known = self.state.user_by_provider_id(&profile.provider_id).map(AsRef::as_ref);
+        if known.is_some_and(|user| has_provisioned_address(self.state, user)) {
+            profile.email = None;
+        }
         if profile.email.as_ref().is_some_and(|email| !self.may_have(email, known)) {
             profile.email = Some(String::new());
         }
@@ -158,10 +161,15 @@ impl<'a> Addresses<'a> {
     pub(super) fn is_foreign(&self, address: &str) -> bool {
         let is_stronger =
             |other: Source| other.provider != self.source.provider && other.claim(address) > self.source.claim(address);
+        let domain = address.rsplit_once('@').map_or("", |(_, domain)| domain);
+        // An additional provider has to list a domain that the main provider's users are in.
+        let is_additional = self.source.provider.is_some() && self.source.claim(address) == Claim::Additional;
+        let mut rivals =
+            self.state.users().filter(|it| it.has_label(address) || is_additional && is_in(&it.email, domain));
         self.is_reserved(address)
             || directory::all(self.state)
                 .any(|(domain, _)| Some(domain) != self.source.domain && is_in(address, domain))
-            || holders(self.state, address).any(|holder| self.source_of(holder).is_some_and(is_stronger))
+            || rivals.any(|holder| self.source_of(holder).is_some_and(is_stronger))
     }
 
     /// Returns true if this source's claim to an address is stronger than the current holder's. The holder wins a tie.
@@ -212,6 +220,13 @@ pub(crate) fn check_free(state: &State, user: Option<&User>, address: &str) -> R
 /// Returns true if a directory has assigned the user's name.
 pub fn has_provisioned_name(state: &State, user: &User) -> bool {
     directory::user(state, user.id).is_some_and(|record| record.name == user.name)
+}
+
+/// Returns true if a connected directory has assigned the user's address. Only the directory changes it then.
+pub(super) fn has_provisioned_address(state: &State, user: &User) -> bool {
+    let is_connected = |domain: &String| state.tables.directories.get(domain).is_some_and(|it| it.token.is_some());
+    let record = directory::user(state, user.id).filter(|it| state.has_join_rules() && is_connected(&it.domain));
+    !user.email.is_empty() && record.is_some_and(|it| it.content.profile.email.eq_ignore_ascii_case(&user.email))
 }
 
 /// Returns an unused name like `user-7`.

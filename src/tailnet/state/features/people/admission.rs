@@ -40,17 +40,32 @@ fn suspension(person: Option<&Person>, record: Option<&directory::DirectoryUser>
     }
 }
 
-/// Returns true if an admin has disabled a user who matches, even if that user is now in the trash. A new login or
-/// directory record of that person must start out disabled.
-pub(super) fn is_barred(state: &State, matches: &dyn Fn(&User, Option<&directory::DirectoryUser>) -> bool) -> bool {
-    let is_current =
-        |user: &User| of(state, user.id) == Err(Exclusion::Admin) && matches(user, directory::user(state, user.id));
-    state.users().any(|user| user.suspended && is_current(user))
-        || directory::deleted::all(state).any(|(_, it, record)| {
-            it.user.suspended
-                && suspension(it.person.as_ref(), record.as_ref()) == Exclusion::Admin
-                && matches(&it.user, record.as_ref())
-        })
+/// The decisions about a person that apply to a new user of theirs.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Inherited {
+    pub is_barred: bool,
+    /// A directory has deactivated or lost the person. It can admit them again, and so can an admin.
+    pub needs_approval: bool,
+    pub end: Option<Time>,
+}
+
+impl Inherited {
+    /// Looks at the users who match, and at the latest one in the trash.
+    pub(super) fn from(state: &State, matches: &dyn Fn(&User, Option<&directory::DirectoryUser>) -> bool) -> Self {
+        let mut found = Self::default();
+        for user in state.users().filter(|user| user.suspended && matches(user, directory::user(state, user.id))) {
+            found.is_barred |= of(state, user.id) == Err(Exclusion::Admin);
+            found.needs_approval |= of(state, user.id) == Err(Exclusion::Directory);
+        }
+        let deleted = directory::deleted::all(state).filter(|(_, it, record)| matches(&it.user, record.as_ref()));
+        if let Some((_, it, record)) = deleted.last() {
+            found.end = it.person.as_ref().and_then(|person| person.end);
+            found.needs_approval |= record.is_some();
+            found.is_barred |= it.user.suspended && suspension(it.person.as_ref(), record.as_ref()) == Exclusion::Admin
+                || found.end.is_some_and(|end| end <= state.clock());
+        }
+        found
+    }
 }
 
 /// Marks a user as disabled or enabled by a directory or a merge. Unlike an admin, these cannot overrule a provider.

@@ -65,7 +65,9 @@ pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issua
         add(AssetId::AuthKey(key.id), name, &[owner, key.note.creator, creators::of_auth_key(state, key)]);
     }
     for key in state.api_keys().filter(|key| is_valid(key.expiration)) {
-        add(AssetId::ApiKey(key.id), &key.prefix, &[key.user, state.key_owner(key)]);
+        let has_owner = state.has_join_rules() && !key.owner.is_empty();
+        let name = if has_owner { format!("{} for {}", key.prefix, key.owner) } else { key.prefix.clone() };
+        add(AssetId::ApiKey(key.id), &name, &[key.user, state.key_owner(key)]);
     }
     for client in state.oauth_clients() {
         add(AssetId::OauthClient(client.id.clone()), &client.to_string(), &[client.note.creator]);

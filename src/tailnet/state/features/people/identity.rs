@@ -5,12 +5,15 @@
 //! the same person are merged.
 
 use super::addresses::{Addresses, Provider};
-use super::admission::Exclusion;
+use super::admission::Inherited;
 use super::directory::{Directory, DirectoryUser, LinkBy};
 use super::*;
 use crate::apply::provider;
-use crate::table::RefreshTokens;
+use crate::table::{PendingLinks, RefreshTokens};
 use std::collections::BTreeMap;
+
+/// Keeps one command short, because each merge looks at all credentials.
+const MAX_MERGES: usize = 20;
 
 /// Creates or updates the user of a login.
 pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[Provider]) -> Outcome {
@@ -19,10 +22,18 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
     if let Some(user) = awaited(txn, id, &vouched) {
         assign(txn, user, id)?;
     }
-    if let Some(user) = provisioned_user(txn, id, &vouched) {
+    if let Some((evidence, user)) = provisioned_user(txn, id, &vouched)
+        && (txn.user_by_provider_id(id).is_none() || evidence.permits_merging(txn, user))
+    {
         assign(txn, user, id)?;
     }
-    let exclusion = txn.user_by_provider_id(id).is_none().then(|| inherited_exclusion(txn, id, &vouched)).flatten();
+    let is_same = |user: &User, record: Option<&DirectoryUser>| {
+        user.provider_id == *id
+            || vouched.iter().any(|address| user.has_label(address))
+            || record.is_some_and(|record| evidence(txn, record, id, &vouched).is_some())
+    };
+    let inherited =
+        txn.user_by_provider_id(id).map_or_else(|| Inherited::from(txn, &is_same), |_| Inherited::default());
     let mut profile = login.clone();
     // A command without providers was settled before it was written, as in releases before 0.5.0.
     if !providers.is_empty() {
@@ -30,7 +41,7 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
             txn.put::<Users>(user.id, user);
         }
     }
-    let user = provider::store(txn, &profile, exclusion);
+    let user = provider::store(txn, &profile, inherited);
     let withheld = vouched.into_iter().find(|address| !user.has_label(address));
     edit_person(txn, user.id, |person| person.withheld_address = withheld);
     Ok(Done::User(find(txn, user.id)?))
@@ -49,28 +60,12 @@ fn awaited(state: &State, id: &str, vouched: &[String]) -> Option<UserId> {
     all(state).find(is_awaited).map(|(user, _)| user.id)
 }
 
-/// Keeps out the first login of someone whose access was ended under another identity.
-fn inherited_exclusion(state: &State, id: &str, vouched: &[String]) -> Option<Exclusion> {
-    let is_same = |user: &User, record: Option<&DirectoryUser>| {
-        user.provider_id == id
-            || vouched.iter().any(|address| user.has_label(address))
-            || record.is_some_and(|record| evidence(state, record, id, vouched).is_some())
-    };
-    if admission::is_barred(state, &is_same) {
-        return Some(Exclusion::Admin);
-    }
-    let mut deactivated = state.tables.directory_users.iter().filter(|(_, record)| record.content.was_disabled_here);
-    // The directory can approve the new user by provisioning them.
-    let was_deactivated =
-        deactivated.any(|(user, record)| state.user(user).is_some_and(|it| is_same(it, Some(record))));
-    was_deactivated.then_some(Exclusion::AwaitingApproval)
-}
-
 /// Gives a user an identity at a provider. A second user who already has it is merged with them, unless that needs an
 /// admin's decision.
 pub(super) fn assign(txn: &mut Transaction, id: UserId, identity: &str) -> Result<(), Refused> {
     let user = find(txn, id)?;
     match txn.user_by_provider_id(identity).map(|other| User::clone(other)) {
+        Some(other) if other.id == id => edit_person(txn, id, |person| person.moves_to = None),
         Some(other) if merge::obstacle(txn, &user, &other).is_some() => {}
         // The user who has been in use for longer remains, with their ID and their name.
         Some(other) if user.provider_id.is_empty() && txn.nodes_of_user(id).next().is_none() => {
@@ -91,9 +86,24 @@ pub(super) fn assign(txn: &mut Transaction, id: UserId, identity: &str) -> Resul
 
 /// The reason to believe that a record and a login are the same person, from weakest to strongest.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Evidence {
+pub(super) enum Evidence {
     Address,
     ExternalId,
+}
+
+impl Evidence {
+    /// A merge cannot be undone, so a mistyped address must not give one person's nodes or account another's rights.
+    fn permits_merging(&self, state: &State, provisioned: UserId) -> bool {
+        *self == Self::ExternalId
+            || accounts::get(state, provisioned).is_none()
+                && invites::valid(state, state.clock()).all(|invite| invite.user != provisioned)
+                && state.user(provisioned).is_some_and(|user| assets::owned(state, user).is_empty())
+    }
+}
+
+/// Returns true if a record's `externalId` is a user's subject.
+pub(super) fn has_subject(state: &State, record: &DirectoryUser, user: &User) -> bool {
+    evidence(state, record, &user.provider_id, &[]).is_some()
 }
 
 fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String]) -> Option<Evidence> {
@@ -101,11 +111,7 @@ fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String])
     let (subject, email) = (provider_id::subject(id, issuer)?, &record.content.profile.email);
     let has_address = vouched.iter().any(|it| it.eq_ignore_ascii_case(email) || it.eq_ignore_ascii_case(&record.name));
     // A small number can be one person's subject and another's employee number.
-    let is_coincidence = *link_by == LinkBy::Email
-        && subject.parse::<u32>().is_ok()
-        && !has_address
-        && !vouched.is_empty()
-        && !email.is_empty();
+    let is_coincidence = *link_by == LinkBy::Email && subject.parse::<u32>().is_ok() || record.content.has_stale_id;
     if provider_id::provider_id(issuer, &record.external_id) == id && !is_coincidence {
         return Some(Evidence::ExternalId);
     }
@@ -113,7 +119,7 @@ fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String])
 }
 
 /// Finds the provisioned user who is waiting for this login.
-fn provisioned_user(state: &State, id: &str, vouched: &[String]) -> Option<UserId> {
+fn provisioned_user(state: &State, id: &str, vouched: &[String]) -> Option<(Evidence, UserId)> {
     if state.user_by_provider_id(id).is_some_and(|user| directory::user(state, user.id).is_some()) {
         return None;
     }
@@ -123,7 +129,7 @@ fn provisioned_user(state: &State, id: &str, vouched: &[String]) -> Option<UserI
     let rate = |(user, record): (&User, _)| {
         Some((evidence(state, record, id, vouched)?, vouched.iter().any(|it| user.has_label(it)), user.id))
     };
-    waiting.filter_map(rate).max().map(|(.., user)| user)
+    waiting.filter_map(rate).max().map(|(evidence, _, user)| (evidence, user))
 }
 
 /// Returns a directory's users who have no login.
@@ -173,13 +179,29 @@ impl Logins {
 
     /// Links a provisioned user to the login that matches `record`, and returns the user who then has the record.
     pub fn link(&self, txn: &mut Transaction, id: UserId, record: &DirectoryUser) -> Result<UserId, Refused> {
-        let Some(login) = self.find(txn, record).filter(|login| login.id != id && txn.user(id).is_some()).cloned()
-        else {
-            return Ok(id);
-        };
-        assign(txn, id, &login.provider_id)?;
+        let Some(login) = self.find(txn, record).cloned() else { return Ok(id) };
+        if has_subject(txn, record, &login) || Evidence::Address.permits_merging(txn, id) {
+            assign(txn, id, &login.provider_id)?;
+        }
         Ok(if txn.user(id).is_some() { id } else { login.id })
     }
+}
+
+/// Lets a user's identity follow an `externalId` that used to be their subject. That waits for a login with the new
+/// subject, because the directory may only have started to send another attribute.
+pub(super) fn follow_subject(txn: &mut Transaction, user: &User, new: &DirectoryUser) -> Result<(), Refused> {
+    let has_changed = |old: &DirectoryUser| old.external_id != new.external_id && has_subject(txn, old, user);
+    let issuer = txn.tables.directories[&new.domain].issuer.clone();
+    if !new.external_id.is_empty() && directory::user(txn, user.id).is_some_and(has_changed) {
+        edit_person(txn, user.id, |person| person.moves_to = Some(issuer.clone()));
+    }
+    let identity = provider_id::provider_id(&issuer, &new.external_id);
+    if moving::is_moving(txn, user.id, &issuer)
+        && txn.user_by_provider_id(&identity).is_some_and(|it| has_subject(txn, new, it))
+    {
+        assign(txn, user.id, &identity)?;
+    }
+    Ok(())
 }
 
 /// A login stores a name that looks like an address only if the provider vouches for it.
@@ -187,12 +209,42 @@ fn addresses_of(user: &User) -> impl Iterator<Item = String> {
     [&user.email, &user.name].into_iter().filter(|text| text.contains('@')).map(|text| text.to_ascii_lowercase())
 }
 
-/// Links all of a directory's users that can be linked.
+/// Returns a directory's users who have no login, but whose record matches one.
+fn linkable(state: &State, logins: &Logins, domain: &str) -> Vec<(UserId, DirectoryUser)> {
+    let found = waiting(state, domain).filter(|(_, record)| logins.find(state, record).is_some());
+    found.map(|(user, record)| (user.id, record.clone())).collect()
+}
+
+/// Links a directory's users, and leaves the rest to the next ticks if there are many.
 pub(super) fn link_all(txn: &mut Transaction, domain: &str) -> Result<(), Refused> {
     let logins = Logins::of(txn, domain);
-    let linkable = waiting(txn, domain).filter(|(_, record)| logins.find(txn, record).is_some());
-    for (id, record) in linkable.map(|(user, record)| (user.id, record.clone())).collect::<Vec<_>>() {
+    for (id, record) in linkable(txn, &logins, domain) {
+        if txn.merged.len() >= MAX_MERGES {
+            schedule_links(txn);
+            break;
+        }
         logins.link(txn, id, &record)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn schedule_links(txn: &mut Transaction) {
+    if !txn.tables.directories.is_empty() {
+        txn.put::<PendingLinks>((), ());
+    }
+}
+
+pub(super) fn link_pending(txn: &mut Transaction) -> Result<(), Refused> {
+    if txn.tables.pending_links.is_empty() {
+        return Ok(());
+    }
+    txn.delete::<PendingLinks>(&());
+    for domain in txn.tables.directories.clone().keys() {
+        link_all(txn, domain)?;
+    }
+    let names: Vec<_> = txn.merged.iter().filter_map(|id| Some(txn.record_before::<Users>(id)?.name.clone())).collect();
+    if !names.is_empty() {
+        audit::record_timer(txn, "user.merge", names.join(", "));
     }
     Ok(())
 }

@@ -23,6 +23,8 @@ pub(crate) struct Issuance {
     pub issuers: Vec<String>,
     /// Whether the label is the address of someone who has no user yet.
     pub awaits_owner: bool,
+    /// The people who have been demoted since. The credential has at most their current roles.
+    pub demoted: BTreeSet<UserId>,
 }
 
 macro_rules! credentials {
@@ -50,11 +52,15 @@ pub(crate) fn of<'s>(state: &'s State, id: &AssetId) -> Option<&'s Issuance> {
     state.tables.issuances.get(&id.row()).map(AsRef::as_ref)
 }
 
-pub(crate) fn has_admitted_people(state: &State, id: &AssetId) -> bool {
-    // An admin who changes the provider needs their key to move the users. Keys from a provider's session do end.
-    let is_admitted =
-        |user: &UserId| matches!(admission::of(state, *user), Ok(_) | Err(admission::Exclusion::ProviderRemoved));
-    of(state, id).is_none_or(|it| it.people.iter().all(is_admitted))
+/// Returns the highest role that the people behind a credential allow, or `None` if one of them is not admitted.
+pub(crate) fn role_limit(state: &State, id: &AssetId) -> Option<Role> {
+    let Some(issuance) = of(state, id) else { return Some(Role::Admin) };
+    issuance.people.iter().try_fold(Role::Admin, |limit, user| match admission::of(state, *user) {
+        // An admin who changes the provider needs their key to move the users. Keys from a provider's session do end.
+        Err(exclusion) if exclusion != admission::Exclusion::ProviderRemoved => None,
+        _ if issuance.demoted.contains(user) => Some(limit.min(state.user(*user)?.access.role)),
+        _ => Some(limit),
+    })
 }
 
 /// Returns the person who acts through a credential.
@@ -204,10 +210,18 @@ fn of_new(txn: &Transaction, id: &AssetId, command: Option<&Command>) -> Issuanc
 fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
     let (before, after) = (txn.record_before::<Users>(&id), txn.user(id).cloned());
     // A key can be created for someone before their first login.
-    if let Some(user) = after.as_ref().filter(|new| before.as_ref().is_none_or(|old| old.email != new.email)) {
-        bind_labels(txn, &|state, label, _| is_assigned(state, user, label).then_some(id));
+    if let Some(user) =
+        after.as_ref().filter(|new| before.as_ref().is_none_or(|old| old.email != new.email || old.name != new.name))
+    {
+        bind_labels(txn, &|_, label, _| (label.contains('@') && user.has_label(label)).then_some(id));
     }
     let Some(before) = before.filter(|_| !txn.merged.contains(&id)) else { return Ok(false) };
+    if after.as_ref().is_some_and(|user| user.access.role < before.access.role) {
+        for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&id)) {
+            let demoted = issuance.demoted.iter().copied().chain([id]).collect();
+            txn.put::<Issuances>(key.clone(), Issuance { demoted, ..Issuance::clone(issuance) });
+        }
+    }
     let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
     let (old, new) = (role(&before), after.as_deref().and_then(role));
     if after.is_some() && new >= old {
@@ -276,8 +290,8 @@ pub(crate) fn forget(txn: &mut Transaction, table: u8, key: &dyn Fn() -> Vec<u8>
 
 fn replace(issuance: &Issuance, from: UserId, to: UserId) -> Issuance {
     let follow = |user| if user == from { to } else { user };
-    let people = issuance.people.iter().copied().map(follow).collect();
-    Issuance { person: issuance.person.map(follow), people, ..issuance.clone() }
+    let [people, demoted] = [&issuance.people, &issuance.demoted].map(|all| all.iter().copied().map(follow).collect());
+    Issuance { person: issuance.person.map(follow), people, demoted, ..issuance.clone() }
 }
 
 pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: UserId) {
@@ -294,14 +308,27 @@ pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
 
 /// Expires an API key, and revokes everything that was created with it, directly or not.
 pub(super) fn revoke_with_descendants(txn: &mut Transaction, key: ApiKeyId) -> Result<Edited, Refused> {
-    let (row, mut results) = (AssetId::ApiKey(key).row(), Vec::new());
-    keys::expire_api_key(txn, key)?;
-    for assets::Asset { id, name } in assets::select(txn, None, &|issuance| issuance.issuers.contains(&row)) {
+    let (mut rows, mut results) = (BTreeSet::from([AssetId::ApiKey(key).row()]), Vec::new());
+    let descends = |rows: &BTreeSet<_>, issuance: &Issuance| issuance.issuers.iter().any(|row| rows.contains(row));
+    // A long chain is stored in overlapping parts.
+    let mut known = 0;
+    while std::mem::replace(&mut known, rows.len()) < rows.len() {
+        for (row, issuance) in txn.tables.issuances.iter() {
+            if descends(&rows, issuance) {
+                rows.insert(row.clone());
+            }
+        }
+    }
+    // A leaked key has often been deleted already.
+    if txn.api_key(key).is_some() || rows.len() == 1 {
+        keys::expire_api_key(txn, key)?;
+    }
+    for assets::Asset { id, name } in assets::select(txn, None, &|issuance| descends(&rows, issuance)) {
         id.revoke(txn)?;
         results.push(format!("Revoked {id} ({name})"));
     }
     console::end_invalid(txn);
-    let prefix = &txn.tables.api_keys[&key].prefix;
+    let prefix = &txn.api_key(key).map_or(key.to_string(), |key| key.prefix.clone());
     let subject = audit::Subject::new(prefix, AuditTarget::ApiKey(key), Some(prefix));
     Ok(Edited::audited(Done::Changes(results.clone()), "apikey.expire", subject, results.join("; ")))
 }

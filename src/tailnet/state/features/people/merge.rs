@@ -27,10 +27,14 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
     };
     obstacle(txn, &source, &target).map_or(Ok(()), Err)?;
     // A new user can be merged into an existing one without being approved first.
-    if !person(txn, from).needs_approval {
-        users::check_enabled(txn, from)?;
+    for id in [from, into] {
+        match admission::of(txn, id) {
+            Err(Exclusion::AwaitingApproval) if id == from => {}
+            // This is how a deactivation reaches a login that could not be linked.
+            Err(Exclusion::Directory) if txn.has_join_rules() => {}
+            _ => users::check_enabled(txn, id)?,
+        }
     }
-    users::check_enabled(txn, into)?;
     if txn.has_join_rules() {
         check_policy(txn, [&source, &target], &profile(txn, &source, &target, login))?;
     }
@@ -70,8 +74,14 @@ fn profile(state: &State, source: &User, target: &User, login: &User) -> User {
         user.email = if login == source { &target.email } else { &source.email }.clone();
     }
     let is_named = |user: &User| renaming::breaks_policy(state, user);
-    let is_provisioned = addresses::has_provisioned_name(state, source);
-    let is_better = addresses::is_numbered(&target.name) || is_provisioned && is_named(source) && !is_named(target);
+    let provisioned = [source, target].into_iter().find(|it| directory::user(state, it.id).is_some());
+    if let Some(owner) = provisioned.filter(|it| addresses::has_provisioned_address(state, it))
+        && (!renaming::is_in_policy(state, login, &user.email) || renaming::is_in_policy(state, owner, &owner.email))
+    {
+        user.email = owner.email.clone();
+    }
+    let is_better =
+        addresses::is_numbered(&target.name) || provisioned.is_some() && is_named(source) && !is_named(target);
     if state.has_join_rules() && is_better && !addresses::is_numbered(&source.name) {
         user.name = source.name.clone();
     }
@@ -83,7 +93,7 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
     let (from, into, merged) = (source.id, target.id, profile(txn, source, target, login));
     let exclusions = [from, into].map(|id| admission::of(txn, id).err());
     let (other, has) = (if login == source { target } else { source }, |it| exclusions.contains(&Some(it)));
-    let needs_approval = exclusions == [Some(Exclusion::AwaitingApproval); 2];
+    let needs_approval = person(txn, into).needs_approval && directory::user(txn, from).is_none();
     txn.merged.push(from);
     for asset in assets::owned(txn, source) {
         asset.id.transfer(txn, from, &User { name: merged.name.clone(), ..target.clone() })?;

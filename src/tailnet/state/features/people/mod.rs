@@ -169,9 +169,10 @@ fn update_groups(txn: &mut Transaction, id: UserId) {
 }
 
 /// Handles a user who was just created by a login at an identity provider.
-pub(crate) fn admit(txn: &mut Transaction, user: &mut User, inherited: Option<admission::Exclusion>) {
-    user.suspended = inherited.is_some() || requires_approval(txn);
-    if user.suspended && inherited != Some(admission::Exclusion::Admin) {
+pub(crate) fn admit(txn: &mut Transaction, user: &mut User, inherited: admission::Inherited) {
+    user.suspended = inherited.is_barred || inherited.needs_approval || requires_approval(txn);
+    edit_person(txn, user.id, |person| person.end = inherited.end);
+    if user.suspended && !inherited.is_barred {
         edit_person(txn, user.id, |person| person.needs_approval = true);
         alert(txn, AlertKind::UserNeedsApproval, user);
     }
@@ -249,8 +250,9 @@ pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
     }
     if !expired.is_empty() {
         audit::record_timer(txn, "access.expire", expired.join(", "));
+        return Ok(());
     }
-    Ok(())
+    identity::link_pending(txn)
 }
 
 /// Maps a time of issue and an expiry to the expiry after a clock correction.

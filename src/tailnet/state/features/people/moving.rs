@@ -2,8 +2,11 @@
 
 use super::*;
 use crate::refusal::UserConflict;
-use crate::table::Directories;
+use crate::table::{Directories, DirectoryUsers, RefreshTokens, Table};
 use std::collections::BTreeMap;
+
+/// Two providers don't produce the same UUID or hash.
+const MIN_RANDOM_ID: usize = 32;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ProviderMove {
@@ -41,6 +44,9 @@ impl ProviderMove {
             let second = match (&identity, address(user)) {
                 (Some(identity), _) => state.user_by_provider_id(identity).map(AsRef::as_ref),
                 (None, Some(address)) => arrived.remove(&address.to_ascii_lowercase()),
+                (None, None) if user.suspended => {
+                    return Step::Skip("disabled, but cannot be recognized: block them at the new provider".into());
+                }
                 (None, None) => {
                     return Step::Skip("no verified address: run \"users merge\" after their next login".into());
                 }
@@ -52,11 +58,31 @@ impl ProviderMove {
             }
         };
         // Some people have not logged in since an earlier move.
-        let waiting =
-            all(state).filter(|(user, _)| is_moving(state, user.id, &self.from)).map(|(user, _)| (user, None));
+        let waiting = all(state)
+            .filter(|(user, _)| is_moving(state, user.id, &self.from) && subject(state, user, &self.from).is_none())
+            .map(|(user, _)| (user, None));
         let everyone = users(state, &self.from).map(|(user, subject)| (user, Some(subject))).chain(waiting);
         let plan: Vec<_> = everyone.map(|(user, subject)| (user, step(user, subject))).collect();
-        if plan.is_empty() { Err(UserConflict::NoProviderUsers(&self.from).into()) } else { Ok(plan) }
+        let has_directory = directory::all(state).any(|(_, it)| provider_id::is_same_issuer(&it.issuer, &self.from));
+        if plan.is_empty() && !has_directory && self.deleted(state).is_empty() {
+            Err(UserConflict::NoProviderUsers(&self.from).into())
+        } else {
+            Ok(plan)
+        }
+    }
+
+    /// Returns the provider's users in the trash, as they are after the move.
+    fn deleted(&self, state: &State) -> Vec<((u64, u64), trash::DeletedUser)> {
+        let follow = |(key, deleted, _): (_, &trash::DeletedUser, _)| {
+            let (subject, mut moved) = (subject(state, &deleted.user, &self.from)?, deleted.clone());
+            moved.parts.retain(|(table, _)| *table != RefreshTokens::NUMBER);
+            match self.same_subjects {
+                true => moved.user.provider_id = format!("{}/{subject}", provider_id::provider_id(&self.to, "")),
+                false => moved.person.get_or_insert_default().moves_to = Some(self.to.clone()),
+            }
+            Some((key, moved))
+        };
+        directory::deleted::all(state).filter_map(follow).collect()
     }
 
     pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
@@ -70,12 +96,19 @@ impl ProviderMove {
                 Step::Skip(_) => {}
             }
         }
+        self.deleted(txn).into_iter().for_each(|(key, moved)| directory::deleted::replace(txn, key, moved));
         for (domain, old) in txn.tables.directories.clone().iter() {
             if provider_id::is_same_issuer(&old.issuer, &self.from) {
                 txn.put::<Directories>(
                     domain.clone(),
                     directory::Directory { issuer: self.to.clone(), ..(**old).clone() },
                 );
+                let short = directory::users(txn, domain)
+                    .filter(|(_, it)| !self.same_subjects && it.external_id.len() < MIN_RANDOM_ID);
+                for (id, mut record) in short.map(|(id, record)| (id, record.clone())).collect::<Vec<_>>() {
+                    record.content.has_stale_id = true;
+                    txn.put::<DirectoryUsers>(id, record);
+                }
                 identity::link_all(txn, domain)?;
             }
         }
@@ -85,7 +118,15 @@ impl ProviderMove {
 
 /// Returns an issuer's users with their subjects.
 pub fn users<'s>(state: &'s State, issuer: &str) -> impl Iterator<Item = (&'s User, &'s str)> {
-    state.users().filter_map(|user| Some((&**user, provider_id::subject(&user.provider_id, issuer)?)))
+    state.users().filter_map(|user| Some((&**user, subject(state, user, issuer)?)))
+}
+
+fn subject<'u>(state: &State, user: &'u User, issuer: &str) -> Option<&'u str> {
+    // A subject can contain slashes, so only the known providers tell where the issuer ends.
+    let known = state.provider_of(user).filter(|(prefix, _)| provider_id::is_same_issuer(prefix, issuer));
+    known
+        .map(|(prefix, _)| &user.provider_id[prefix.len()..])
+        .or_else(|| provider_id::subject(&user.provider_id, issuer))
 }
 
 /// Returns the address by which policies know a user.

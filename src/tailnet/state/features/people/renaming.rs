@@ -34,6 +34,13 @@ pub(super) fn rename(txn: &mut Transaction, id: UserId, name: &str, author: &str
     let user = find(txn, id)?;
     let text = txn.policy().filter(|_| breaks_policy(txn, &user)).map(|policy| policy.text.clone());
     let (done, mut detail) = (users::rename(txn, id, name)?, format!("now {name}"));
+    if !user.provider_id.is_empty() {
+        // The next login would undo the rename, and leave the rules to whoever takes the name.
+        if name.contains('@') && !user.has_label(name) || addresses::is_numbered(name) {
+            return Err(UserConflict::NameFromProvider(name).into());
+        }
+        edit_person(txn, id, |person| person.keeps_name = true);
+    }
     if let Some(text) = text {
         if name.contains([':', '*', ',']) {
             return Err(UserConflict::UnusableInPolicy(name).into());

@@ -148,7 +148,7 @@ impl Company {
         let human = &mut self.people[who];
         let Some(id) = human.record.take() else { return };
         provision(&mut self.world, Caller::default(), DOMAIN, Provision::DeleteUser(id)).unwrap();
-        human.deactivated = false;
+        human.deactivated = !human.disabled_by_admin;
         if human.disabled_by_admin {
             return self.revoke(who, |held| matches!(held, Held::Laptop(_)));
         }
@@ -164,7 +164,10 @@ impl Company {
         // Otherwise nothing would connect the old address with the new one.
         if human.has_logged_in && human.record.is_some() {
             human.address = address;
-            if self.random.random() { self.provision(who, self.people[who].deactivated) } else { _ = self.log_in(who) }
+            if self.random.random() {
+                self.log_in(who);
+            }
+            self.provision(who, self.people[who].deactivated);
         }
     }
 
@@ -178,7 +181,8 @@ impl Company {
         if !same_subjects {
             self.subject_prefix = self.unique("id");
         }
-        if self.random.random() {
+        // Until the move, the new provider's logins can only be matched with earlier logins.
+        if self.people[who].has_logged_in && self.random.random() {
             self.log_in(who);
         }
         edit(&mut self.world, PeopleEdit::MoveProvider(ProviderMove { from, to, same_subjects })).unwrap();

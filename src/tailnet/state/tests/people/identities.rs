@@ -12,21 +12,26 @@ fn employee(world: &mut World, subject: &str, email: &str) -> User {
     log_in_as(world, with_providers(MAIN, ""), format!("{MAIN}/{subject}"), subject, Some(email))
 }
 
+fn unverified(world: &mut World, subject: &str) -> User {
+    log_in_as(world, with_providers(MAIN, ""), format!("{MAIN}/{subject}"), subject, None)
+}
+
 fn set_policy(world: &mut World, text: &str) {
     world.ok(Command::PutPolicy { text: text.into(), author: String::new(), expected_version: None, restores: None });
 }
 
 #[test]
-fn name_follows_the_address_whichever_side_reports_it_first() {
+fn name_follows_the_directorys_address() {
     for is_directory_first in [true, false] {
         let mut world = World::new();
         connect(&mut world, "example.com", MAIN);
         let record = |id, email| Record { id, name: email, email, ..Record::default() };
         let id = put(&mut world, "example.com", record(None, "ann@example.com")).ok();
         employee(&mut world, "ann", "ann@example.com");
-        if is_directory_first {
-            put(&mut world, "example.com", record(id, "lee@example.com")).unwrap();
+        if !is_directory_first {
+            assert_eq!(employee(&mut world, "ann", "lee@example.com").email, "ann@example.com");
         }
+        put(&mut world, "example.com", record(id, "lee@example.com")).unwrap();
         assert_eq!(employee(&mut world, "ann", "lee@example.com").name, "lee@example.com");
     }
 }
@@ -64,7 +69,7 @@ fn employee_number_is_not_mistaken_for_a_subject() {
     connect(&mut world, "example.com", MAIN);
     put(&mut world, "example.com", Record { name: "boss", email: BOSS, external_id: "42", ..Record::default() })
         .unwrap();
-    assert_ne!(employee(&mut world, "42", "eve@example.com").name, "boss");
+    assert_ne!(unverified(&mut world, "42").name, "boss");
 }
 
 #[test]
@@ -158,4 +163,86 @@ fn links_that_a_former_admin_could_read_are_revoked() {
         assert_eq!(invites::get(&world.state, "carol", world.now).is_ok(), role == Role::Auditor);
         assert!(world.state.has_revoked_since(&before));
     }
+}
+
+#[test]
+fn mistyped_address_does_not_merge_two_people() {
+    let mut world = World::new();
+    connect(&mut world, "example.com", MAIN);
+    let boss = employee(&mut world, "boss", BOSS);
+    let record = Record { name: "eve", email: "eve@example.com", ..Record::default() };
+    let id = put(&mut world, "example.com", record).ok();
+    invite(&mut world, None, "eve").unwrap();
+    put(&mut world, "example.com", Record { id, email: BOSS, ..record }).unwrap();
+    assert_eq!(employee(&mut world, "boss", BOSS), boss);
+    assert_eq!(identity::unlinked(&world.state, "example.com").count(), 1);
+}
+
+#[test]
+fn identity_follows_a_new_external_id() {
+    let mut world = World::new();
+    connect(&mut world, "example.com", MAIN);
+    let record = Record { name: "ann", external_id: "first", ..Record::default() };
+    let (id, ann) = (put(&mut world, "example.com", record).ok(), unverified(&mut world, "first").id);
+    put(&mut world, "example.com", Record { id, external_id: "second", ..record }).unwrap();
+    assert_eq!(unverified(&mut world, "second").id, ann);
+}
+
+#[test]
+fn end_date_outlasts_a_recreated_record() {
+    let mut world = World::new();
+    connect(&mut world, "example.com", MAIN);
+    let record = Record { name: "ann", external_id: "ann", ..Record::default() };
+    let (id, ann) = (put(&mut world, "example.com", record).unwrap(), unverified(&mut world, "ann").id);
+    set_end_date(&mut world, ann, 60);
+    provision(&mut world, Caller::default(), "example.com", Provision::DeleteUser(id)).unwrap();
+    put(&mut world, "example.com", record).unwrap();
+    assert!(!unverified(&mut world, "ann").is_disabled());
+    advance(&mut world, 60);
+    assert!(unverified(&mut world, "ann").is_disabled());
+}
+
+#[test]
+fn upgrade_applies_earlier_deactivations_to_their_logins() {
+    let mut world = World::blank();
+    world.format = 11;
+    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
+    connect(&mut world, "example.com", MAIN);
+    for name in (0..25).map(|number| format!("person{number}")) {
+        let record = Record { name: &name, external_id: &name, is_inactive: true, ..Record::default() };
+        put_record(&mut world, Caller::default(), "example.com", record).unwrap();
+        assert!(!log_in_as(&mut world, Caller::default(), format!("{MAIN}/{name}"), &name, None).is_disabled());
+    }
+    world.format = 12;
+    (0..2).for_each(|_| advance(&mut world, 1));
+    assert_eq!(world.state.users().map(|user| user.is_disabled()).collect::<Vec<_>>(), [true; 25]);
+}
+
+#[test]
+fn login_does_not_undo_a_rename_in_the_policy() {
+    let mut world = World::new();
+    let user = unverified(&mut world, "ann").id;
+    edit(&mut world, PeopleEdit::Rename { user, name: "anna".into(), author: "root".into() }).unwrap();
+    assert_eq!(unverified(&mut world, "ann").name, "anna");
+}
+
+#[test]
+fn keys_follow_a_demotion() {
+    let mut world = World::new();
+    set_role(&mut world, BOB, Role::Admin);
+    let own = api_key(&mut world, None, "bob");
+    let keys = [own, api_key(&mut world, Some(own), "alice")];
+    for role in [Role::Auditor, Role::Member, Role::Admin] {
+        set_role(&mut world, BOB, role);
+        assert_eq!(keys.map(|key| works(&world, key)), [role == Role::Admin; 2]);
+    }
+}
+
+#[test]
+fn cascade_follows_a_long_chain_from_a_deleted_key() {
+    let mut world = World::new();
+    let newest = (0..60).fold(None, |issuer, _| Some(api_key(&mut world, issuer, ""))).unwrap();
+    world.ok(Command::DeleteApiKey { id: ApiKeyId(17) });
+    edit(&mut world, PeopleEdit::RevokeChain(ApiKeyId(17))).unwrap();
+    assert!(works(&world, ApiKeyId(16)) && !works(&world, newest));
 }

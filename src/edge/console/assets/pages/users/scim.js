@@ -23,7 +23,7 @@ export async function manageScim() {
         "guides/oidc#provision-users-with-scim",
       ),
       table(["Domain", "Actions"], rows, "No domain is connected."),
-      connections.filter(({ issuer }) => issuer).map(missingLinks),
+      connections.map(missingLinks),
       h(
         "div",
         { class: "actions" },
@@ -35,7 +35,7 @@ export async function manageScim() {
 }
 
 /** @param {import("../../../api").V1["ScimConnection"]} connection */
-function missingLinks({ domain, unlinkedUsers = [], unprovisionedUsers = [] }) {
+function missingLinks({ domain, issuer, warning, unlinkedUsers = [], unprovisionedUsers = [] }) {
   /** @param {string[]} all */
   const names = (all) => all.slice(0, 10).join(", ") + (all.length > 10 ? ` and ${all.length - 10} more` : "");
   return [
@@ -45,7 +45,8 @@ function missingLinks({ domain, unlinkedUsers = [], unprovisionedUsers = [] }) {
         `${domain} cannot deactivate ${count(unprovisionedUsers.length, "user")}`,
         `${names(unprovisionedUsers)} logged in without a matching record. Provision them, or merge them if they have a second user.`,
       ),
-    unlinkedUsers.length > 0 && help(`Not linked to a login yet in ${domain}: ${names(unlinkedUsers)}.`),
+    warning && callout("warn", `Logins are not linked to ${domain}`, `${warning}.`),
+    issuer && unlinkedUsers.length > 0 && help(`Not linked to a login yet in ${domain}: ${names(unlinkedUsers)}.`),
   ];
 }
 
@@ -76,7 +77,7 @@ function connect() {
 
 /** @param {{ token: string, url: string, warning: string | null }} connection */
 async function showToken({ token, url, warning }) {
-  const unlinked = warning && callout("warn", "Logins are not linked", `${warning}.`);
+  const unlinked = warning && callout("warn", "Check the issuer", `${warning}.`);
   await reveal("SCIM token", token, help("Enter it at your provider with this URL:"), copyable(url), unlinked);
 }
 

@@ -42,8 +42,12 @@ pub(super) fn follow(txn: &mut Transaction, domain: &str, change: &Provision) ->
     saved.1 = String::from_utf8(table::stored_value(&record)).ok()?;
     let detail = if is_active { "reactivated in the trash" } else { "deactivated in the trash" };
     let detail = (was_suspended != deleted.user.suspended).then(|| detail.into());
+    replace(txn, key, deleted);
+    Some(stored(id, &user, detail))
+}
+
+pub(crate) fn replace(txn: &mut Transaction, key: (u64, u64), deleted: DeletedUser) {
     let mut item = TrashItem::clone(&txn.tables.trash[&key]);
     item.content = Deleted::User(deleted.into());
     txn.put::<TrashItems>(key, item);
-    Some(stored(id, &user, detail))
 }

@@ -66,6 +66,9 @@ pub struct Provisioned {
     pub profile: Profile,
     /// SCIM can undo only its own deactivations.
     pub was_disabled_here: bool,
+    /// The `externalId` is from an earlier provider, so it could be someone else's subject now.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_stale_id: bool,
 }
 
 pub type DirectoryUser = Resource<Provisioned>;

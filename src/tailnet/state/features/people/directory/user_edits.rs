@@ -13,18 +13,22 @@ pub(super) fn put(
     revision: &Revision,
     profile: &Profile,
 ) -> Result<Edited, Refused> {
-    let content = Provisioned { profile: profile.clone(), was_disabled_here: false };
+    let content = Provisioned { profile: profile.clone(), was_disabled_here: false, has_stale_id: false };
     let mut record = revision.check(txn, domain, users(txn, domain).map(|(_, user)| user), content)?;
     let found = users(txn, domain).find(|(_, old)| old.id == record.id).map(|(id, old)| (id, old.clone()));
     let (known, old) = found.unzip();
+    record.content.has_stale_id =
+        old.as_ref().is_some_and(|it| it.content.has_stale_id && it.external_id == record.external_id);
     let known = recognize(txn, known, &record)?;
-    let is_barred = known.is_none()
-        && txn.has_join_rules()
-        && admission::is_barred(txn, &|user, other| is_same_person(&record, user, other));
+    let is_same = |user: &User, other: Option<&_>| {
+        is_same_person(&record, user, other) || identity::has_subject(txn, &record, user)
+    };
+    let inherited = (known.is_none() && txn.has_join_rules()).then(|| admission::Inherited::from(txn, &is_same));
     let may_copy = !txn.has_join_rules() || profile::claim(txn, known, &record, old.is_none())?;
     let id = known.map_or_else(|| add(txn, &record), Ok)?;
-    if is_barred {
-        set_disabled(txn, id, true)?;
+    if let Some(inherited) = inherited {
+        edit_person(txn, id, |person| person.end = inherited.end);
+        set_disabled(txn, id, inherited.is_barred)?;
     }
     let before = find(txn, id)?;
     let Person { needs_approval, former_record, .. } = person(txn, id);
@@ -55,9 +59,10 @@ pub(super) fn put(
         (Some(true), ..) if before == after && txn.merged.is_empty() => None,
         (Some(_), ..) => Some("updated"),
     };
+    let merged = txn.merged.first().map(|other| format!(", and merged with user {other}")).unwrap_or_default();
     let resource = record.id;
     txn.put::<DirectoryUsers>(id, record);
-    stored(resource, &after.name, change.map(Into::into))
+    stored(resource, &after.name, change.map(|change| format!("{change}{merged}")))
 }
 
 /// Returns the existing user whom a record belongs to. `current` had its previous version.
@@ -80,11 +85,16 @@ fn recognize(
             } else {
                 is_same_name(&former.name, &record.name)
             };
-            former.domain == record.domain && (is_same || user.has_label(&record.content.profile.email))
+            // With another subject, the address may have been given to a new person.
+            let has_address =
+                user.has_label(&record.content.profile.email) && !(has_ids && identity::has_subject(txn, former, user));
+            former.domain == record.domain && (is_same || has_address)
         }) && super::user(txn, user.id).is_none()
     };
     match current.or_else(|| people::all(txn).find(is_former).map(|(user, _)| user.id)) {
-        Some(id) if !find(txn, id)?.provider_id.is_empty() => Ok(Some(id)),
+        Some(id) if !find(txn, id)?.provider_id.is_empty() => {
+            identity::follow_subject(txn, &find(txn, id)?, record).map(|()| Some(id))
+        }
         Some(id) => identity::Logins::of(txn, &record.domain).link(txn, id, record).map(Some),
         None => Ok(identity::Logins::of(txn, &record.domain).find(txn, record).map(|user| user.id)),
     }
