@@ -240,7 +240,10 @@ async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), E
     let assets: Result<UserAssets, _> = client.call("listing the user's items", V1::listUserAssets.at([&id])).await;
     for key in assets.iter().flat_map(|all| &all.assets).filter(|asset| asset.id.starts_with("api-key:")) {
         if !listed.contains(&key.id) {
-            text += &format!("\nThe API key {} stops working too, because it came from them.", sanitize(&key.name));
+            text += &format!(
+                "\nThe API key {} stops working too, because it came from them.",
+                super::table::sanitize(&key.name)
+            );
         }
     }
     context.show(text, &response.user)

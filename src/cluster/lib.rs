@@ -219,7 +219,9 @@ impl Cluster {
         Box::pin(async move {
             let started_at = tokio::time::Instant::now();
             let permit = self.wait_for_quota(&envelope).await?;
-            let before = self.caller.is_some().then(|| self.view());
+            // Registrations are frequent, and cannot revoke a credential.
+            let is_registration = matches!(envelope.command.core(), Some(Command::RegisterWithKey { .. }));
+            let before = (ctx.origin.is_some() && !is_registration).then(|| self.view());
             let done = self.replica.writer.write(ctx, envelope).await?;
             self.replica.local_status.counters.count_write(started_at.elapsed());
             drop(permit);

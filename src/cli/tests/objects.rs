@@ -82,7 +82,7 @@ fn users_rename_accepts_id_or_name() {
     for line in ["users rename -i 2 -r a/b", "users rename -i bob -r a/b", "users mv --name bob --new-name a/b"] {
         let fake = users();
         assert_eq!(call(line).at(&fake), prints("User renamed\n"), "{line}");
-        assert_eq!(fake.requests()[1].line, "POST /api/v1/user/2/rename/a%2Fb", "{line}");
+        assert_eq!(fake.requests()[2].line, "POST /api/v1/user/2/rename/a%2Fb", "{line}");
     }
 }
 

@@ -1,10 +1,14 @@
 //! Deletes, restores and merges everything in each state that the golden log passes through.
 
 use super::*;
+use quorumscale_state::joining::JoiningEdit;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::testing::{linked_tables, table_of};
 use quorumscale_state::trash::TrashEdit;
-use quorumscale_state::{COMMAND_FORMAT, Command, Envelope, FeatureEdit, RequestId};
+use quorumscale_state::{
+    Authority, COMMAND_FORMAT, Command, Credential, Envelope, FeatureEdit, Owner, ReplicaId, RequestId, WebhookAttempt,
+    WebhookEdit,
+};
 use std::collections::BTreeSet;
 
 const BOOKKEEPING: &str = "clock incarnations requests former_names stale_maps webhook_events webhook_queues";
@@ -20,7 +24,64 @@ fn history() -> Vec<State> {
         state.apply_any(state.index() + 1, proposal);
         state.clone()
     };
-    log.into_iter().map(Proposal::into_any).chain(features).map(step).collect()
+    let mut states: Vec<_> = log.into_iter().map(Proposal::into_any).chain(features).map(step).collect();
+    let branches: Vec<_> = states.iter().step_by(4).flat_map(branches).collect();
+    states.extend(branches);
+    states
+}
+
+/// Returns the results of commands that fill the tables which the golden log leaves empty.
+fn branches(state: &State) -> Vec<State> {
+    let tags = ["tag:server".parse().unwrap()].into();
+    let tag = state
+        .nodes()
+        .find(|node| matches!(node.owner, Owner::User(_)))
+        .map(|node| Command::SetTags { id: node.id, tags, policy_version: state.policy_version() }.into());
+    let supersede =
+        state.logins().map(|login| FeatureEdit::Joining(JoiningEdit::SupersedeLogins(login.machine_key)).into());
+    let attempt = state.webhooks().last().map(|webhook| {
+        let (started, replica, kinds) = (state.clock(), ReplicaId(1), Vec::new());
+        let attempt = WebhookAttempt {
+            started,
+            milliseconds: 1,
+            replica,
+            first: 0,
+            count: 1,
+            kinds,
+            status: None,
+            error: Some("refused".into()),
+        };
+        [0, 1].map(|first| {
+            Command::EditWebhooks {
+                edit: WebhookEdit::RecordAttempt {
+                    id: webhook.id,
+                    attempt: WebhookAttempt { first, ..attempt.clone() },
+                },
+            }
+            .into()
+        })
+    });
+    let key = state.console_sessions().find_map(|session| {
+        let Authority { role, user, .. } = state.session_authority(session, state.clock())?;
+        let (prefix, hash, owner, note) = ("by-a-session".into(), session.hash, Owner::User(user?), Default::default());
+        let key = Command::CreatePreAuthKey {
+            prefix,
+            hash,
+            owner,
+            reusable: false,
+            ephemeral: false,
+            expiration: None,
+            note,
+            preapproved: false,
+        };
+        Some(Envelope { caller: Credential::Session(session.id.clone(), role).into(), ..key.into() })
+    });
+    key.into_iter()
+        .chain(tag)
+        .chain(supersede)
+        .chain(attempt.into_iter().flatten())
+        .filter_map(|command| after(state, command))
+        .collect()
 }
 
 /// Returns the state after a command, unless it is refused.
@@ -57,10 +118,17 @@ fn lasting(state: &State) -> BTreeSet<String> {
         }
         (value != serde_json::json!({})).then(|| format!("{table} {} {value}", hex::encode(row.key)))
     };
+    // A signature is revoked with the key that made it.
+    let is_trusted = |row: &Row| {
+        let signature: quorumscale_state::tka::NodeKeySignature =
+            serde_json::from_slice(row.value.as_ref().unwrap()).unwrap();
+        state.lock_log().is_some_and(|log| log.keys().any(|key| key.public == signature.signer()))
+    };
     // A hosted tailnet records in its audit log that a share has ended.
     state
         .rows()
         .filter(|row| !may_change(table_of(&row.key)) && !table_of(&row.key).starts_with("audit"))
+        .filter(|row| table_of(&row.key) != "node_signatures" || is_trusted(row))
         .filter_map(describe)
         .collect()
 }

@@ -511,9 +511,14 @@ async fn replicas_are_relays_and_dial_candidates() {
     tailnet.write(Command::ReplicaRemoved(ReplicaId(2))).await;
     tailnet.write(Command::ReplicaRemoved(ReplicaId(3))).await;
     let mut message = client.next().await;
-    while message["DERPMap"]["Regions"].get("903").is_some() {
+    while message["DERPMap"]["HomeParams"]["RegionScore"].get("903").is_none() {
         message = client.next().await;
     }
+    let regions = &message["DERPMap"]["Regions"];
+    assert_eq!(
+        regions["903"]["Nodes"][0]["HostName"], regions["901"]["Nodes"][0]["HostName"],
+        "a retired region is still served"
+    );
     assert_eq!(message["ControlDialPlan"], json!({ "Candidates": [] }), "a single address clears the dial plan");
 }
 

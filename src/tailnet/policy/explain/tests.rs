@@ -70,9 +70,14 @@ fn unknown_and_ambiguous_users_differ() {
         let (display_name, profile_pic_url) = Default::default();
         run(
             &mut state,
-            Command::CreateUser { name: name.into(), email: "a@example.com".into(), display_name, profile_pic_url },
+            Command::CreateUser { name: name.into(), email: format!("{name}@twin"), display_name, profile_pic_url },
         );
     }
+    // Releases before 0.5.0 let two users have one address.
+    let share =
+        |json: String| json.replace("anna@twin", "a@example.com").replace("ann@twin", "a@example.com").into_bytes();
+    let state =
+        State::load(state.rows().map(|row| (row.key, share(String::from_utf8(row.value.unwrap()).unwrap())))).unwrap();
     for (user, expected) in [
         ("dave@", "no user has the name, email address or ID \"dave@\""),
         (

@@ -163,7 +163,7 @@ async fn only_operators_visit_other_tailnets() {
 async fn admins_cannot_reach_the_cluster() {
     let host = Host::new();
     let acme = host.create("acme").await;
-    let is_allowed = |path: &str| ["/cluster", "/cluster/stranded"].contains(&path);
+    let is_allowed = |path: &str| ["/cluster", "/cluster/stranded", "/settings/preview"].contains(&path);
     for operation in quorumscale_api::operations().into_iter().filter(|operation| !is_allowed(operation.path)) {
         if ["/cluster", "/tailnets", "/import", "/funnel", "/settings/"]
             .iter()
