@@ -3,13 +3,14 @@
 use super::*;
 use quorumscale_state::joining::JoiningEdit;
 use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::testing::{linked_tables, table_of};
+use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
+use quorumscale_state::testing::{linked_tables, portable_tables, table_of};
 use quorumscale_state::trash::TrashEdit;
 use quorumscale_state::{
     Authority, COMMAND_FORMAT, Command, Credential, Envelope, FeatureEdit, Owner, ReplicaId, RequestId, WebhookAttempt,
     WebhookEdit,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const BOOKKEEPING: &str = "clock incarnations requests former_names stale_maps webhook_events webhook_queues";
 const CREDENTIALS: &str = "accounts api_key_owners api_keys auth_key_creators auth_key_uses console_sessions \
@@ -182,4 +183,32 @@ fn merges_and_transfers_leave_no_dangling_reference() {
         }
     }
     assert!(merged > 100);
+}
+
+#[test]
+#[allow(clippy::disallowed_types, reason = "the test moves a tailnet between clusters")]
+fn import_keeps_the_rows_of_every_portable_table() {
+    use quorumscale_state::tailnets::AcrossTailnets;
+    let (history, tables) = (history(), portable_tables());
+    let hosted = history.iter().flat_map(|state| state.all_hosted()).find(|it| it.users().count() > 0).unwrap();
+    let young = history.iter().find(|state| state.settings().is_some()).unwrap();
+    let portable = |state: &State| -> Vec<_> {
+        let is_own = |row: &Row| table_of(&row.key) == table_of(&row.key[..1]);
+        state.rows().filter(|row| is_own(row) && tables.contains(table_of(&row.key))).collect()
+    };
+    // The IDs of users must be in the tailnet's range. The other records don't depend on their tailnet.
+    let borrowed = history.iter().flat_map(portable).filter(|row| table_of(&row.key) != "users");
+    let rows: BTreeMap<_, _> = borrowed.chain(hosted.rows()).map(|row| (row.key, row.value.unwrap())).collect();
+    let exported = State::load(rows).unwrap();
+    let import = TailnetEdit::Import {
+        content: PackedTailnet::of(&exported),
+        sealed_key: String::new(),
+        name: None,
+        replace: false,
+    };
+    let imported = portable(after(young, FeatureEdit::Tailnet(import)).unwrap().hosted(hosted.tailnet_id()).unwrap());
+    let changed: BTreeSet<_> =
+        portable(&exported).iter().filter(|row| !imported.contains(row)).map(|row| table_of(&row.key)).collect();
+    // The other side of each share stays in the old cluster.
+    assert_eq!(&changed - &["shares", "received_shares", "guests"].into(), BTreeSet::new());
 }
