@@ -81,6 +81,7 @@ export interface components {
       useWithExitNode?: boolean | null;
     };
     AddSignInMethodRequestBody: {
+      attestationObject?: string | null;
       authenticatorData?: string | null;
       clientData?: string | null;
       code?: string | null;
@@ -895,6 +896,25 @@ export interface components {
     MergeUserRequestBody: {
       into: string | number;
     };
+    MovePlan: {
+      from: string;
+      to: string;
+      users: components["schemas"]["MovedUser"][];
+    };
+    MoveProviderRequestBody: {
+      dryRun?: boolean | null;
+      from: string;
+      sameSubjects?: boolean | null;
+      to?: string | null;
+    };
+    MoveStep: "move" | "merge" | "await-login" | "skip";
+    MovedUser: {
+      detail: string;
+      id: string;
+      name: string;
+      nodes: number;
+      step: components["schemas"]["MoveStep"];
+    };
     NamedNode: {
       id: string;
       name: string;
@@ -1182,6 +1202,11 @@ export interface components {
       policy?: string | null;
       subject: string;
     };
+    PreviewSettingsRequestBody: {
+      values: {
+        [key: string]: unknown;
+      };
+    };
     PreviewedRules: {
       matches: components["schemas"]["PreviewMatch"][];
     };
@@ -1190,6 +1215,7 @@ export interface components {
       detail: string;
       errors?: components["schemas"]["ProblemDetail"][];
       message: string;
+      reason?: components["schemas"]["ProblemReason"];
       requestId?: string;
       status: number;
       title: string;
@@ -1209,6 +1235,18 @@ export interface components {
       | "leader-unreachable"
       | "cut-off"
       | "other";
+    ProblemReason:
+      | {
+          type: "tailnetClosed";
+        }
+      | {
+          errors: components["schemas"]["PolicyDiagnostic"][];
+          type: "invalidPolicy";
+        }
+      | {
+          errors: components["schemas"]["PolicyDiagnostic"][];
+          type: "failedPolicyTests";
+        };
     PurgeTrashRequestBody: {
       targets: string[];
     };
@@ -1289,6 +1327,11 @@ export interface components {
       nodes: components["schemas"]["NodeTraffic"][];
       total: number;
     };
+    RemovedProvider: {
+      issuer: string;
+      users: number;
+      warning: string;
+    };
     ReplicaEntry: {
       error: string | null;
       id: number;
@@ -1313,6 +1356,7 @@ export interface components {
       "POST /account/methods": components["schemas"]["AddSignInMethodRequestBody"];
       "POST /apikey": components["schemas"]["CreateApiKeyRequestBody"];
       "POST /apikey/expire": components["schemas"]["ExpireApiKeyRequestBody"];
+      "POST /apikey/revoke-chain": components["schemas"]["RevokeApiKeyChainRequestBody"];
       "POST /auth/approve": components["schemas"]["AuthApproveRequestBody"];
       "POST /auth/register": components["schemas"]["AuthRegisterRequestBody"];
       "POST /auth/reject": components["schemas"]["AuthRejectRequestBody"];
@@ -1370,6 +1414,7 @@ export interface components {
       "POST /services/{service}/rebalance": components["schemas"]["RebalanceServiceRequestBody"];
       "PATCH /settings": components["schemas"]["ChangeSettingsRequestBody"];
       "POST /settings/import": components["schemas"]["ImportSettingsRequestBody"];
+      "POST /settings/preview": components["schemas"]["PreviewSettingsRequestBody"];
       "POST /shares": components["schemas"]["CreateShareRequestBody"];
       "POST /shares/accept": components["schemas"]["AcceptShareRequestBody"];
       "POST /tailnets": components["schemas"]["CreateTailnetRequestBody"];
@@ -1377,6 +1422,7 @@ export interface components {
       "POST /trash/purge": components["schemas"]["PurgeTrashRequestBody"];
       "POST /trash/restore": components["schemas"]["RestoreTrashRequestBody"];
       "POST /user": components["schemas"]["CreateUserRequestBody"];
+      "POST /user/move-provider": components["schemas"]["MoveProviderRequestBody"];
       "PUT /user/{id}/end-date": components["schemas"]["SetUserEndDateRequestBody"];
       "POST /user/{id}/merge": components["schemas"]["MergeUserRequestBody"];
       "POST /user/{id}/offboard": components["schemas"]["OffboardUserRequestBody"];
@@ -1416,6 +1462,7 @@ export interface components {
       "POST /apikey": components["schemas"]["ApiKeyAnswer"];
       "DELETE /apikey/": components["schemas"]["Empty"];
       "POST /apikey/expire": components["schemas"]["Empty"];
+      "POST /apikey/revoke-chain": components["schemas"]["Offboarded"];
       "DELETE /apikey/{prefix}": components["schemas"]["Empty"];
       "GET /approvals": components["schemas"]["NodesAnswer"];
       "GET /audit": components["schemas"]["AuditList"];
@@ -1547,6 +1594,7 @@ export interface components {
       "GET /settings": components["schemas"]["SettingList"];
       "PATCH /settings": components["schemas"]["SettingList"];
       "POST /settings/import": components["schemas"]["SettingsImport"];
+      "POST /settings/preview": components["schemas"]["SettingsPreview"];
       "GET /shares": components["schemas"]["ShareList"];
       "POST /shares": components["schemas"]["SentShare"];
       "POST /shares/accept": components["schemas"]["ReceivedShare"];
@@ -1562,6 +1610,7 @@ export interface components {
       "POST /trash/restore": components["schemas"]["TrashResult"];
       "GET /user": components["schemas"]["UsersAnswer"];
       "POST /user": components["schemas"]["UserAnswer"];
+      "POST /user/move-provider": components["schemas"]["MovePlan"];
       "GET /user/search": components["schemas"]["UserPage"];
       "DELETE /user/{id}": components["schemas"]["Empty"];
       "GET /user/{id}/assets": components["schemas"]["UserAssets"];
@@ -1577,6 +1626,10 @@ export interface components {
     };
     RestoreTrashRequestBody: {
       targets: string[];
+    };
+    RevokeApiKeyChainRequestBody: {
+      id?: string | number | null;
+      prefix?: string | null;
     };
     RollBackPolicyRequestBody: {
       version: string | number;
@@ -1624,7 +1677,10 @@ export interface components {
       hasToken: boolean;
       issuer: string;
       linkBy: string;
+      unlinkedUsers: string[];
+      unprovisionedUsers: string[];
       users: number;
+      warning: string | null;
     };
     ScimConnections: {
       connections: components["schemas"]["ScimConnection"][];
@@ -1751,6 +1807,9 @@ export interface components {
       redundant: string[];
       replica: number;
       warnings: string[];
+    };
+    SettingsPreview: {
+      removedProviders: components["schemas"]["RemovedProvider"][];
     };
     ShareList: {
       guests: components["schemas"]["GuestNode"][];
@@ -1918,6 +1977,7 @@ export interface components {
     };
     UserAssets: {
       assets: components["schemas"]["UserAsset"][];
+      isNamedInPolicy: boolean;
       lockKeys: string[];
       taggedNodes: components["schemas"]["UserAsset"][];
     };

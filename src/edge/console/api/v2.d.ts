@@ -99,11 +99,18 @@ export interface components {
       reusable: boolean;
       tags: string[];
     };
+    PolicyDiagnostic: {
+      column?: number;
+      line?: number;
+      message: string;
+      subject?: string;
+    };
     Problem: {
       code: number;
       detail: string;
       errors?: components["schemas"]["ProblemDetail"][];
       message: string;
+      reason?: components["schemas"]["ProblemReason"];
       requestId?: string;
       status: number;
       title: string;
@@ -113,6 +120,18 @@ export interface components {
       message: string;
       value?: unknown;
     };
+    ProblemReason:
+      | {
+          type: "tailnetClosed";
+        }
+      | {
+          errors: components["schemas"]["PolicyDiagnostic"][];
+          type: "invalidPolicy";
+        }
+      | {
+          errors: components["schemas"]["PolicyDiagnostic"][];
+          type: "failedPolicyTests";
+        };
     Requests: {
       "POST /api/v2/tailnet/{tailnet}/keys": components["schemas"]["CreateKeyRequestBody"];
       "PUT /api/v2/tailnet/{tailnet}/keys/{id}": components["schemas"]["UpdateKeyRequestBody"];
