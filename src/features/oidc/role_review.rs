@@ -6,6 +6,9 @@ use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_config::Oidc;
 use quorumscale_state::people::provider_id::is_from;
 use quorumscale_state::{Command, Origin, Role, State, User, UserAccess, UserId};
+use std::time::Duration;
+
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns true if the cluster stores settings that decide roles. Otherwise the replicas' files may disagree.
 pub fn are_roles_stored(state: &State) -> bool {
@@ -16,6 +19,11 @@ pub fn are_roles_stored(state: &State) -> bool {
 
 /// Lowers the role of every user of an identity provider to the one that `providers` grant.
 pub async fn revoke_unlisted_roles(cluster: &Cluster, providers: &[Oidc]) -> Result<(), WriteError> {
+    // The state has to know that a provider is gone, or it would take this for a demotion and limit its admins' keys.
+    let is_current =
+        || cluster.view().used_providers().iter().all(|used| providers.iter().any(|it| is_from(used, &it.issuer)));
+    let mut applied = cluster.applied();
+    _ = tokio::time::timeout(REPORT_TIMEOUT, async { while !is_current() && applied.changed().await.is_ok() {} }).await;
     let view = cluster.linearizable().await?;
     let affected: Vec<UserId> =
         view.users().filter(|user| lower_role(user, providers).is_some()).map(|user| user.id).collect();

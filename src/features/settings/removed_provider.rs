@@ -25,7 +25,7 @@ impl fmt::Display for RemovedProvider {
         let Self { issuer, users } = self;
         write!(
             f,
-            "{issuer} has {users} user{}. Their nodes keep running, but their sessions end, and a login under another \
+            "{issuer} has {users} user{}. Their nodes keep running, but their sessions and roles end, and a login under another \
              issuer creates a second user. After this change, run \"quorumscale users move-provider --from {issuer}\"",
             if *users == 1 { "" } else { "s" }
         )

@@ -182,7 +182,9 @@ pub(crate) enum UserConflict<'a> {
         "{address} belongs to the user {user} (ID {id}), who would lose their rules in the policy: use another address"
     )]
     AddressOwned { address: &'a str, user: &'a str, id: UserId },
-    #[error("{address} belongs to another identity provider or directory: give this user an address in {domain}")]
+    #[error(
+        "{address} belongs to another identity provider or directory: use one in {domain}, or add it to your provider's allowed_domains"
+    )]
     ForeignAddress { address: &'a str, domain: &'a str },
     #[error("the policy names {lost}, which would match no one after the merge: replace it with {kept} first")]
     LosesRules { lost: &'a str, kept: &'a str },

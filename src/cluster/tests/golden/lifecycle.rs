@@ -197,7 +197,12 @@ fn import_keeps_the_rows_of_every_portable_table() {
         state.rows().filter(|row| is_own(row) && tables.contains(table_of(&row.key))).collect()
     };
     // The IDs of users must be in the tailnet's range. The other records don't depend on their tailnet.
-    let borrowed = history.iter().flat_map(portable).filter(|row| table_of(&row.key) != "users");
+    let mut latest = BTreeMap::new();
+    for rows in history.iter().map(portable) {
+        latest.extend(rows.chunk_by(|a, b| a.key[0] == b.key[0]).map(|rows| (table_of(&rows[0].key), rows.to_vec())));
+    }
+    latest.remove("users");
+    let borrowed = latest.into_values().flatten();
     let rows: BTreeMap<_, _> = borrowed.chain(hosted.rows()).map(|row| (row.key, row.value.unwrap())).collect();
     let exported = State::load(rows).unwrap();
     let import = TailnetEdit::Import {

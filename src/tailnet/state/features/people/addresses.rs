@@ -180,7 +180,9 @@ impl<'a> Addresses<'a> {
             || has_provisioned_name(self.state, holder);
         let is_current = is_verified && !holder.access.disabled;
         if other.provider.is_some() && other.provider == self.source.provider {
-            return !is_current;
+            // A directory can give a leaver's address to someone new.
+            let has_left = admission::of(self.state, holder.id) == Err(admission::Exclusion::Directory);
+            return !is_current || has_left && other.domain == self.source.domain;
         }
         (self.source.claim(address), true) > (other.claim(address), is_current)
     }

@@ -22,9 +22,13 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
     if let Some(user) = awaited(txn, id, &vouched) {
         assign(txn, user, id)?;
     }
-    if let Some((evidence, user)) = provisioned_user(txn, id, &vouched)
-        && (txn.user_by_provider_id(id).is_none() || evidence.permits_merging(txn, user))
+    if let Some(user) = mistaken_user(txn, id) {
+        directory::detach(txn, user)?;
+    }
+    if let Some((user, record)) = provisioned_user(txn, id, &vouched)
+        && may_link(txn, user, record, id)
     {
+        let user = user.id;
         assign(txn, user, id)?;
     }
     let is_same = |user: &User, record: Option<&DirectoryUser>| {
@@ -52,12 +56,18 @@ fn awaited(state: &State, id: &str, vouched: &[String]) -> Option<UserId> {
     let is_awaited = |(user, person): &(&User, &Person)| {
         let has_address =
             moving::address(user).is_some_and(|own| vouched.iter().any(|it| it.eq_ignore_ascii_case(own)));
-        let has_record =
-            || directory::user(state, user.id).is_some_and(|it| evidence(state, it, id, vouched).is_some());
-        person.moves_to.as_ref().is_some_and(|issuer| provider_id::subject(id, issuer).is_some())
-            && (has_address || has_record())
+        let by_record = directory::user(state, user.id).and_then(|it| evidence(state, it, id, vouched));
+        let has_other_address = !user.email.is_empty() && !vouched.is_empty() && !has_address;
+        match person.moves_to.as_ref().filter(|issuer| provider_id::subject(id, issuer).is_some()) {
+            // Only the directory can say that a person has a new subject at the same provider.
+            Some(issuer) if provider_id::subject(&user.provider_id, issuer).is_some() => {
+                user.provider_id == id || by_record == Some(Evidence::ExternalId) && !has_other_address
+            }
+            Some(_) => has_address || by_record.is_some(),
+            None => false,
+        }
     };
-    all(state).find(is_awaited).map(|(user, _)| user.id)
+    all(state).filter(|(_, person)| person.moves_to.is_some()).find(is_awaited).map(|(user, _)| user.id)
 }
 
 /// Gives a user an identity at a provider. A second user who already has it is merged with them, unless that needs an
@@ -86,19 +96,32 @@ pub(super) fn assign(txn: &mut Transaction, id: UserId, identity: &str) -> Resul
 
 /// The reason to believe that a record and a login are the same person, from weakest to strongest.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Evidence {
+enum Evidence {
     Address,
     ExternalId,
 }
 
-impl Evidence {
-    /// A merge cannot be undone, so a mistyped address must not give one person's nodes or account another's rights.
-    fn permits_merging(&self, state: &State, provisioned: UserId) -> bool {
-        *self == Self::ExternalId
-            || accounts::get(state, provisioned).is_none()
-                && invites::valid(state, state.clock()).all(|invite| invite.user != provisioned)
-                && state.user(provisioned).is_some_and(|user| assets::owned(state, user).is_empty())
-    }
+/// Returns false if linking a provisioned user to a matching login needs an admin's decision.
+fn may_link(state: &State, user: &User, record: &DirectoryUser, identity: &str) -> bool {
+    let is_certain = evidence(state, record, identity, &[]).is_some();
+    // A mistyped address must not give one person's nodes or account another's rights.
+    let Some(login) = state.user_by_provider_id(identity) else { return is_certain || !record.content.was_readdressed };
+    // A deactivation must get through, whatever the merge loses.
+    (is_certain || !is_in_use(state, user))
+        && (!record.content.profile.is_active || merge::is_lossless(state, user, login))
+}
+
+/// Returns true if someone can act as a user without a login.
+pub(super) fn is_in_use(state: &State, user: &User) -> bool {
+    accounts::get(state, user.id).is_some()
+        || invites::valid(state, state.clock()).any(|invite| invite.user == user.id)
+        || !assets::owned(state, user).is_empty()
+}
+
+/// Returns true if a user's deleted record had their subject, and this one has another.
+pub(super) fn is_successor(state: &State, record: &DirectoryUser, user: &User) -> bool {
+    let former = person(state, user.id).former_record.filter(|former| has_subject(state, former, user));
+    former.is_some_and(|former| !record.external_id.is_empty() && former.external_id != record.external_id)
 }
 
 /// Returns true if a record's `externalId` is a user's subject.
@@ -107,9 +130,14 @@ pub(super) fn has_subject(state: &State, record: &DirectoryUser, user: &User) ->
 }
 
 fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String]) -> Option<Evidence> {
-    let Directory { issuer, link_by, .. } = &**state.tables.directories.get(&record.domain)?;
-    let (subject, email) = (provider_id::subject(id, issuer)?, &record.content.profile.email);
+    let email = &record.content.profile.email;
     let has_address = vouched.iter().any(|it| it.eq_ignore_ascii_case(email) || it.eq_ignore_ascii_case(&record.name));
+    // A login is compared with every record, so rule most of them out without allocating.
+    if !has_address && (record.external_id.is_empty() || !id.contains('%') && !id.ends_with(&record.external_id)) {
+        return None;
+    }
+    let Directory { issuer, link_by, .. } = &**state.tables.directories.get(&record.domain)?;
+    let subject = provider_id::subject(id, issuer)?;
     // A small number can be one person's subject and another's employee number.
     let is_coincidence = *link_by == LinkBy::Email && subject.parse::<u32>().is_ok() || record.content.has_stale_id;
     if provider_id::provider_id(issuer, &record.external_id) == id && !is_coincidence {
@@ -119,17 +147,37 @@ fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String])
 }
 
 /// Finds the provisioned user who is waiting for this login.
-fn provisioned_user(state: &State, id: &str, vouched: &[String]) -> Option<(Evidence, UserId)> {
+fn provisioned_user<'s>(state: &'s State, id: &str, vouched: &[String]) -> Option<(&'s User, &'s DirectoryUser)> {
     if state.user_by_provider_id(id).is_some_and(|user| directory::user(state, user.id).is_some()) {
         return None;
     }
     let domains = directory::all(state).filter(|(_, it)| provider_id::is_from(id, &it.issuer));
     let waiting = domains.flat_map(|(domain, _)| waiting(state, domain));
     // Of two records with the same address, the one whose user has it counts.
-    let rate = |(user, record): (&User, _)| {
-        Some((evidence(state, record, id, vouched)?, vouched.iter().any(|it| user.has_label(it)), user.id))
+    let rate = |user: &User, record| {
+        Some((evidence(state, record, id, vouched)?, vouched.iter().any(|it| user.has_label(it))))
     };
-    waiting.filter_map(rate).max().map(|(evidence, _, user)| (evidence, user))
+    waiting.filter(|(user, record)| rate(user, record).is_some()).max_by_key(|(user, record)| rate(user, record))
+}
+
+/// Finds the user who got this identity's record only because of an address.
+fn mistaken_user(state: &State, id: &str) -> Option<UserId> {
+    if state.user_by_provider_id(id).is_some_and(|user| directory::user(state, user.id).is_some()) {
+        return None;
+    }
+    let (user, _) = state.tables.directory_users.iter().find(|(_, it)| evidence(state, it, id, &[]).is_some())?;
+    (!state.user(user)?.provider_id.is_empty() && person(state, user).moves_to.is_none()).then_some(user)
+}
+
+/// Frees the login with a record's subject from another record, which it got only because of an address.
+pub(super) fn free_login(txn: &mut Transaction, record: &DirectoryUser) -> Result<(), Refused> {
+    let identity = provider_id::provider_id(&txn.tables.directories[&record.domain].issuer, &record.external_id);
+    let login = txn.user_by_provider_id(&identity).filter(|login| has_subject(txn, record, login)).cloned();
+    let is_mistaken = |login: &User| {
+        directory::user(txn, login.id)
+            .is_some_and(|it| it.id != record.id && it.domain == record.domain && !has_subject(txn, it, login))
+    };
+    login.filter(|login| is_mistaken(login)).map_or(Ok(()), |login| directory::detach(txn, login.id))
 }
 
 /// Returns a directory's users who have no login.
@@ -173,14 +221,14 @@ impl Logins {
             // A user who is waiting for a move is known only by their address.
             let is_same = moving::is_moving(state, user.id, issuer)
                 || evidence(state, record, &user.provider_id, &vouched).is_some();
-            is_same && directory::user(state, user.id).is_none()
+            is_same && directory::user(state, user.id).is_none() && !is_successor(state, record, user)
         })
     }
 
     /// Links a provisioned user to the login that matches `record`, and returns the user who then has the record.
     pub fn link(&self, txn: &mut Transaction, id: UserId, record: &DirectoryUser) -> Result<UserId, Refused> {
         let Some(login) = self.find(txn, record).cloned() else { return Ok(id) };
-        if has_subject(txn, record, &login) || Evidence::Address.permits_merging(txn, id) {
+        if may_link(txn, &find(txn, id)?, record, &login.provider_id) {
             assign(txn, id, &login.provider_id)?;
         }
         Ok(if txn.user(id).is_some() { id } else { login.id })
@@ -197,7 +245,9 @@ pub(super) fn follow_subject(txn: &mut Transaction, user: &User, new: &Directory
     }
     let identity = provider_id::provider_id(&issuer, &new.external_id);
     if moving::is_moving(txn, user.id, &issuer)
-        && txn.user_by_provider_id(&identity).is_some_and(|it| has_subject(txn, new, it))
+        && txn.user_by_provider_id(&identity).is_some_and(|it| {
+            has_subject(txn, new, it) && (it.email.is_empty() || it.has_label(&new.content.profile.email))
+        })
     {
         assign(txn, user.id, &identity)?;
     }
@@ -210,15 +260,21 @@ fn addresses_of(user: &User) -> impl Iterator<Item = String> {
 }
 
 /// Returns a directory's users who have no login, but whose record matches one.
-fn linkable(state: &State, logins: &Logins, domain: &str) -> Vec<(UserId, DirectoryUser)> {
-    let found = waiting(state, domain).filter(|(_, record)| logins.find(state, record).is_some());
+fn linkable(state: &State, logins: &Logins, domain: &str, by_address: bool) -> Vec<(UserId, DirectoryUser)> {
+    let found = waiting(state, domain).filter(|(_, record)| {
+        logins.find(state, record).is_some_and(|login| by_address || has_subject(state, record, login))
+    });
     found.map(|(user, record)| (user.id, record.clone())).collect()
 }
 
 /// Links a directory's users, and leaves the rest to the next ticks if there are many.
 pub(super) fn link_all(txn: &mut Transaction, domain: &str) -> Result<(), Refused> {
+    link_some(txn, domain, true)
+}
+
+fn link_some(txn: &mut Transaction, domain: &str, by_address: bool) -> Result<(), Refused> {
     let logins = Logins::of(txn, domain);
-    for (id, record) in linkable(txn, &logins, domain) {
+    for (id, record) in linkable(txn, &logins, domain, by_address) {
         if txn.merged.len() >= MAX_MERGES {
             schedule_links(txn);
             break;
@@ -229,22 +285,26 @@ pub(super) fn link_all(txn: &mut Transaction, domain: &str) -> Result<(), Refuse
 }
 
 pub(crate) fn schedule_links(txn: &mut Transaction) {
-    if !txn.tables.directories.is_empty() {
+    if !txn.tables.directories.is_empty() || txn.has_hosted() {
         txn.put::<PendingLinks>((), ());
     }
 }
 
-pub(super) fn link_pending(txn: &mut Transaction) -> Result<(), Refused> {
+pub(super) fn link_pending(txn: &mut Transaction) {
     if txn.tables.pending_links.is_empty() {
-        return Ok(());
+        return;
     }
     txn.delete::<PendingLinks>(&());
     for domain in txn.tables.directories.clone().keys() {
-        link_all(txn, domain)?;
+        // An address from long ago may be someone else's by now. A refusal leaves the users unlinked, and must not stop ticks.
+        _ = link_some(txn, domain, false);
+    }
+    if txn.has_hosted() {
+        // An idle tailnet gets the new format, and schedules its own links, only with a command.
+        tailnets::apply::for_each(txn, &mut |_| Ok(Done::Nothing));
     }
     let names: Vec<_> = txn.merged.iter().filter_map(|id| Some(txn.record_before::<Users>(id)?.name.clone())).collect();
     if !names.is_empty() {
         audit::record_timer(txn, "user.merge", names.join(", "));
     }
-    Ok(())
 }

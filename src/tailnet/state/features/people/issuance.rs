@@ -216,7 +216,9 @@ fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
         bind_labels(txn, &|_, label, _| (label.contains('@') && user.has_label(label)).then_some(id));
     }
     let Some(before) = before.filter(|_| !txn.merged.contains(&id)) else { return Ok(false) };
-    if after.as_ref().is_some_and(|user| user.access.role < before.access.role) {
+    // A removed provider grants no roles, but that is not a decision about this person.
+    let is_decided = admission::of(txn, id) != Err(admission::Exclusion::ProviderRemoved);
+    if is_decided && after.as_ref().is_some_and(|user| user.access.role < before.access.role) {
         for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&id)) {
             let demoted = issuance.demoted.iter().copied().chain([id]).collect();
             txn.put::<Issuances>(key.clone(), Issuance { demoted, ..Issuance::clone(issuance) });

@@ -57,6 +57,12 @@ pub(super) fn obstacle(state: &State, source: &User, target: &User) -> Option<Re
     Some(UserConflict::Unmergeable { first: &source.name, second: &target.name, problem }.into())
 }
 
+/// Returns true if a provisioned user and a login keep their role and their rules when they become one.
+pub(super) fn is_lossless(state: &State, provisioned: &User, login: &User) -> bool {
+    provisioned.access.role <= login.access.role
+        && check_policy(state, [provisioned, login], &profile(state, provisioned, login, login)).is_ok()
+}
+
 fn check_policy(state: &State, users: [&User; 2], merged: &User) -> Result<(), Refused> {
     let mut labels = users.into_iter().flat_map(|user| [(user, &user.name), (user, &user.email)]);
     match labels.find(|(user, label)| !merged.has_label(label) && renaming::is_in_policy(state, user, label)) {

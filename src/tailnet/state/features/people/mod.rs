@@ -252,7 +252,8 @@ pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
         audit::record_timer(txn, "access.expire", expired.join(", "));
         return Ok(());
     }
-    identity::link_pending(txn)
+    identity::link_pending(txn);
+    Ok(())
 }
 
 /// Maps a time of issue and an expiry to the expiry after a clock correction.

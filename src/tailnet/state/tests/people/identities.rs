@@ -57,7 +57,10 @@ fn main_provider_outranks_a_partners_directory_without_a_list() {
     let id = put(&mut world, "partner.org", record).ok();
     let boss = employee(&mut world, "boss", BOSS);
     assert!(
-        put(&mut world, "partner.org", Record { id, ..record }).unwrap_err().to_string().contains("belongs to another")
+        put(&mut world, "partner.org", Record { name: "eve", ..record })
+            .unwrap_err()
+            .to_string()
+            .contains("belongs to another")
     );
     put(&mut world, "partner.org", Record { id, is_inactive: true, ..record }).unwrap();
     assert!(world.state.users().all(|user| (user.name == BOSS || user.email == BOSS) == (user.id == boss.id)));
@@ -245,4 +248,62 @@ fn cascade_follows_a_long_chain_from_a_deleted_key() {
     world.ok(Command::DeleteApiKey { id: ApiKeyId(17) });
     edit(&mut world, PeopleEdit::RevokeChain(ApiKeyId(17))).unwrap();
     assert!(works(&world, ApiKeyId(16)) && !works(&world, newest));
+}
+
+#[test]
+fn subject_corrects_a_link_by_address() {
+    let mut world = World::new();
+    connect(&mut world, "example.com", MAIN);
+    let boss = employee(&mut world, "boss", BOSS);
+    let record = Record { name: "eve", email: "eve@example.com", external_id: "eve", ..Record::default() };
+    let id = put(&mut world, "example.com", Record { email: BOSS, ..record }).ok();
+    put(&mut world, "example.com", Record { id, ..record }).unwrap();
+    let eve = employee(&mut world, "eve", record.email);
+    put(&mut world, "example.com", Record { id, is_inactive: true, ..record }).unwrap();
+    assert!(eve.email == record.email && is_disabled(&world, eve.id));
+    assert_eq!(employee(&mut world, "boss", BOSS), boss);
+}
+
+#[test]
+fn first_login_does_not_join_an_account_whose_address_was_changed() {
+    let mut world = World::new();
+    connect(&mut world, "example.com", MAIN);
+    let record = Record { name: "eve", email: "eve@example.com", ..Record::default() };
+    let id = put(&mut world, "example.com", record).ok();
+    invite(&mut world, None, "eve").unwrap();
+    put(&mut world, "example.com", Record { id, email: BOSS, ..record }).unwrap();
+    assert_eq!(employee(&mut world, "boss", BOSS).name, "boss");
+}
+
+#[test]
+fn new_hire_with_a_leavers_address_gets_their_own_user() {
+    for is_offboarded in [true, false] {
+        let mut world = World::new();
+        connect(&mut world, "example.com", MAIN);
+        let record = |name| Record { name, email: BOSS, external_id: name, ..Record::default() };
+        let leaver = employee(&mut world, "old", BOSS).id;
+        let id = put(&mut world, "example.com", Record { is_inactive: true, ..record("old") }).unwrap();
+        if is_offboarded {
+            offboard(&mut world, leaver, &[]).unwrap();
+            provision(&mut world, Caller::default(), "example.com", Provision::DeleteUser(id)).unwrap();
+        }
+        put(&mut world, "example.com", record("new")).unwrap();
+        let hire = employee(&mut world, "new", BOSS);
+        assert!(hire.id != leaver && directory::user(&world.state, hire.id).is_some() && is_disabled(&world, leaver));
+        assert_eq!((hire.is_disabled(), hire.email.is_empty()), (is_offboarded, is_offboarded));
+    }
+}
+
+#[test]
+fn merge_that_would_lose_a_role_waits_for_an_admin_or_a_deactivation() {
+    let mut world = World::new();
+    connect(&mut world, "example.com", MAIN);
+    let (login, record) = (unverified(&mut world, "lee").id, Record { name: "ann", ..Record::default() });
+    let record = Record { id: put(&mut world, "example.com", record).ok(), external_id: "lee", ..record };
+    let ann = world.state.user_by_name("ann").unwrap().id;
+    set_role(&mut world, ann, Role::Admin);
+    put(&mut world, "example.com", record).unwrap();
+    assert_eq!(world.state.user(ann).unwrap().access.role, Role::Admin);
+    put(&mut world, "example.com", Record { is_inactive: true, ..record }).unwrap();
+    assert!(is_disabled(&world, login));
 }

@@ -1,7 +1,6 @@
 // Moves users to another identity provider, after a preview.
 
 import { request } from "../../core/api.js";
-import { confirm } from "../../ui/dialog.js";
 import { form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { cell, table } from "../../ui/table.js";
@@ -20,16 +19,18 @@ export function moveUsers(issuer) {
     },
   ];
   const description = "People keep their machines and keys. Until you move them, a login creates a second user.";
-  return form("Move users to the new provider", fields, "Preview", review, { description });
+  return form("Move users to the new provider", fields, "Preview", preview, { description });
 }
 
 /** @param {Record<string, string>} values */
-async function review({ from, to, same }) {
+async function preview({ from, to, same }) {
   const move = { from, to: to || undefined, sameSubjects: same === "true" };
   const plan = await request("POST", "/user/move-provider", { ...move, dryRun: true });
   const rows = plan.users.map(({ name, nodes, detail }) => [cell(name, count(nodes, "machine")), detail]);
-  const text = table(["User", "Plan"], rows, "No users.");
-  if (!(await confirm({ title: `Move to ${plan.to}?`, text, action: "Move users", danger: false }))) return;
-  const { users } = await request("POST", "/user/move-provider", move);
-  notify(`Moved ${users.filter(({ step }) => step !== "skip").length} of ${count(users.length, "user")}.`);
+  const description = table(["User", "Plan"], rows, "No users.");
+  const submit = async () => {
+    const { users } = await request("POST", "/user/move-provider", move);
+    notify(`Moved ${users.filter(({ step }) => step !== "skip").length} of ${count(users.length, "user")}.`);
+  };
+  setTimeout(() => form(`Move to ${plan.to}?`, [], "Move users", submit, { description }));
 }

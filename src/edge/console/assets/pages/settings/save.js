@@ -47,7 +47,8 @@ async function saveProviders(values) {
   const text = `${removedProviders.map(({ issuer, users }) => `${issuer} has ${count(users, "user")}.`).join(" ")} Their machines keep running, but they are signed out of the console, including you if you are one of them. Next, move them to the new provider.`;
   if (!(await confirm({ title: "Change the identity provider?", text, action: "Change provider" }))) return undefined;
   const saved = await patch(values);
-  if (values["oidc.issuer"]) await moveUsers(removedProviders[0]?.issuer);
+  // The caller's dialog closes first.
+  if (values["oidc.issuer"]) setTimeout(() => moveUsers(removedProviders[0]?.issuer));
   return saved;
 }
 

@@ -8,7 +8,7 @@ mod user_edits;
 
 pub(crate) use logins::link;
 pub(crate) use user_edits::{Memberships, memberships, restore};
-pub(super) use user_edits::{forget, keep_disabled};
+pub(super) use user_edits::{detach, forget, keep_disabled};
 
 use super::*;
 use crate::refusal::{Limit, UserConflict};
@@ -69,6 +69,9 @@ pub struct Provisioned {
     /// The `externalId` is from an earlier provider, so it could be someone else's subject now.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_stale_id: bool,
+    /// The address has changed while the user was in use without a login.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_readdressed: bool,
 }
 
 pub type DirectoryUser = Resource<Provisioned>;

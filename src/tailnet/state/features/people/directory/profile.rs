@@ -5,12 +5,12 @@ use crate::apply::users::validate;
 use crate::people::addresses::Addresses;
 
 /// Takes a record's addresses from users with a weaker claim, or refuses them if they are another source's. Returns
-/// false instead of refusing a deactivation.
+/// false instead of refusing a deactivation, or an address that the record already had.
 pub(super) fn claim(
     txn: &mut Transaction,
     user: Option<UserId>,
     record: &DirectoryUser,
-    is_new: bool,
+    old: Option<&DirectoryUser>,
 ) -> Result<bool, Refused> {
     let (domain, profile) = (&record.domain, &record.content.profile);
     let owners = Addresses::for_directory(txn, &txn.caller.providers, domain);
@@ -18,11 +18,14 @@ pub(super) fn claim(
     let wanted = [&record.name, &profile.email].into_iter().filter(|it| it.contains('@') && !is_held(it));
     let wanted: Vec<_> = wanted.cloned().collect();
     match wanted.iter().find(|address| owners.is_foreign(address)) {
-        Some(address) if is_new || profile.is_active => {
+        Some(address)
+            if old
+                .is_none_or(|old| profile.is_active && ![&old.name, &old.content.profile.email].contains(&address)) =>
+        {
             return Err(UserConflict::ForeignAddress { address, domain }.into());
         }
         Some(_) => return Ok(false),
-        None if wanted.is_empty() => return Ok(true),
+        None if wanted.is_empty() || !profile.is_active => return Ok(true),
         None => {}
     }
     for other in owners.evictions(user, &wanted) {

@@ -13,18 +13,28 @@ pub(super) fn put(
     revision: &Revision,
     profile: &Profile,
 ) -> Result<Edited, Refused> {
-    let content = Provisioned { profile: profile.clone(), was_disabled_here: false, has_stale_id: false };
+    let content =
+        Provisioned { profile: profile.clone(), was_disabled_here: false, has_stale_id: false, was_readdressed: false };
     let mut record = revision.check(txn, domain, users(txn, domain).map(|(_, user)| user), content)?;
     let found = users(txn, domain).find(|(_, old)| old.id == record.id).map(|(id, old)| (id, old.clone()));
     let (known, old) = found.unzip();
     record.content.has_stale_id =
         old.as_ref().is_some_and(|it| it.content.has_stale_id && it.external_id == record.external_id);
+    if let Some((user, old)) = known
+        .and_then(|id| txn.user(id))
+        .zip(old.as_ref())
+        .filter(|(it, _)| it.provider_id.is_empty() && txn.has_join_rules())
+    {
+        let has_changed =
+            !old.content.profile.email.is_empty() && !old.content.profile.email.eq_ignore_ascii_case(&profile.email);
+        record.content.was_readdressed = old.content.was_readdressed || has_changed && identity::is_in_use(txn, user);
+    }
     let known = recognize(txn, known, &record)?;
     let is_same = |user: &User, other: Option<&_>| {
         is_same_person(&record, user, other) || identity::has_subject(txn, &record, user)
     };
     let inherited = (known.is_none() && txn.has_join_rules()).then(|| admission::Inherited::from(txn, &is_same));
-    let may_copy = !txn.has_join_rules() || profile::claim(txn, known, &record, old.is_none())?;
+    let may_copy = !txn.has_join_rules() || profile::claim(txn, known, &record, old.as_ref())?;
     let id = known.map_or_else(|| add(txn, &record), Ok)?;
     if let Some(inherited) = inherited {
         edit_person(txn, id, |person| person.end = inherited.end);
@@ -77,6 +87,9 @@ fn recognize(
     if !txn.has_join_rules() {
         return Ok(current.or_else(|| logins::earlier_login(txn, record)));
     }
+    if current.is_none() {
+        identity::free_login(txn, record)?;
+    }
     let is_former = |(user, person): &(&User, &Person)| {
         person.former_record.as_ref().is_some_and(|former| {
             let has_ids = !former.external_id.is_empty() && !record.external_id.is_empty();
@@ -87,7 +100,7 @@ fn recognize(
             };
             // With another subject, the address may have been given to a new person.
             let has_address =
-                user.has_label(&record.content.profile.email) && !(has_ids && identity::has_subject(txn, former, user));
+                user.has_label(&record.content.profile.email) && !identity::is_successor(txn, record, user);
             former.domain == record.domain && (is_same || has_address)
         }) && super::user(txn, user.id).is_none()
     };
@@ -115,7 +128,15 @@ fn add(txn: &mut Transaction, record: &DirectoryUser) -> Result<UserId, Refused>
 }
 
 pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Result<Edited, Refused> {
-    let (id, _) = users(txn, domain).find(|(_, user)| user.id == resource).ok_or(Refused::Stale)?;
+    let (id, record) = users(txn, domain).find(|(_, user)| user.id == resource).ok_or(Refused::Stale)?;
+    if txn.has_join_rules() {
+        // A login whose merge was left to an admin must not outlast its record.
+        let login =
+            identity::Logins::of(txn, domain).find(txn, record).filter(|it| identity::has_subject(txn, record, it));
+        if let Some(login) = login.map(|login| login.id) {
+            set_disabled(txn, login, true)?;
+        }
+    }
     let user = find(txn, id)?;
     if txn.has_join_rules() && admission::of(txn, id) == Err(admission::Exclusion::Admin) {
         txn.nodes_of_user(id)
@@ -137,6 +158,27 @@ pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Resu
     let remaining: Vec<_> = assets.filter(|id| !matches!(id, AssetId::ApiKey(_))).map(|id| id.to_string()).collect();
     let detail = if remaining.is_empty() { String::new() } else { format!("still valid: {}", remaining.join(", ")) };
     audited("user.delete", &user, detail)
+}
+
+/// Undoes a wrong link: moves a user's record to a new user, with its address, its groups and its deactivation.
+pub(in crate::features::people) fn detach(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
+    let (Some(record), mut login) = (user(txn, id).cloned(), find(txn, id)?) else { return Ok(()) };
+    if [&record.name, &record.content.profile.email].contains(&&login.name) {
+        login.name = addresses::numbered_name(txn, id);
+    }
+    if login.email.eq_ignore_ascii_case(&record.content.profile.email) {
+        login.email.clear();
+    }
+    txn.put::<Users>(id, login.clone());
+    txn.delete::<DirectoryUsers>(&id);
+    edit_person(txn, id, |person| {
+        (person.needs_approval, person.keeps_name) = (record.content.was_disabled_here, false)
+    });
+    let new = add(txn, &record)?;
+    set_disabled(txn, new, login.suspended)?;
+    profile::copy(txn, &find(txn, new)?, None, &record);
+    txn.put::<DirectoryUsers>(new, record);
+    Ok(())
 }
 
 /// Keeps what identifies a user's record, which is about to be deleted.
