@@ -112,6 +112,10 @@ async fn share_survives_a_leader_kill_and_ends_on_request() {
     let back = diagnose("--tailnet prod diagnose db lab-first.lab.internal:80");
     assert!(back.contains("cannot open connections back"), "{back}");
 
+    // An election under load could have chosen the only replica that the restarted laptop knows.
+    if cluster.leader(1).await != leader {
+        cluster.cli(leader, &format!("cluster transfer-leader {leader}"));
+    }
     cluster.kill_leader().await;
     three.laptop.restart().await;
     three.check(&cluster, followers[0], "second").await;

@@ -28,7 +28,7 @@ const ACTION: &str = "changing your account";
 pub struct Secrets {
     /// New single-use codes, if an authenticator app was set up.
     pub recovery_codes: Vec<String>,
-    /// See [`browser_token`].
+    /// See `browser_token`.
     pub browser: Option<String>,
 }
 
