@@ -459,6 +459,7 @@ async fn command_reference() {
     // This needs an identity provider, so `people::lifecycle` runs it instead.
     page.run_until("quorumscale users approve").await;
     page.skip_mention("quorumscale users approve").await;
+    cluster.cli(1, "scim connect example.org --issuer https://old.example.com");
     for group in ["oauth-clients", "federated-identities"] {
         page.run_until(&format!("quorumscale {group} update")).await;
         page.fill("CLIENT_ID", cluster.json(1, &[group, "list"])[0]["id"].as_str().expect("an ID"));

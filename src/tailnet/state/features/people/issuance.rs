@@ -137,8 +137,9 @@ fn named<'s>(state: &'s State, label: &str) -> Option<&'s User> {
 
 /// Returns true if a label is a user's verified address, or a name that an admin gave them.
 fn is_assigned(state: &State, user: &User, label: &str) -> bool {
-    let is_local = user.provider_id.is_empty() && directory::user(state, user.id).is_none();
-    user.has_label(label) && (is_local || label.contains('@'))
+    let was_provisioned =
+        || directory::user(state, user.id).is_some() || person(state, user.id).former_record.is_some();
+    user.has_label(label) && (user.provider_id.is_empty() && !was_provisioned() || label.contains('@'))
 }
 
 pub(super) fn store(txn: &mut Transaction, id: &AssetId, issuance: Issuance) {
@@ -213,7 +214,7 @@ fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
     if let Some(user) =
         after.as_ref().filter(|new| before.as_ref().is_none_or(|old| old.email != new.email || old.name != new.name))
     {
-        bind_labels(txn, &|_, label, _| (label.contains('@') && user.has_label(label)).then_some(id));
+        bind_labels(txn, &|state, label, _| is_assigned(state, user, label).then_some(id));
     }
     let Some(before) = before.filter(|_| !txn.merged.contains(&id)) else { return Ok(false) };
     // A removed provider grants no roles, but that is not a decision about this person.
