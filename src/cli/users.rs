@@ -199,7 +199,7 @@ async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, prev
 async fn rename(context: &mut Context<'_>, args: Rename) -> Result<(), Error> {
     let client = context.client()?;
     let user = find_one(context, &client, &args.selector).await?;
-    // Headscale and older releases cannot tell.
+    // Headscale and older servers lack this check, so errors are ignored.
     let assets: Result<UserAssets, _> = client.call("checking the policy", V1::listUserAssets.at([&user.id])).await;
     let is_named = assets.is_ok_and(|assets| assets.is_named_in_policy);
     let question = format!("The policy names {:?}. Replace it with {:?} there too?", user.name, args.new_name);

@@ -160,7 +160,7 @@ fn provisioned_user<'s>(state: &'s State, id: &str, vouched: &[String]) -> Optio
     waiting.filter(|(user, record)| rate(user, record).is_some()).max_by_key(|(user, record)| rate(user, record))
 }
 
-/// Finds the user who got this identity's record only because of an address.
+/// Finds a user who was linked to this identity's record by address alone.
 fn mistaken_user(state: &State, id: &str) -> Option<UserId> {
     if state.user_by_provider_id(id).is_some_and(|user| directory::user(state, user.id).is_some()) {
         return None;
@@ -235,7 +235,7 @@ impl Logins {
     }
 }
 
-/// Lets a user's identity follow an `externalId` that used to be their subject. That waits for a login with the new
+/// Updates a user's identity when an `externalId` that matched their subject changes. This waits for a login with the new
 /// subject, because the directory may only have started to send another attribute.
 pub(super) fn follow_subject(txn: &mut Transaction, user: &User, new: &DirectoryUser) -> Result<(), Refused> {
     let has_changed = |old: &DirectoryUser| old.external_id != new.external_id && has_subject(txn, old, user);
