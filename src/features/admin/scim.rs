@@ -9,7 +9,8 @@ use quorumscale_config::key;
 use quorumscale_operations::providers;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::directory::{self, Directory, DirectoryEdit, LinkBy, Provision};
-use quorumscale_state::{AuditAuthor, Done, FeatureEdit, Origin, Refused, SecretHash};
+use quorumscale_state::people::moving;
+use quorumscale_state::{AuditAuthor, Done, FeatureEdit, JOIN_RULES_FORMAT, Origin, Refused, SecretHash, State};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -19,19 +20,20 @@ pub struct NewConnection {
     /// The suffix of the groups in policies, as in `group:ops@example.com`.
     domain: String,
     /// The OpenID provider that these users log in with. The default is the current value, or else `oidc.issuer`.
+    /// Without it, a directory that may be a partner's can only provision addresses in its own domain.
     issuer: Option<String>,
     /// How logins are matched with provisioned users: `email` (the default, which also compares `externalId` with the
     /// subject) or only by `external-id`.
     link_by: Option<String>,
 }
 
-/// Creates or replaces the token of a domain. Returns the token, and the issuer whose logins are linked.
+/// Creates or replaces the token of a domain. Returns the token and the connection.
 pub async fn connect(
     options: &Options,
     principal: &Principal,
     ctx: WriteContext,
     new: NewConnection,
-) -> Result<(String, String), OperationError> {
+) -> Result<(String, Directory), OperationError> {
     let (domain, view) = (new.domain()?, options.cluster.linearizable().await?);
     let current = directory::all(&view).find(|(other, _)| *other == domain).map(|(_, current)| current);
     let link_by = match &new.link_by {
@@ -42,16 +44,26 @@ pub async fn connect(
     };
     let (issuer, mut write) = (new.issuer(options, current)?, SecretWrite::new(options, ctx.0));
     let token = |write: &SecretWrite| format!("hskey-scim-{}-{}", &write.secret("prefix")[..12], write.secret("token"));
+    let is_confined = new.issuer.is_none()
+        && link_by == LinkBy::Email
+        && current
+            .filter(|it| !it.issuer.is_empty())
+            .map_or_else(|| new.is_confined(options, &view, &issuer), |it| it.is_confined);
     let new = Directory {
         token: Some(SecretHash::of(&token(&write))),
-        issuer: issuer.clone(),
+        issuer,
         link_by,
         creator: principal.user(&view),
+        is_confined,
     };
     write
-        .commit("connecting SCIM", &format!("{new:?}"), PeopleEdit::Directory(DirectoryEdit::Connect(domain, new)))
+        .commit(
+            "connecting SCIM",
+            &format!("{new:?}"),
+            PeopleEdit::Directory(DirectoryEdit::Connect(domain, new.clone())),
+        )
         .await?;
-    Ok((token(&write), issuer))
+    Ok((token(&write), new))
 }
 
 pub async fn disconnect(options: &Options, ctx: WriteContext, domain: &str) -> Result<(), OperationError> {
@@ -82,15 +94,18 @@ pub async fn provision(
 }
 
 impl NewConnection {
-    /// Warns if the default issuer would let what looks like a partner manage the main provider's users.
-    pub fn caution(&self, options: &Options) -> Option<String> {
-        let (view, allowed) = (options.cluster.view(), options.setting(key::OIDC_ALLOWED_DOMAINS));
-        let known: Vec<&str> =
-            directory::all(&view).map(|(domain, _)| domain).chain(allowed.iter().map(String::as_str)).collect();
+    /// Returns true if the directory may be a partner's: the issuer is only a default, and it already has a directory or
+    /// its users are in other domains.
+    fn is_confined(&self, options: &Options, view: &State, issuer: &str) -> bool {
+        let config = options.settings.config(view);
+        let provider = config.oidc.iter().find(|it| it.issuer == issuer);
+        let listed = provider.iter().flat_map(|it| it.allowed_domains.iter().chain(&it.allowed_users));
+        let used = moving::users(view, issuer).map(|(user, _)| &user.email);
+        let known: Vec<_> =
+            listed.chain(used).filter_map(|it| it.rsplit('@').next()).filter(|it| !it.is_empty()).collect();
         let is_foreign = !known.is_empty() && !known.iter().any(|domain| domain.eq_ignore_ascii_case(&self.domain));
-        (is_foreign && self.issuer.is_none()).then(|| {
-            "this token can manage the users of oidc.issuer. If it is for a partner, connect again with their issuer".into()
-        })
+        let is_second = directory::all(view).any(|(_, other)| other.issuer == issuer && !other.is_confined);
+        !issuer.is_empty() && (is_foreign || is_second) && options.cluster.supports(JOIN_RULES_FORMAT)
     }
 
     fn domain(&self) -> Result<String, OperationError> {

@@ -186,6 +186,14 @@ pub(crate) enum UserConflict<'a> {
         "{address} belongs to another identity provider or directory: use one in {domain}, or add it to your provider's allowed_domains"
     )]
     ForeignAddress { address: &'a str, domain: &'a str },
+    #[error(
+        "{address} belongs to another identity provider or directory: provision it with the SCIM token for {other}"
+    )]
+    OtherDirectory { address: &'a str, other: &'a str },
+    #[error(
+        "{address} is outside {domain}: use an address in that domain, or ask an admin to run \"quorumscale scim connect {domain} --issuer URL\" with your provider's URL"
+    )]
+    OutsideDomain { address: &'a str, domain: &'a str },
     #[error("the policy names {lost}, which would match no one after the merge: replace it with {kept} first")]
     LosesRules { lost: &'a str, kept: &'a str },
     #[error("a policy cannot refer to {0:?}: choose a name without colons, commas or asterisks")]

@@ -26,7 +26,13 @@ pub(super) fn edits(state: &State) -> Vec<PeopleEdit> {
             Challenge { nonce: 1, expires },
         ),
     ];
-    let directory = Directory { token: Some(hash), issuer: text(), link_by: LinkBy::Email, creator: Some(user) };
+    let directory = Directory {
+        token: Some(hash),
+        issuer: text(),
+        link_by: LinkBy::Email,
+        creator: Some(user),
+        is_confined: false,
+    };
     let revision = || Revision { replaces: None, attributes: "{}".into(), name: text(), external_id: text() };
     let provision = |change| PeopleEdit::Directory(DirectoryEdit::Provision { token: hash, change: Box::new(change) });
     vec![

@@ -77,7 +77,7 @@ pub struct ScimToken {
     pub token: String,
     /// Empty if no logins are linked to the provisioned users.
     pub issuer: String,
-    /// Why logins will not be linked to the provisioned users, or may be linked by mistake.
+    /// Why logins will not be linked to the provisioned users.
     pub warning: Option<String>,
 }
 
@@ -89,7 +89,7 @@ async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
         has_token: connection.token.is_some(),
         users: directory::users(&view, domain).count(),
         groups: directory::groups(&view, domain).count(),
-        warning: issuer_warning(&options, &connection.issuer).filter(|_| options.has_provider.get()),
+        warning: warning(&options, connection).filter(|_| options.has_provider.get()),
         unlinked_users: identity::unlinked(&view, domain)
             .map(|(user, record)| label(user, &record.content.profile.email))
             .collect(),
@@ -112,14 +112,19 @@ async fn connect(
     ctx: WriteContext,
     Body(body): Body<NewConnection>,
 ) -> Result<Json<ScimToken>, OperationError> {
-    let caution = body.caution(&options);
-    let (token, issuer) = scim::connect(&options, &principal, ctx, body).await?;
+    let (token, connection) = scim::connect(&options, &principal, ctx, body).await?;
     Ok(Json(ScimToken {
         url: endpoint::base_url(&options),
         token,
-        warning: issuer_warning(&options, &issuer).or(caution),
-        issuer,
+        warning: warning(&options, &connection),
+        issuer: connection.issuer,
     }))
+}
+
+fn warning(options: &Options, connection: &directory::Directory) -> Option<String> {
+    const CONFINED: &str = "this directory may be a partner's, so it can only provision addresses in its own domain, and is \
+        linked only to logins with a verified address there: connect it again with its provider's issuer to change that";
+    issuer_warning(options, &connection.issuer).or(connection.is_confined.then(|| CONFINED.into()))
 }
 
 /// Only warns, because an admin may set up provisioning before single sign-on.

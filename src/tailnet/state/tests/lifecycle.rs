@@ -36,8 +36,13 @@ fn host(world: &mut World) {
         client,
     };
     write(world, TailnetId::DEFAULT, FeatureEdit::Tailnet(TailnetEdit::Create(new.into()))).unwrap();
-    let directory =
-        Directory { token: Some(SecretHash::of("t")), issuer: String::new(), link_by: LinkBy::Email, creator: None };
+    let directory = Directory {
+        token: Some(SecretHash::of("t")),
+        issuer: String::new(),
+        link_by: LinkBy::Email,
+        creator: None,
+        is_confined: false,
+    };
     write(world, ACME, FeatureEdit::People(PeopleEdit::Directory(DirectoryEdit::Connect("a.test".into(), directory))))
         .unwrap();
 }

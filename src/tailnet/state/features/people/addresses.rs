@@ -60,7 +60,7 @@ impl Source<'_> {
     }
 }
 
-fn is_in(address: &str, domain: &str) -> bool {
+pub fn is_in(address: &str, domain: &str) -> bool {
     address.rsplit_once('@').is_some_and(|(_, own)| own.eq_ignore_ascii_case(domain))
 }
 

@@ -131,16 +131,18 @@ pub(super) fn has_subject(state: &State, record: &DirectoryUser, user: &User) ->
 
 fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String]) -> Option<Evidence> {
     let email = &record.content.profile.email;
-    let has_address = vouched.iter().any(|it| it.eq_ignore_ascii_case(email) || it.eq_ignore_ascii_case(&record.name));
+    let mut shared =
+        vouched.iter().filter(|it| it.eq_ignore_ascii_case(email) || it.eq_ignore_ascii_case(&record.name));
+    let has_address = shared.any(|address| directory::may_name(state, &record.domain, address));
     // A login is compared with every record, so rule most of them out without allocating.
     if !has_address && (record.external_id.is_empty() || !id.contains('%') && !id.ends_with(&record.external_id)) {
         return None;
     }
-    let Directory { issuer, link_by, .. } = &**state.tables.directories.get(&record.domain)?;
+    let Directory { issuer, link_by, is_confined, .. } = &**state.tables.directories.get(&record.domain)?;
     let subject = provider_id::subject(id, issuer)?;
     // A small number can be one person's subject and another's employee number.
     let is_coincidence = *link_by == LinkBy::Email && subject.parse::<u32>().is_ok() || record.content.has_stale_id;
-    if provider_id::provider_id(issuer, &record.external_id) == id && !is_coincidence {
+    if provider_id::provider_id(issuer, &record.external_id) == id && !is_coincidence && !is_confined {
         return Some(Evidence::ExternalId);
     }
     (has_address && *link_by == LinkBy::Email).then_some(Evidence::Address)
@@ -220,6 +222,7 @@ impl Logins {
             let vouched: Vec<_> = addresses_of(user).collect();
             // A user who is waiting for a move is known only by their address.
             let is_same = moving::is_moving(state, user.id, issuer)
+                && directory::may_name(state, &record.domain, &user.email)
                 || evidence(state, record, &user.provider_id, &vouched).is_some();
             is_same && directory::user(state, user.id).is_none() && !is_successor(state, record, user)
         })

@@ -2,12 +2,14 @@
 //! providers have decided.
 
 use super::*;
+use quorumscale_state::people::accounts::{AccountEdit, MethodChange, Proof, SecondFactor};
 use quorumscale_state::people::moving::ProviderMove;
-use rand::{RngExt, SeedableRng, rngs::StdRng};
+use quorumscale_state::restoration::RestorationEdit;
+use rand::{RngExt, SeedableRng, rngs::Xoshiro256PlusPlus as Random};
 
 const DOMAIN: &str = "example.com";
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Human {
     name: String,
     address: String,
@@ -22,13 +24,14 @@ struct Human {
     held: Vec<Held>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Held {
     Laptop(NodeId),
     Key(ApiKeyId),
     Session(String),
     Invitation(String),
     Client(String),
+    Password(String),
 }
 
 impl Human {
@@ -37,9 +40,10 @@ impl Human {
     }
 }
 
+#[derive(Clone)]
 struct Company {
     world: World,
-    random: StdRng,
+    random: Random,
     people: Vec<Human>,
     revoked: Vec<Held>,
     issuer: String,
@@ -57,11 +61,19 @@ impl Company {
         world.checks_rows = false;
         connect(&mut world, DOMAIN, MAIN);
         connect(&mut world, "partner.org", PARTNER);
+        let confined = Directory {
+            token: Some(SecretHash::of("agency.org")),
+            issuer: MAIN.into(),
+            link_by: LinkBy::Email,
+            creator: None,
+            is_confined: true,
+        };
+        edit(&mut world, PeopleEdit::Directory(DirectoryEdit::Connect("agency.org".into(), confined))).unwrap();
         let human = |name: &str| Human { name: name.into(), address: format!("{name}@{DOMAIN}"), ..Human::default() };
         Self {
             terraform: api_key(&mut world, None, "terraform"),
             world,
-            random: StdRng::seed_from_u64(seed),
+            random: Random::seed_from_u64(seed),
             people: ["ann", "ben", "terraform"].map(human).into(),
             revoked: Vec::new(),
             issuer: MAIN.into(),
@@ -112,17 +124,7 @@ impl Company {
         set_role(world, user, Role::Member);
         human.announced = email.map(Into::into).or(human.announced.take());
         (human.has_logged_in, human.rejected) = (true, false);
-        let (kind, hash, expires) = (ConsoleSessionKind::Member(user), SecretHash::of(&id), Time(i64::MAX));
-        let session = ConsoleSession {
-            id: id.clone(),
-            hash,
-            kind,
-            role: Role::Member,
-            owner: id.clone(),
-            created: world.now,
-            expires,
-            issuer: None,
-        };
+        let session = session(world, user, &id);
         let is_in = world.run(Command::StartConsoleSession { session, link: None }).is_ok();
         if is_in {
             human.held.push(Held::Session(id));
@@ -210,6 +212,37 @@ impl Company {
         self.people[who].held.extend([Held::Key(own), Held::Key(derived), Held::Invitation(id), client]);
     }
 
+    /// An admin resets the account, and the person chooses a new password.
+    fn set_password(&mut self, who: usize, user: UserId) {
+        let (id, world) = (self.unique("password"), &mut self.world);
+        let name = world.state.user(user).unwrap().name.clone();
+        let invite =
+            NewInvite { id: id.clone(), secret: id.clone(), name, email: String::new(), role: None, resets: true };
+        edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites: vec![invite] })).unwrap();
+        let methods = vec![MethodChange::SetPassword(id.clone())];
+        let create = AccountEdit::Create { invite: id.clone(), methods, session: session(world, user, &id) };
+        edit(world, PeopleEdit::Account(create.into())).unwrap();
+        let (_, session) = sign_in(world, &id).unwrap();
+        self.revoke(who, |held| matches!(held, Held::Password(_) | Held::Session(_)));
+        self.people[who].held.extend([Held::Password(id), Held::Session(session)]);
+    }
+
+    /// Starts a new cluster from a backup. Later decisions are lost, and what was issued since must not work.
+    fn restore_cluster(&mut self, backup: &Self) {
+        let lost = std::mem::replace(self, backup.clone());
+        let in_backup: BTreeSet<_> = self.people.iter().flat_map(|it| &it.held).map(|it| format!("{it:?}")).collect();
+        let held = lost.people.into_iter().flat_map(|human| human.held);
+        self.revoked.extend(held.filter(|it| !in_backup.contains(&format!("{it:?}"))));
+        (self.random, self.machines, self.world.now) = (lost.random, lost.machines, lost.world.now);
+        self.world.state = State::load(self.world.rows.clone()).unwrap();
+        let begin = RestorationEdit::Begin { replica: ReplicaId(1), source: "a backup".into() };
+        self.world.edit(FeatureEdit::Restoration(begin)).unwrap();
+        // A restored cluster's log also starts after the lost entries.
+        while self.world.state.index() < lost.world.state.index() {
+            self.world.tick();
+        }
+    }
+
     fn merge_with_local_user(&mut self, who: usize, user: UserId) {
         let Done::User(local) = self.world.ok(create_user(&self.unique("local"))) else { panic!("not a user") };
         self.add_laptop(who, local.id);
@@ -234,11 +267,17 @@ impl Company {
         let (caller, external_id) = (with_providers(&self.issuer, address), &self.subject(who));
         log_in_as(&mut self.world, caller.clone(), format!("{PARTNER}/{name}"), address, Some(address));
         let record = Record { name: &name, email: address, external_id, ..Record::default() };
-        assert!(put_record(&mut self.world, caller, "partner.org", record).is_err());
+        for domain in ["partner.org", "agency.org"] {
+            assert!(put_record(&mut self.world, caller.clone(), domain, record).is_err());
+            let by_subject = Record { email: "", is_inactive: true, ..record };
+            let id = put_record(&mut self.world, caller.clone(), domain, by_subject).unwrap();
+            put_record(&mut self.world, caller.clone(), domain, Record { id: Some(id), email: address, ..by_subject })
+                .unwrap();
+        }
     }
 
     fn step(&mut self) {
-        let (who, action) = (self.random.random_range(0..self.people.len()), self.random.random_range(0..20));
+        let (who, action) = (self.random.random_range(0..self.people.len()), self.random.random_range(0..22));
         println!("{}: action {action}", self.people[who].name);
         self.world.wait(1);
         let (user, human) = (self.user(who), &mut self.people[who]);
@@ -270,6 +309,7 @@ impl Company {
             (16, Some(user), _) => self.delete_and_restore(who, user),
             (17, Some(user), _) if human.is_admitted() => self.merge_with_local_user(who, user),
             (18 | 19, _, Some(address)) if human.is_admitted() => self.create_credentials(who, &address),
+            (20 | 21, Some(user), _) if human.is_admitted() => self.set_password(who, user),
             _ => {}
         }
         if !self.people[who].is_admitted() {
@@ -286,6 +326,7 @@ impl Company {
             Held::Key(id) => works(&self.world, *id),
             Held::Session(id) => Credential::Session(id.clone(), Role::Member).is_valid(state, *now),
             Held::Invitation(id) => invites::get(state, id, *now).is_ok(),
+            Held::Password(password) => sign_in(&mut self.world.clone(), password).is_some(),
             Held::Client(id) => state.oauth_client(id).is_some(),
         }
     }
@@ -304,6 +345,11 @@ impl Company {
                     human.is_admitted() || matches!(held, Held::Client(_)),
                     "{name}: {held:?}"
                 );
+                if let Held::Password(password) = held
+                    && human.is_admitted()
+                {
+                    assert_eq!(sign_in(&mut self.world.clone(), password).map(|(user, _)| user), user, "{name}");
+                }
                 if let Held::Laptop(id) = held {
                     assert_eq!(Some(&self.world.get(*id).owner), user.map(Owner::User).as_ref(), "{name}: {held:?}");
                 }
@@ -316,6 +362,29 @@ impl Company {
     }
 }
 
+fn session(world: &World, user: UserId, id: &str) -> ConsoleSession {
+    let (kind, hash, expires) = (ConsoleSessionKind::Member(user), SecretHash::of(id), Time(i64::MAX));
+    ConsoleSession {
+        id: id.into(),
+        hash,
+        kind,
+        role: Role::Member,
+        owner: id.into(),
+        created: world.now,
+        expires,
+        issuer: None,
+    }
+}
+
+/// Signs in to the account that has this password, and returns its user and the session.
+fn sign_in(world: &mut World, password: &str) -> Option<(UserId, String)> {
+    let user = accounts::all(&world.state).find(|(_, it)| it.password.as_deref() == Some(password))?.0.id;
+    let proof = Proof::Password { stored: SecretHash::of(password), factor: SecondFactor::None, buckets: Vec::new() };
+    let id = format!("session{}", world.state.index());
+    let sign_in = AccountEdit::SignIn { user, proof, session: session(world, user, &id) };
+    edit(world, PeopleEdit::Account(sign_in.into())).ok().map(|_| (user, id))
+}
+
 #[test]
 fn access_follows_the_decisions_about_real_people() {
     let setting = |name: &str| std::env::var(name).ok().map(|value| value.parse::<u64>().unwrap());
@@ -323,8 +392,13 @@ fn access_follows_the_decisions_about_real_people() {
     for seed in seeds {
         println!("SEED={seed}");
         let mut company = Company::new(seed);
-        for _ in 0..50 {
-            company.step();
+        let mut backup = company.clone();
+        for step in 0..60 {
+            match step {
+                25 => backup = company.clone(),
+                35 if seed % 5 < 3 => company.restore_cluster(&backup),
+                _ => company.step(),
+            }
             company.check();
         }
         // This is what a backup holds.

@@ -96,8 +96,13 @@ fn log_in_as(world: &mut World, caller: Caller, provider_id: String, name: &str,
 
 /// Connects a directory whose token is its domain.
 fn connect(world: &mut World, domain: &str, issuer: &str) {
-    let new =
-        Directory { token: Some(SecretHash::of(domain)), issuer: issuer.into(), link_by: LinkBy::Email, creator: None };
+    let new = Directory {
+        token: Some(SecretHash::of(domain)),
+        issuer: issuer.into(),
+        link_by: LinkBy::Email,
+        creator: None,
+        is_confined: false,
+    };
     edit(world, PeopleEdit::Directory(DirectoryEdit::Connect(domain.into(), new))).unwrap();
 }
 

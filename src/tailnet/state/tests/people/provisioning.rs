@@ -3,7 +3,7 @@ use super::*;
 fn connected() -> World {
     let mut world = World::new();
     let (token, issuer) = (Some(SecretHash::of("token")), "https://id.example.com".to_owned());
-    let directory = Directory { token, issuer, link_by: LinkBy::Email, creator: None };
+    let directory = Directory { token, issuer, link_by: LinkBy::Email, creator: None, is_confined: false };
     edit(&mut world, PeopleEdit::Directory(DirectoryEdit::Connect("example.com".into(), directory))).unwrap();
     world
 }

@@ -26,6 +26,9 @@ pub struct Directory {
     pub issuer: String,
     pub link_by: LinkBy,
     pub creator: Option<UserId>,
+    /// Nothing confirms that this is the issuer's own directory, so it is trusted only with addresses in its domain.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_confined: bool,
 }
 
 /// How a login is matched with a provisioned user.
@@ -109,6 +112,11 @@ pub enum DirectoryEdit {
 
 pub fn all(state: &State) -> impl Iterator<Item = (&str, &Directory)> {
     state.tables.directories.iter().map(|(domain, directory)| (domain.as_str(), &**directory))
+}
+
+/// Returns false if a directory is confined to its domain, and the address is in another.
+pub(super) fn may_name(state: &State, domain: &str, address: &str) -> bool {
+    addresses::is_in(address, domain) || state.tables.directories.get(domain).is_none_or(|it| !it.is_confined)
 }
 
 /// Returns the domain that a token provisions.

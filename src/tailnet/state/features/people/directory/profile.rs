@@ -17,12 +17,18 @@ pub(super) fn claim(
     let is_held = |address: &str| user.and_then(|id| txn.user(id)).is_some_and(|user| user.has_label(address));
     let wanted = [&record.name, &profile.email].into_iter().filter(|it| it.contains('@') && !is_held(it));
     let wanted: Vec<_> = wanted.cloned().collect();
-    match wanted.iter().find(|address| owners.is_foreign(address)) {
+    match wanted.iter().find(|address| !may_name(txn, domain, address) || owners.is_foreign(address)) {
         Some(address)
             if old
                 .is_none_or(|old| profile.is_active && ![&old.name, &old.content.profile.email].contains(&address)) =>
         {
-            return Err(UserConflict::ForeignAddress { address, domain }.into());
+            let other = all(txn).map(|(other, _)| other).find(|it| it != domain && addresses::is_in(address, it));
+            return Err(match other {
+                Some(other) => UserConflict::OtherDirectory { address, other },
+                None if may_name(txn, domain, address) => UserConflict::ForeignAddress { address, domain },
+                None => UserConflict::OutsideDomain { address, domain },
+            }
+            .into());
         }
         Some(_) => return Ok(false),
         None if wanted.is_empty() || !profile.is_active => return Ok(true),
@@ -77,6 +83,7 @@ pub(super) fn pass_on(txn: &mut Transaction, domain: &str, from: UserId, address
     drop(waiting);
     if let Some((user, record)) =
         next.filter(|(user, record)| user.email.is_empty() && record.content.profile.is_active && !address.is_empty())
+        && may_name(txn, domain, address)
     {
         copy(txn, &user, Some(&record), &record);
     }
