@@ -103,6 +103,8 @@ struct Entry {
     record: AuditRecord,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     changes: Vec<serde_json::Value>,
+    #[serde(flatten)]
+    typed_fields: serde_json::Map<String, serde_json::Value>,
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {

@@ -2,7 +2,10 @@
 //! spawns can write without the request's credential.
 
 use crate::{Cluster, RequestContext};
-use quorumscale_state::{AnyCommand, AuditAuthor, Caller, Command, Credential, Envelope, FEATURE_FORMAT, FeatureEdit};
+use quorumscale_state::{
+    AnyCommand, AuditAuthor, AuditValues, Caller, Command, Credential, Envelope, FEATURE_FORMAT, FeatureEdit,
+    JOIN_RULES_FORMAT,
+};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +19,12 @@ impl Cluster {
     /// Returns a handle whose audited writes are refused once `caller` has lost its rights.
     pub fn acting_as(&self, caller: impl Into<Caller>) -> Self {
         Self { caller: Some(Arc::new(caller.into())), ..self.clone() }
+    }
+
+    /// Returns this handle's caller, with more values for its audit entries.
+    pub fn caller_noting(&self, values: AuditValues) -> Caller {
+        let caller = self.caller.as_deref().cloned().unwrap_or_default();
+        Caller { values: caller.values.and(values), ..caller }
     }
 
     /// Returns true for a cluster operator's handle of a hosted tailnet.
@@ -39,6 +48,9 @@ impl Cluster {
             }
             AnyCommand::Core(_) | AnyCommand::Edit(_) => Some(credential),
         });
+        if ctx.origin.is_none() || !self.supports(JOIN_RULES_FORMAT) {
+            caller.values.0.clear();
+        }
         Envelope { tailnet: self.tailnet(), caller, command }
     }
 }

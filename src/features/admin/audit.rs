@@ -11,7 +11,8 @@
 use crate::error::OperationError;
 use crate::{Options, WriteContext};
 use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
-use quorumscale_state::{AdminAction, NodeId};
+use quorumscale_state::{AdminAction, AuditValues, NodeId};
+use std::sync::Arc;
 
 /// Audits an operation that has no command of its own, such as a membership change. One entry is written before the
 /// operation starts, and another with its outcome. The operation does not start unless the first entry is written, so
@@ -34,7 +35,8 @@ impl<'a> AdminActions<'a> {
         details: &str,
     ) -> Result<Self, OperationError> {
         let recorder = Self { options, ctx, action, subject, details: details.to_owned() };
-        Self::record_or_fail(options, &recorder.ctx, None, recorder.admin_action("begun")).await?;
+        let (options, entry) = recorder.stage("begun", details);
+        Self::record_or_fail(&options, &recorder.ctx, None, entry).await?;
         Ok(recorder)
     }
 
@@ -45,11 +47,11 @@ impl<'a> AdminActions<'a> {
 
     /// Records the outcome of the operation and returns the result unchanged.
     pub async fn end<T, E: std::fmt::Display>(self, result: Result<T, E>) -> Result<T, E> {
-        let admin_action = match &result {
-            Ok(_) => self.admin_action("done"),
-            Err(error) => admin_action(self.action, self.subject.as_str(), format!("failed: {error}")),
+        let (options, entry) = match &result {
+            Ok(_) => self.stage("done", &self.details),
+            Err(error) => self.stage("failed", &error.to_string()),
         };
-        Self::record(self.options, &self.ctx, None, admin_action).await;
+        Self::record(&options, &self.ctx, None, entry).await;
         result
     }
 
@@ -79,9 +81,12 @@ impl<'a> AdminActions<'a> {
         }
     }
 
-    fn admin_action(&self, stage: &str) -> AdminAction {
-        let detail = if self.details.is_empty() { stage.to_owned() } else { format!("{stage}: {}", self.details) };
-        admin_action(self.action, self.subject.as_str(), detail)
+    fn stage(&self, stage: &str, note: &str) -> (Arc<Options>, AdminAction) {
+        let detail = if note.is_empty() { stage.to_owned() } else { format!("{stage}: {note}") };
+        (
+            self.options.noting(AuditValues::of("stage", stage).with("note", note)),
+            admin_action(self.action, self.subject.as_str(), detail),
+        )
     }
 }
 

@@ -5,6 +5,7 @@ use crate::error::{ErrorKind, OperationError};
 use crate::nodes::health::safe_text;
 use crate::{Options, WriteContext};
 use quorumscale_cluster::{C2nError, C2nRequest, C2nResponse, Cluster, Unavailable};
+use quorumscale_state::AuditValues;
 use quorumscale_state::{Command, Node, ReplicaId, State as View};
 use serde::Deserialize;
 use std::time::Duration;
@@ -116,9 +117,11 @@ pub async fn start(
         let entry = |detail| admin_action(AUDIT_ACTION, format!("node {} ({})", node.id, node.given_name), detail);
         let version = safe_text(&node.hostinfo.ipn_version, MAX_VERSION);
         let detail = format!("requested for version {version:?}{}", if force { ", closing SSH sessions" } else { "" });
-        AdminActions::record_or_fail(options, &ctx, Some(node.id), entry(detail)).await?;
+        let values = AuditValues::of("version", version).with("note", force.then_some("closing SSH sessions"));
+        AdminActions::record_or_fail(&options.noting(values), &ctx, Some(node.id), entry(detail)).await?;
         if let Err(error) = send(cluster, updater.replica, node, force).await {
-            AdminActions::record(options, &ctx, Some(node.id), entry(format!("failed: {error}"))).await;
+            let options = options.noting(AuditValues::of("stage", "failed").with("note", error.to_string()));
+            AdminActions::record(&options, &ctx, Some(node.id), entry(format!("failed: {error}"))).await;
             return Err(error.into_error(style));
         }
     }

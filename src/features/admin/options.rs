@@ -41,6 +41,12 @@ impl Options {
         self.settings.get(&self.cluster.view(), key)
     }
 
+    /// Returns options whose writes add values to their audit entries.
+    #[doc(hidden)]
+    pub fn noting(&self, values: quorumscale_state::AuditValues) -> Arc<Self> {
+        self.acting_as(self.cluster.caller_noting(values))
+    }
+
     /// Returns the options for a request, all of whose writes are made as `caller`.
     #[doc(hidden)]
     pub fn acting_as(&self, caller: impl Into<quorumscale_state::Caller>) -> Arc<Self> {

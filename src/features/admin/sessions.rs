@@ -91,7 +91,7 @@ pub async fn sign_in(
         (Caller::with_key(&key, &authority), session, None)
     };
     let origin = Origin { by: caller.name, from: from.into(), actor: Some(caller.actor) };
-    let started = session.start(&options.cluster, origin.into(), link).await;
+    let started = session.start(&options.noting(caller.values).cluster, origin.into(), link).await;
     let (key, session) = started.map_err(|error| match error {
         WriteError::Refused(refused @ Refused::SignInLinkInvalid) => {
             OperationError::new(ErrorKind::Unauthenticated, refused.to_string())

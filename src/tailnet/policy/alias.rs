@@ -97,11 +97,18 @@ pub(super) enum NameKind {
     Ipset,
 }
 
+/// The parser treats a user name without "@" as a host.
+fn user_hint(name: &str) -> String {
+    let is_name =
+        name.starts_with(char::is_alphabetic) && name.chars().all(|c| c.is_alphanumeric() || "._-".contains(c));
+    if is_name { format!(" (for a user, write \"{name}@\")") } else { String::new() }
+}
+
 /// A name that the policy does not define. The message has the same prefix as Tailscale's.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{kind} not found: {name:?}{}",
-    if *kind == NameKind::Host { ": invalid address, and not a name in \"hosts\"" } else { "" }
+    if *kind == NameKind::Host { format!(": invalid address, and not a name in \"hosts\"{}", user_hint(name)) } else { String::new() }
 )]
 pub(super) struct UndefinedName {
     kind: NameKind,

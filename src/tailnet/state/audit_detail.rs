@@ -2,7 +2,7 @@
 //! Every entry of format 11 or later has them.
 
 use super::index::Indexes;
-use super::{Actor, ApiKeyId, AuditRecord, AuthKeyId, Expiry, NodeId, ServiceName, State, UserId};
+use super::{Actor, ApiKeyId, AuditRecord, AuditValues, AuthKeyId, Expiry, NodeId, ServiceName, State, UserId};
 use imbl::{OrdMap, OrdSet};
 use quorumscale_util::redact;
 use serde::{Deserialize, Serialize};
@@ -66,6 +66,8 @@ pub struct AuditFacts {
     /// `None` for an entry about the whole tailnet, or about several resources.
     pub resource: Option<AuditResource>,
     pub changes: Vec<AuditChange>,
+    /// `None` before format 12.
+    pub values: Option<AuditValues>,
     /// The name, tags or routes that a command set, if the resource already had them.
     pub unchanged: Option<Value>,
     /// The key expiry that a command gave a node.
@@ -125,6 +127,8 @@ pub(crate) struct AuditDetail {
     pub expiry: Option<Expiry>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resource: Option<AuditResource>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values: Option<AuditValues>,
     /// The whole subject and detail, if the record has only their beginnings.
     pub text: Option<(String, String)>,
     pub changes: Vec<AuditChange>,
@@ -202,10 +206,16 @@ impl State {
             resource: detail.resource.clone(),
             changes: self.audit_changes(id),
             unchanged: detail.unchanged.clone(),
+            values: detail.values.clone(),
         };
         facts.unchanged.iter_mut().for_each(redact::json);
         if let Some(name) = facts.resource.as_mut().and_then(|resource| resource.name.as_mut()) {
             *name = redact::text(name).into_owned();
+        }
+        for (_, value) in facts.values.iter_mut().flat_map(|values| &mut values.0) {
+            if let Some(text) = value.text_mut() {
+                *text = redact::text(text).into_owned();
+            }
         }
         Some(facts)
     }

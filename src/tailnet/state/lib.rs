@@ -32,6 +32,7 @@ mod approval;
 mod audit;
 mod audit_detail;
 mod audit_range;
+mod audit_values;
 mod authority;
 mod bookkeeping;
 mod certificate;
@@ -101,6 +102,7 @@ pub use apply::{
 pub use approval::Unapproved;
 pub use audit::{Actor, AdminAction, AuditRecord, Origin};
 pub use audit_detail::{AuditAuthor, AuditChange, AuditFacts, AuditResource, AuditTarget};
+pub use audit_values::{AuditValue, AuditValues};
 pub use authority::{Authority, Root};
 pub use bookkeeping::LEADER_TICK_INTERVAL;
 pub use certificate::{

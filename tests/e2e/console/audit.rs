@@ -93,9 +93,28 @@ async fn history_shows_who_granted_access() {
     }
     assert!(!browser.text().await.contains("dave"));
     capture(&browser, "audit-history").await;
+    sentences_do_not_need_the_text(&cluster, &browser).await;
     browser.press("Details of entry").await;
     browser.shows("dave@", PAGE_TIMEOUT).await;
     typed_fields_choose_the_sentence(&browser).await;
+}
+
+async fn sentences_do_not_need_the_text(cluster: &Cluster, browser: &Chromium) {
+    for (command, expected) in [
+        ("preauthkeys create --user 2 --reusable", " for dave"),
+        ("apikeys create --role auditor", " with the role auditor"),
+        ("policy rollback 1 --force", "restored version 1 of the access policy as version 3"),
+    ] {
+        cluster.ok(1, &Vec::from_iter(command.split(' ')));
+        let entries = cluster.ok(1, &["audit", "list", "-o", "json"]);
+        let script = format!(
+            "const record = {{...{entries}[0], by: '#', subject: '#', detail: '#'}};
+             const url = new URL('pages/audit/sentence.js', document.querySelector('script[type=module]').src);
+             return import(url).then((module) => module.auditSentence(record).textContent)"
+        );
+        let sentence = browser.run(&script).await;
+        assert!(sentence.as_str().is_some_and(|it| it.ends_with(expected) && !it.contains('#')), "{sentence}");
+    }
 }
 
 async fn typed_fields_choose_the_sentence(browser: &Chromium) {

@@ -3,7 +3,9 @@
 use super::render_record;
 use crate::types;
 use quorumscale_log_stream::entry::FieldChange;
-use quorumscale_state::{AuditAuthor, AuditChange, AuditRecord, AuditTarget, Expiry, NodeId, State, UserId};
+use quorumscale_state::{
+    AuditAuthor, AuditChange, AuditRecord, AuditTarget, AuditValue, Expiry, NodeId, State, UserId,
+};
 use quorumscale_util::redact;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -23,6 +25,9 @@ pub(super) struct AuditEntry {
     /// The key expiry that a node was given: `now`, `never` or a time.
     #[serde(skip_serializing_if = "Option::is_none")]
     key_expiry: Option<String>,
+    /// The values that the text mentions, by name. Absent in entries from 0.4.0 and earlier.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    values: Option<BTreeMap<String, Mention>>,
     /// The fields that changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     changes: Vec<FieldChange>,
@@ -57,6 +62,26 @@ struct NamedResource {
     name: Option<String>,
 }
 
+/// A value in an audit log entry.
+#[derive(JsonSchema, Serialize)]
+#[serde(untagged)]
+#[schemars(rename = "AuditValue")]
+enum Mention {
+    Text(String),
+    Time { time: String },
+    Resource(NamedResource),
+}
+
+impl From<AuditValue> for Mention {
+    fn from(value: AuditValue) -> Self {
+        match value {
+            AuditValue::Text(text) => Self::Text(text),
+            AuditValue::Time(time) => Self::Time { time: time.to_string() },
+            AuditValue::Resource(it) => Self::Resource(NamedResource { target: it.target.to_string(), name: it.name }),
+        }
+    }
+}
+
 impl AuditEntry {
     pub(super) fn of(view: &State, record: &AuditRecord) -> Self {
         let facts = view.audit_facts(record.id);
@@ -71,6 +96,7 @@ impl AuditEntry {
                 Expiry::Now => "now".to_owned(),
                 Expiry::At(time) => time.to_string(),
             }),
+            values: facts.values.map(|values| values.0.into_iter().map(|(name, value)| (name, value.into())).collect()),
             changes: FieldChange::list(view, record.id),
             names: facts.changes.iter().flat_map(mentioned).filter_map(|target| with_name(view, &target)).collect(),
         }

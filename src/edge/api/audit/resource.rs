@@ -32,10 +32,19 @@ impl Resource {
 
     /// Returns true if the entry changed or mentions the resource, or if the user made the change.
     pub fn matches(&self, view: &State, record: &AuditRecord) -> bool {
-        view.audit_changes(record.id).iter().any(|change| change.target == self.target)
-            || self.is_mentioned(&record.subject)
-            || self.is_mentioned(&record.detail)
-            || self.is_in_batch(&record.subject)
+        let facts = view.audit_facts(record.id).unwrap_or_default();
+        let is_named = match &facts.values {
+            Some(values) => values.mentions(&self.target),
+            // Entries from 0.4.0 and earlier have only their text.
+            None => {
+                self.is_mentioned(&record.subject)
+                    || self.is_mentioned(&record.detail)
+                    || self.is_in_batch(&record.subject)
+            }
+        };
+        is_named
+            || facts.resource.is_some_and(|it| it.target == self.target)
+            || facts.changes.iter().any(|it| it.target == self.target)
             || record.actor.as_ref().is_some_and(|actor| self.actors.contains(actor))
     }
 

@@ -55,7 +55,7 @@ use quorumscale_admin::auth::outage::OutageSessions;
 use quorumscale_admin::auth::{Authenticator, Caller, Operator, Permission, Principal, Proof};
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_cluster::journal::Journal;
-use quorumscale_state::{Actor, Issuer, Origin, ReplicaId, Role};
+use quorumscale_state::{Actor, AuditValues, Issuer, Origin, ReplicaId, Role};
 use request_limits::PrincipalLimiter;
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,7 +110,7 @@ pub(crate) async fn authorize(
             _ => (caller, is_visit) = (visitor, true),
         }
     }
-    let Caller { principal, credential, name, actor } = caller;
+    let Caller { principal, credential, name, values, actor } = caller;
     let is_outage_session = matches!(credential, Proof::Outage(..));
     // Without a matching path, the router responds with 404.
     let path = parts.extensions.get::<MatchedPath>().cloned();
@@ -137,7 +137,7 @@ pub(crate) async fn authorize(
     }
 
     let tailnet = home.as_ref().filter(|_| !is_visit).unwrap_or(&api);
-    parts.extensions.insert(tailnet.options.acting_as(lease.caller(is_visit)));
+    parts.extensions.insert(tailnet.options.acting_as(quorumscale_state::Caller { values, ..lease.caller(is_visit) }));
     let mut response = next.run(Request::from_parts(parts, lease.guard(body, EndMode::Abort))).await;
     if let Some(age) = stale_age {
         response.headers_mut().insert(STALE_AGE_HEADER, age.as_secs().into());
@@ -176,6 +176,9 @@ pub(crate) async fn trust_socket(State(replica): State<ReplicaId>, mut request: 
     let user = request.extensions().get::<SocketUser>().map(|user| user.name());
     let name = user.as_ref().map_or("socket".into(), |user| format!("{user} on replica {replica}"));
     let is_operator = request.extensions().get::<Arc<Options>>().is_some_and(|options| options.cluster.is_operator());
+    if let Some(options) = request.extensions_mut().get_mut::<Arc<Options>>().filter(|_| !is_operator) {
+        *options = options.noting(AuditValues::of("actor", user.clone()));
+    }
     let origin = Origin {
         by: if is_operator { format!("cluster operator: {name}") } else { name },
         from: format!("socket of replica {replica}"),

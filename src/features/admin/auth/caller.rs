@@ -3,7 +3,7 @@
 use super::outage::OutageSessions;
 use super::token::{Grant, Token};
 use super::{Operator, Principal};
-use quorumscale_state::{Actor, ApiKey, Authority, ConsoleSession, Credential, Issuer, Role, Root, State};
+use quorumscale_state::{Actor, ApiKey, AuditValues, Authority, ConsoleSession, Credential, Issuer, Role, Root, State};
 use std::sync::Arc;
 
 /// An authenticated caller on the network.
@@ -12,6 +12,8 @@ pub struct Caller {
     pub credential: Proof,
     /// The name in the audit log, which includes the API key or user that a session derives from.
     pub name: String,
+    /// The parts of a session's `name`.
+    pub values: AuditValues,
     pub actor: Actor,
 }
 
@@ -35,6 +37,7 @@ impl Caller {
             principal,
             credential: self.credential.clone(),
             name: format!("cluster operator: {}", self.name),
+            values: AuditValues::default(),
             actor: Actor::Operator(format!("cluster operator {}", self.actor)),
         })
     }
@@ -54,6 +57,7 @@ impl Caller {
             principal: Principal::OauthClient(grant.clone()),
             credential: Proof::Replicated(Credential::Token(Arc::new(token), grant)),
             name,
+            values: AuditValues::default(),
             actor: Actor::Operator(actor),
         })
     }
@@ -65,6 +69,7 @@ impl Caller {
         Self {
             principal: Principal::Operator(operator),
             credential: Proof::Replicated(Credential::ApiKey(*id, role)),
+            values: AuditValues::default(),
             name: if owner.is_empty() { format!("API key {prefix}") } else { format!("API key {prefix} ({owner})") },
             actor: actor(authority),
         }
@@ -77,6 +82,7 @@ impl Caller {
         Self {
             principal: Principal::Operator(operator),
             credential: Proof::Outage(sessions.clone(), id.clone()),
+            values: AuditValues::default(),
             name: format!("{owner} (outage session {id})"),
             actor: Actor::Operator(format!("outage session {id}")),
         }
@@ -96,15 +102,20 @@ impl Caller {
         };
         // The creator of a link chooses its owner, so the log also names the credential behind it.
         let source = match &authority.root {
-            Root::ApiKey(key) => view.api_key(*key).map(|key| format!(" from API key {}", key.prefix)),
-            Root::User(user) if issuer.is_some() => view.user(*user).map(|user| format!(" from user {}", user.name)),
-            Root::Session(first) if first != id => Some(format!(" from session {first}")),
+            Root::ApiKey(key) => view.api_key(*key).map(|key| format!("API key {}", key.prefix)),
+            Root::User(user) if issuer.is_some() => view.user(*user).map(|user| format!("user {}", user.name)),
+            Root::Session(first) if first != id => Some(format!("session {first}")),
             Root::User(_) | Root::Session(_) => None,
         };
         Self {
             principal,
             credential: Proof::Replicated(Credential::Session(id.clone(), role)),
-            name: format!("{owner} (console session {id}{})", source.unwrap_or_default()),
+            name: format!(
+                "{owner} (console session {id}{})",
+                source.as_ref().map(|it| format!(" from {it}")).unwrap_or_default()
+            ),
+            values: AuditValues::of("actor", owner.as_str())
+                .with("credential", source.filter(|_| !matches!(authority.root, Root::Session(_)))),
             actor: actor(authority),
         }
     }

@@ -14,7 +14,8 @@ const MAX_TEXT: usize = 200;
 /// Records a change that has an origin. Without an `event`, the entry describes the cause's command.
 pub(super) fn record(txn: &mut Transaction, cause: Cause, done: &Done, event: Option<AuditEvent>) {
     let Some(origin) = cause.origin else { return };
-    let Some(AuditEvent { action, subject, detail }) = event.or_else(|| describe(txn, cause.command?, done)) else {
+    let Some(AuditEvent { action, subject, detail, values }) = event.or_else(|| describe(txn, cause.command?, done))
+    else {
         return;
     };
     let Subject { text: subject, resource } = subject;
@@ -31,7 +32,19 @@ pub(super) fn record(txn: &mut Transaction, cause: Cause, done: &Done, event: Op
     };
     let is_truncated = [&subject, &detail].iter().any(|text| text.chars().nth(MAX_TEXT).is_some());
     let text = is_truncated.then(|| (printable(&subject).collect(), printable(&detail).collect()));
-    super::audit_quota::append(txn, cause, done, record, resource, text);
+    let values = txn.has_join_rules().then(|| {
+        let of_command = cause.command.map(|command| super::audit_values::of(txn, command, done));
+        // A change in another tailnet can add an entry here, which is not about that caller.
+        let of_caller = if origin.actor.is_some() || cause.command.is_some() {
+            txn.caller.values.clone()
+        } else {
+            AuditValues::default()
+        };
+        values.and(of_command.unwrap_or_default()).and(of_caller)
+    });
+    // A note that has waited for a quorum has only its text.
+    let values = values.filter(|values| !values.0.is_empty() || !matches!(cause.command, Some(Command::Note(_))));
+    super::audit_quota::append(txn, cause, done, record, resource, values, text);
 }
 
 /// Records a change that a tick made. Ticks have no origin of their own.
@@ -49,6 +62,13 @@ pub(crate) struct AuditEvent {
     action: String,
     subject: Subject,
     detail: String,
+    values: AuditValues,
+}
+
+impl AuditEvent {
+    pub fn noting(self, values: AuditValues) -> Self {
+        Self { values, ..self }
+    }
 }
 
 /// The subject of an entry, as text and as a resource.
@@ -66,7 +86,7 @@ impl Subject {
         Self::new(node_name(state, id), AuditTarget::Node(id), state.node(id).map(|node| node.given_name.as_str()))
     }
 
-    fn user(state: &State, id: UserId) -> Self {
+    pub fn user(state: &State, id: UserId) -> Self {
         Self::new(user_name(state, id), AuditTarget::User(id), state.user(id).map(|user| user.name.as_str()))
     }
 
@@ -87,7 +107,12 @@ impl<T: Into<String>> From<T> for Subject {
 }
 
 pub(crate) fn event(action: &str, subject: impl Into<Subject>, detail: impl Into<String>) -> Option<AuditEvent> {
-    Some(AuditEvent { action: action.into(), subject: subject.into(), detail: detail.into() })
+    Some(AuditEvent {
+        action: action.into(),
+        subject: subject.into(),
+        detail: detail.into(),
+        values: AuditValues::default(),
+    })
 }
 
 /// Describes a command, or returns `None` if it changed nothing or is not audited. The match is exhaustive so that

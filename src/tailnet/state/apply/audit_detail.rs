@@ -40,12 +40,16 @@ pub(super) fn store(
     Cause { origin, command }: Cause,
     actor: Actor,
     resource: Option<AuditResource>,
+    values: Option<AuditValues>,
     text: Option<(String, String)>,
 ) {
     let author = txn.caller.author().unwrap_or_else(|| implied_author(origin, command));
     let expiry = expiry(txn, command);
     let (changes, unchanged) = (changes(txn, command), unchanged(txn, command));
-    txn.put::<AuditDetails>(txn.index(), AuditDetail { actor, author, expiry, resource, text, changes, unchanged });
+    txn.put::<AuditDetails>(
+        txn.index(),
+        AuditDetail { actor, author, expiry, resource, values, text, changes, unchanged },
+    );
     while let Some(oldest) = txn.indexes.audit_details.excess()
         && let Some(shortened) = txn.tables.audit_details.get(&oldest).map(|detail| detail.shortened())
     {

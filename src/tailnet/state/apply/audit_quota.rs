@@ -17,6 +17,7 @@ pub(super) fn append(
     done: &Done,
     record: AuditRecord,
     resource: Option<AuditResource>,
+    values: Option<AuditValues>,
     whole_text: Option<(String, String)>,
 ) {
     if !txn.has_strict_access() {
@@ -30,7 +31,7 @@ pub(super) fn append(
     if txn.has_feature_format() {
         // Members and nodes must not be able to store long text.
         let text = whole_text.filter(|_| list == AuditList::Administration);
-        super::audit_detail::store(txn, cause, actor.clone(), resource, text);
+        super::audit_detail::store(txn, cause, actor.clone(), resource, values, text);
     }
     if let Some(evicted) = txn.indexes.audit.excess(list, actor) {
         if let Some(id) = txn.tables.audit.get(&(list as u64, evicted)).map(|record| record.id) {

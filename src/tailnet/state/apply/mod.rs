@@ -11,6 +11,7 @@ pub(super) mod audit_detail;
 pub(super) mod audit_fields;
 mod audit_policy;
 mod audit_quota;
+mod audit_values;
 mod certificate;
 mod client_access;
 mod client_update;
@@ -108,6 +109,10 @@ impl Edited {
 
     pub fn audited(done: Done, action: &str, subject: impl Into<audit::Subject>, detail: impl Into<String>) -> Self {
         Self { done, audit: audit::event(action, subject, detail) }
+    }
+
+    pub fn noting(self, values: AuditValues) -> Self {
+        Self { audit: self.audit.map(|event| event.noting(values)), ..self }
     }
 }
 

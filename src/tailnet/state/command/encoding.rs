@@ -13,6 +13,7 @@ enum Wrapper<Inner, Edit> {
     AsCaller { credential: Credential, command: Inner },
     WithOwnedTags { policy_version: u64, command: Inner },
     WithProviders { providers: Vec<people::addresses::Provider>, command: Inner },
+    WithValues { values: AuditValues, command: Inner },
     Edit { credential: Option<Credential>, edit: Edit },
 }
 
@@ -35,7 +36,7 @@ enum Local<'a> {
 
 impl Serialize for Envelope {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Caller { credential, operator, owns_tags_at, providers } = self.caller.clone();
+        let Caller { credential, operator, owns_tags_at, providers, values } = self.caller.clone();
         let local = match (&self.command, credential, owns_tags_at) {
             (AnyCommand::Core(command), None, None) => Local::Core(command),
             (AnyCommand::Core(command), Some(credential), _) => {
@@ -50,6 +51,10 @@ impl Serialize for Envelope {
         let local = match providers.is_empty() {
             true => local,
             false => Local::Nested(Wrapper::WithProviders { providers, command: local }.into()),
+        };
+        let local = match values.0.is_empty() {
+            true => local,
+            false => Local::Nested(Wrapper::WithValues { values, command: local }.into()),
         };
         let command = match local {
             _ if self.tailnet.is_default() => return local.serialize(serializer),
@@ -98,6 +103,9 @@ impl<'de> Visitor<'de> for ByName {
             }
             Wrapper::WithProviders { providers, command } => {
                 Envelope { caller: Caller { providers, ..command.caller }, ..command }
+            }
+            Wrapper::WithValues { values, command } => {
+                Envelope { caller: Caller { values, ..command.caller }, ..command }
             }
             Wrapper::Edit { credential, edit } => {
                 Envelope { caller: Caller { credential, ..Caller::default() }, ..edit.into() }

@@ -23,6 +23,8 @@ pub struct Caller {
     pub owns_tags_at: Option<u64>,
     /// The identity providers, for a login or a directory that claims addresses.
     pub providers: Vec<people::addresses::Provider>,
+    /// The values for the audit entry that the command itself doesn't have.
+    pub values: AuditValues,
 }
 
 /// The access of a cluster operator, who is an admin of the default tailnet.
@@ -52,7 +54,11 @@ impl Envelope {
             AnyCommand::Edit(edit) => edit.format(),
             AnyCommand::Internal(command) => command.format(),
         };
-        let own = if self.caller.providers.is_empty() { own } else { own.max(JOIN_RULES_FORMAT) };
+        let own = if self.caller.providers.is_empty() && self.caller.values.0.is_empty() {
+            own
+        } else {
+            own.max(JOIN_RULES_FORMAT)
+        };
         if self.tailnet.is_default() && self.caller == Caller::default() { own } else { own.max(FEATURE_FORMAT) }
     }
 

@@ -112,12 +112,14 @@ impl ShareEdit {
                 let ids = all.iter().map(|terms| invite(txn, terms)).collect::<Result<Vec<_>, _>>()?;
                 let subject = all.first().map(|terms| node_label(txn, terms.node)).unwrap_or_default();
                 let detail = format!("invitation {}", ids.join(", "));
-                Ok(Edited::audited(Done::Changes(ids), "share.create", subject, detail))
+                Ok(Edited::audited(Done::Changes(ids), "share.create", subject, detail)
+                    .noting(about(txn, all.first().map(|terms| terms.node))))
             }
             Self::Revoke { id } => {
                 let node = txn.share(*id).ok_or_else(|| not_found(*id))?.terms.node;
                 revoke(txn, *id);
-                Ok(Edited::audited(Done::Nothing, "share.revoke", node_label(txn, node), format!("invitation {id}")))
+                Ok(Edited::audited(Done::Nothing, "share.revoke", node_label(txn, node), format!("invitation {id}"))
+                    .noting(about(txn, Some(node))))
             }
             Self::Accept(received) => {
                 let user = txn.user(received.user).ok_or(Refused::UserNotFound)?;
@@ -132,7 +134,8 @@ impl ShareEdit {
                 txn.put::<ReceivedShares>(key, received.clone());
                 let kind = EventKind::Accepted(name.clone());
                 txn.share_events.push(ShareEvent { share: received.share, user: received.user, kind });
-                Ok(Edited::audited(Done::Nothing, "share.accept", received.name.clone(), format!("for {name}")))
+                Ok(Edited::audited(Done::Nothing, "share.accept", received.name.clone(), format!("for {name}"))
+                    .noting(AuditValues::of("owner", audit::Subject::user(txn, received.user))))
             }
             Self::Leave { id } => {
                 let name = leave(txn, |received| received.share == *id).ok_or_else(|| not_found(*id))?;
@@ -150,6 +153,10 @@ impl ShareEdit {
 /// Returns the name by which another tailnet knows a user.
 pub fn login_name(user: &User) -> &str {
     if user.email.is_empty() { &user.name } else { &user.email }
+}
+
+fn about(state: &State, node: Option<NodeId>) -> AuditValues {
+    AuditValues::of("subject", node.map(|id| AuditValue::node(state, id)))
 }
 
 fn node_label(state: &State, id: NodeId) -> String {
@@ -276,6 +283,7 @@ pub(crate) fn deliver(root: &mut Transaction) -> Result<(), Refused> {
     }
     for (id, events) in by_tailnet {
         let delivered = tailnets::apply::within(root, id, &mut |txn| {
+            let values = events.first().map(|event| event.values(txn, events.len() == 1)).unwrap_or_default();
             let notes = events.iter().map(|event| event.apply(txn)).collect::<Result<Vec<_>, _>>()?;
             // A command has at most one entry in each log.
             let note = notes.into_iter().flatten().reduce(|first, next| AdminAction {
@@ -286,7 +294,11 @@ pub(crate) fn deliver(root: &mut Transaction) -> Result<(), Refused> {
                 ..first
             });
             let event = note.and_then(|note| audit::event(&note.action, note.subject, note.detail));
-            audit::record_event(txn, Origin::new("another tailnet", "sharing"), event);
+            audit::record_event(
+                txn,
+                Origin::new("another tailnet", "sharing"),
+                event.map(|event| event.noting(values)),
+            );
             Ok(Done::Nothing)
         });
         // The other tailnet may have been purged or moved, which must not keep this one from ending a share.
@@ -298,6 +310,15 @@ pub(crate) fn deliver(root: &mut Transaction) -> Result<(), Refused> {
 }
 
 impl ShareEvent {
+    fn values(&self, state: &State, is_alone: bool) -> AuditValues {
+        let Some(share) = state.share(self.share) else { return AuditValues::default() };
+        let recipient = match &self.kind {
+            EventKind::Accepted(name) => Some(name),
+            _ => share.recipients.iter().find(|(user, _)| *user == self.user).map(|(_, name)| name),
+        };
+        about(state, Some(share.terms.node)).with("recipient", recipient.filter(|_| is_alone).cloned())
+    }
+
     fn apply(&self, txn: &mut Transaction) -> Result<Option<AdminAction>, Refused> {
         let note = |action: &str, subject, detail| Ok(Some(AdminAction { action: action.into(), subject, detail }));
         match (&self.kind, txn.share(self.share).cloned()) {

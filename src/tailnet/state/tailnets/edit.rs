@@ -83,7 +83,9 @@ impl TailnetEdit {
         };
         let client = if let Self::Create(new) = self { new.client.clone().map(|(id, _)| id) } else { None };
         let done = Done::Changes([id.to_string()].into_iter().chain(client).collect());
-        Ok(Edited::audited(done, action, label(root, id), detail))
+        let [before, after] = [root.before(), root].map(|root| root.hosted(id).map(|state| state.tailnet_name()));
+        let values = AuditValues::of("subject", after).with("before", before.filter(|_| before != after));
+        Ok(Edited::audited(done, action, label(root, id), detail).noting(values))
     }
 
     /// Returns the edit without the values that differ between retries of one request.

@@ -8,6 +8,7 @@ use quorumscale_cluster::journal::Journal;
 use quorumscale_limits::FailureLimiter;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::{AdminAction, Command, NodeId, Origin};
+use quorumscale_state::{AuditValue, AuditValues};
 use quorumscale_tailcfg::{MachineKey, NodeKey, one_line};
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,18 +54,18 @@ pub enum ReportError {
 
 impl FailureLog {
     pub async fn report(self: Arc<Self>, peer: &ClientMachine, failure: Failure) -> Result<(), ReportError> {
-        let (origin, entry) = self.entry(peer, failure)?;
+        let (origin, entry, values) = self.entry(peer, failure)?;
         self.reports.try_spend(peer.machine_key).map_err(|wait| {
             metrics::counter!("quorumscale_limited_total", "what" => "recording failures").increment(1);
             ReportError::TooFrequent(wait.as_secs() + 1)
         })?;
         // Losing the quorum closes the connection, which must not cancel the task.
-        let _ = tokio::spawn(async move { self.store(origin, entry).await }).await;
+        let _ = tokio::spawn(async move { self.store(origin, entry, values).await }).await;
         Ok(())
     }
 
     /// Authorizes the reporting machine, and returns the audit entry.
-    fn entry(&self, peer: &ClientMachine, failure: Failure) -> Result<(Origin, AdminAction), ReportError> {
+    fn entry(&self, peer: &ClientMachine, failure: Failure) -> Result<(Origin, AdminAction, AuditValues), ReportError> {
         let view = self.cluster.view();
         let policy = self.policies.in_force(&view);
         let node = view
@@ -72,18 +73,25 @@ impl FailureLog {
             .filter(|node| failure.node_key.is_none_or(|key| key == node.node_key))
             .find(|node| view.authorize(node, now(&view)).is_ok() && policy.records_sessions_to(node.id))
             .ok_or(ReportError::NotRecorded)?;
+        let login = one_line(failure.local_user, MAX_NAME);
+        let values = AuditValues::of("source", AuditValue::node(&view, failure.source))
+            .with("destination", AuditValue::node(&view, node.id))
+            .with("actor", node.given_name.as_str())
+            .with("login", login.as_str())
+            .with("note", failure.reason.as_str());
         let entry = AdminAction {
             action: failure.action.into(),
             subject: format!("{} to {}", node_name(&view, failure.source), node_name(&view, node.id)),
-            detail: format!("as {:?}: {}", one_line(failure.local_user, MAX_NAME), failure.reason),
+            detail: format!("as {login:?}: {}", failure.reason),
         };
-        Ok((origin(peer, node), entry))
+        Ok((origin(peer, node), entry, values))
     }
 
-    async fn store(&self, origin: Origin, entry: AdminAction) {
+    async fn store(&self, origin: Origin, entry: AdminAction, values: AuditValues) {
         let AdminAction { action, subject, detail } = &entry;
         tracing::warn!(action, subject, detail, "an SSH session could not be recorded");
-        let write = self.cluster.submit(origin.clone().into(), Command::Note(entry.clone()));
+        let cluster = self.cluster.acting_as(self.cluster.caller_noting(values));
+        let write = cluster.submit(origin.clone().into(), Command::Note(entry.clone()));
         let is_written = matches!(tokio::time::timeout(WRITE_TIMEOUT, write).await, Ok(Ok(_)));
         // Only the default tailnet's journal is replicated, so a hosted tailnet's entry stays in the server log.
         if !is_written && self.cluster.tailnet().is_default() && self.journal.backlog().audit.len() < MAX_DEFERRED {

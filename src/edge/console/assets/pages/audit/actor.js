@@ -35,6 +35,17 @@ export function actorOf(record) {
     name: by,
     via: CHANNELS[author] ?? author,
     filter: by,
-    ...(BUILT_IN.get(by) ?? actorFromText(author, record)),
+    ...(BUILT_IN.get(by) ?? (record.values ? fromValues : actorFromText)(author, record)),
   };
+}
+
+/** @type {typeof actorFromText} */
+function fromValues(author, { by, action, values: { actor, credential, authKey, identity } = {} }) {
+  // The creator of a sign-in link chooses the name, so the credential behind it must stay visible.
+  const via = typeof credential === "string" ? { via: `${CHANNELS[author]}, ${credential}` } : {};
+  if (typeof actor === "string") return { name: actor, filter: author === "node" ? by : actor, ...via };
+  if (typeof authKey === "string") return { name: "An auth key", via: `Auth key ${authKey}` };
+  if (identity || author === "providerUser") return { name: "The identity provider", via: "Single sign-on" };
+  // The sentence for a sign-in names only the key's owner.
+  return action === "console.signin" ? { via: by } : {};
 }

@@ -1,5 +1,5 @@
-// Reads the text of entries that lack a typed field: those from 0.3.0 and earlier, those whose changes were dropped to
-// save space, and those with values that are stored only as text. The wording is frozen, so new actions need no code here.
+// Reads the text of entries that have no typed values: those from 0.4.0 and earlier, and notes that waited for a quorum.
+// The wording is frozen, so new actions need no code here.
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 /** @typedef {[RegExp, string][]} Alternatives */

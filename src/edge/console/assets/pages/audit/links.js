@@ -19,6 +19,8 @@ const PAGES = {
   node: (id) => `#/machines/${id}`,
   oauthclient: () => "#/keys/oauth",
   policy: () => "#/policy/history",
+  preauthkey: (q) => href("keys", { q }),
+  replica: () => "#/cluster",
   svc: (id) => `#/services/svc:${id}`,
   tailnet: (q) => href("tailnets", { q }),
   user: (id) => href("users", { id }),
@@ -33,14 +35,28 @@ const KINDS = { apikey: "API key", authkey: "auth key", node: "machine", "scim-g
  * @param {AuditRecord} record
  * @returns {Children}
  */
-export function subjectLink({ action, subject, resource }) {
+export function subjectLink({ action, subject, resource, values }) {
   const exists = !/\.(delete|remove|release)$|^service\.rename$/.test(action);
   if (action.startsWith("settings."))
     return subject.split(", ").map((key, n) => [n > 0 && ", ", link(key, `#/settings/${encodeURIComponent(key)}`)]);
   if (/^(dns|addresses)\./.test(action)) return link(subject, exists && "#/network");
   if (action.startsWith("logstream.")) return link(subject, exists && "#/audit/stream");
+  if (values?.source && values.destination) return [valueLink(values.source), " to ", valueLink(values.destination)];
+  if (values) {
+    const label = values.subject ?? resource?.name ?? subject;
+    if (typeof label !== "string") return valueLink(label);
+    const byCategory = PAGES[action.split(".")[0] ?? ""];
+    const page = resource?.name ? pageOf(resource.target) : !/^(node|user)\./.test(action) && byCategory?.(label);
+    return link(label, exists && page);
+  }
   const named = resource?.name ? resource : resourceFromText(subject);
   return named?.name ? link(named.name, exists && pageOf(named.target)) : withLinks(subject);
+}
+
+/** @param {import("./types").Value} value */
+export function valueLink(value) {
+  if (typeof value === "string") return value;
+  return "time" in value ? dateTime(value.time) : link(value.name ?? value.target, pageOf(value.target));
 }
 
 /**
@@ -57,7 +73,7 @@ export function targetLink({ names, changes }, target) {
 }
 
 /**
- * Links the nodes and users in a text, and converts its times to the local time zone.
+ * Links the nodes and users in the text of an entry from 0.4.0 or earlier, and converts its times to the local time zone.
  * @param {string} text
  * @returns {Children}
  */

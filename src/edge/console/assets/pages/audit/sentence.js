@@ -3,9 +3,9 @@
 import { href } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
 import { actorOf } from "./actor.js";
-import { subjectLink, withLinks } from "./links.js";
+import { subjectLink, valueLink, withLinks } from "./links.js";
 import { CATEGORIES, PHRASES } from "./phrases.js";
-import { wordingOf } from "./wording.js";
+import { PLACEHOLDER, wordingOf } from "./wording.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 
@@ -19,10 +19,11 @@ export function auditSentence(record) {
   const phrase = PHRASES[record.action] ?? `{actor} performed ${record.action} on {subject}`;
   const sentence = template.replace("{phrase}", phrase);
   const { name, filter } = actorOf(record);
-  const parts = sentence.split(/\{(\w+)\}/).map((part, n) => {
+  const parts = sentence.split(PLACEHOLDER).map((part, n) => {
     if (n % 2 === 0) return part;
     if (part === "subject") return subjectLink(record);
-    if (part !== "actor") return h("b", { dir: "ltr" }, withLinks(values[Number(part) - 1] ?? ""));
+    if (part !== "actor")
+      return h("b", { dir: "ltr" }, render(record, record.values?.[part] ?? values[Number(part) - 1]));
     return h("a", { class: "audit-actor", dir: "ltr", href: href("audit", { by: filter }), title: record.by }, name);
   });
   return h("span", { class: "audit-sentence" }, parts);
@@ -33,9 +34,16 @@ export function auditSentence(record) {
  * @param {AuditRecord} record
  */
 export function auditNote(record) {
-  const { note } = wordingOf(record);
-  return note ? withLinks(note) : null;
+  const { note, remark } = wordingOf(record);
+  if (remark) return remark.split(PLACEHOLDER).map((part, n) => (n % 2 ? render(record, record.values?.[part]) : part));
+  return note ? render(record, note) : null;
 }
+
+/**
+ * @param {AuditRecord} record
+ * @param {import("./types").Value} [value]
+ */
+const render = ({ values }, value = "") => (!values && typeof value === "string" ? withLinks(value) : valueLink(value));
 
 /** @param {AuditRecord} record */
 export function auditIcon({ action }) {

@@ -3,6 +3,7 @@ import type { V1, V2 } from "../../../api";
 export type StreamConfig = V2["LogStreamConfiguration"];
 export type StreamStatus = V2["LogStreamStatus"];
 export type Author = V1["AuditAuthor"];
+export type Value = V1["AuditValue"];
 export type Change = V1["FieldChange"];
 
 export interface Actor {
@@ -15,9 +16,11 @@ export interface Actor {
 
 /** The sentence for one entry. */
 export interface Wording {
-  /** `{phrase}` stands for the action's general sentence, and `{1}` for the first value. */
+  /** `{phrase}` stands for the action's general sentence, `{1}` for the first value, and `{role}` for the entry's own. */
   template: string;
-  values?: string[];
+  values?: Value[];
+  /** A template for the values that the sentence leaves out. */
+  remark?: string;
   /** The details that the sentence leaves out. */
   note?: string;
   /** A change that the sentence describes fully, so that it is not listed again. */

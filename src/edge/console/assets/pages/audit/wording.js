@@ -6,6 +6,8 @@ import { wordingFromText } from "./from-text.js";
 /** @typedef {import("./types").Wording} Wording */
 /** @typedef {(record: AuditRecord) => Wording | undefined} Rule Returns nothing if the entry lacks a field. */
 
+export const PLACEHOLDER = /\{(\w+)\}/;
+
 /** The length of the longest value of a setting that fits in a sentence. */
 const MAX_VALUE = 40;
 
@@ -28,7 +30,7 @@ function keyExpiry(record) {
   if (!expiry) return undefined;
   if (expiry === "now") return { template: "{actor} expired the key of {subject}", covers };
   if (expiry === "never") return { template: "{actor} disabled key expiry for {subject}", covers };
-  return { template: "{actor} set the key of {subject} to expire on {1}", values: [expiry], covers };
+  return { template: "{actor} set the key of {subject} to expire on {1}", values: [{ time: expiry }], covers };
 }
 
 /** @type {Rule} */
@@ -70,5 +72,84 @@ const RULES = {
   "webhook.update": listed,
 };
 
+/** @type {(verb: string) => string[]} */
+const routeDecision = (verb) => [
+  `{actor} ${verb} {subject} as a router for {routes}`,
+  `{actor} ${verb} {subject} as an exit node`,
+];
+
+/**
+ * The sentences that use an entry's values. The first one whose values are all present replaces the entry's detail.
+ * @type {Record<string, string[]>}
+ */
+const SENTENCES = {
+  "apikey.create": ["{phrase} with the role {role}"],
+  "console.link": ["{phrase} with the role {role}"],
+  "console.signin": ["{phrase} with the role {role}"],
+  "dns.record.add": ["{actor} added the {type} record {subject} with the value {value}"],
+  "dns.record.remove": ["{actor} removed the {type} record {subject} with the value {value}"],
+  "funnel.join": ["{phrase} for replica {replica}"],
+  "invitation.accept": ["The server at {address} joined as replica {replica} with {subject}"],
+  "lock.allow": ["{node}", "any node"].map((node) => `{actor} allowed ${node} to enable {subject} until {time}`),
+  "login.approve": ["{phrase} as {owner}", "{phrase} from {address}"],
+  "login.reject": ["{phrase} from {address}"],
+  "node.expire": ["{actor} set the key of {subject} to expire on {time}"],
+  "node.login": ["{phrase} as {owner}"],
+  "node.owner": ["{phrase} from {before} to {owner}"],
+  "node.register": ["{phrase} as {owner}"],
+  "node.routes.approve": routeDecision("approved"),
+  "node.routes.reject": routeDecision("rejected"),
+  "node.update_client": ["{actor} requested an update of {subject} from version {version}"],
+  "node.wireguard": ["{actor} saved the WireGuard peer {subject} for {owner}"],
+  "policy.rollback": ["{actor} restored version {version} of the access policy as {subject}"],
+  "preauthkey.create": ["{phrase} for {owner}"],
+  "service.approve": ["{actor} approved {node} as a host of {subject}"],
+  "service.reject": ["{actor} rejected {node} as a host of {subject}"],
+  "service.rename": ["{phrase} to {name}"],
+  "service.reset": ["{phrase} for {node}"],
+  "share.accept": ["{phrase} for {owner}", "{recipient} of another tailnet accepted a share of {subject}"],
+  "share.leave": ["{recipient} of another tailnet left a share of {subject}"],
+  "tailnet.rename": ["{actor} renamed the tailnet {before} to {subject}"],
+  "user.delete": ["{phrase} along with {nodes}"],
+};
+
+/** @type {Record<string, string>} The operations that are also recorded when they start or fail. */
+const STAGED = {
+  "node.update_client": "update the client on {subject}",
+  "replica.add": "add {subject} to the cluster",
+  "replica.promote": "promote {subject} to a voter",
+  "replica.remove": "remove {subject} from the cluster",
+  "secret.rotate": "rotate the cluster secret",
+};
+
+const REMARKS = {
+  note: "{note}",
+  dependsOn: "depends on {dependsOn}",
+  label: "owner {label}",
+  expiry: "expires {expiry}",
+};
+
 /** @param {AuditRecord} record */
-export const wordingOf = (record) => RULES[record.action]?.(record) ?? wordingFromText(record);
+function sentenceFor({ action, values = {} }) {
+  const isKnown = (/** @type {string} */ name) => name in values || ["actor", "phrase", "subject"].includes(name);
+  if (values.stage === "done") return "{phrase}";
+  if (values.stage && STAGED[action])
+    return `{actor} ${values.stage === "begun" ? "started to" : "could not"} ${STAGED[action]}`;
+  if (values.login) return "{phrase} as {login}";
+  if (values.identity)
+    return action === "user.create" ? "{phrase} at their first login" : "{actor} updated the profile of {subject}";
+  return SENTENCES[action]?.find((template) =>
+    template.split(PLACEHOLDER).every((part, n) => n % 2 === 0 || isKnown(part)),
+  );
+}
+
+/** @type {Rule} */
+function fromValues(record) {
+  const [{ values }, template] = [record, sentenceFor(record)];
+  if (!values) return undefined;
+  const remarks = Object.entries(REMARKS).flatMap(([name, remark]) => (name in values ? [remark] : []));
+  return template ? { template, remark: remarks.join(", ") } : { template: "{phrase}", note: record.detail };
+}
+
+/** @param {AuditRecord} record */
+export const wordingOf = (record) => RULES[record.action]?.(record) ?? fromValues(record) ?? wordingFromText(record);

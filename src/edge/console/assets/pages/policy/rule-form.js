@@ -34,20 +34,23 @@ export function addRule(editor, suggest) {
     action: "Add to draft",
     controls: element,
     additions: () => additions(values()),
-    reword: (error) => reword(error, values()),
+    hints: () => hints(editor.value, values()),
   });
 }
 
 /**
- * Rewords the parser's errors for common mistakes in terms of the form's fields.
- * @param {string} error
+ * Names the fields to change when the server has rejected a rule.
+ * @param {string} policy
  * @param {Values} values
  */
-function reword(error, { ip }) {
-  const [, tag, suggestion] = /tag not found: ("[^"]*")(; did you mean .*\?)?/.exec(error) ?? [];
-  if (tag) return `${tag} is not defined${suggestion ?? "."} To create it, turn on "Define new tags".`;
-  if (error.includes("invalid first integer")) return `"${ip}" is not a list of ports. Use numbers, such as tcp:22.`;
-  return error;
+function hints(policy, values) {
+  const defined = definedNames(policy, "tagOwners");
+  const tag = values.define !== "true" && tagsIn(values).find((name) => !defined.includes(name));
+  const hasWords = !isSsh(values) && splitList(values.ip).some((ports) => !/[\d*]$/.test(ports));
+  return [
+    ...(tag ? [`To create ${tag}, turn on "Define new tags".`] : []),
+    ...(hasWords ? [`"${values.ip}" is not a list of ports. Use numbers, such as tcp:22.`] : []),
+  ];
 }
 
 /**

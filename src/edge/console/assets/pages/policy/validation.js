@@ -71,17 +71,8 @@ function errorsOf({ reason, message }) {
   return errors.map((error) => ({
     ...error,
     severity: "error",
-    message: (reason?.type === "failedPolicyTests" && error.line ? "Test failed: " : "") + withUserHint(error.message),
+    message: (reason?.type === "failedPolicyTests" && error.line ? "Test failed: " : "") + error.message,
   }));
-}
-
-/**
- * Suggests adding "@" to an unknown host, because the parser treats a bare user name as a host.
- * @param {string} message
- */
-function withUserHint(message) {
-  const name = /host not found: "([a-z][\w.-]*)": invalid address/i.exec(message)?.[1];
-  return name && !message.includes("did you mean") ? `${message}. For a user, write "${name}@".` : message;
 }
 
 /**
@@ -93,10 +84,13 @@ function verdict(diagnostics, canSave) {
   const last = diagnostics.at(-1);
   if (!last) return statusDot("good", `${valid}.`);
   // The server ends a long list with the number of entries that it omitted.
-  const total = diagnostics.length - 1 + Number(/^and (\d+) more$/.exec(last.message)?.[1] ?? 1);
+  const isTruncated = diagnostics.length > 1 && !last.line && diagnostics.slice(0, -1).every(({ line }) => line);
+  const total = isTruncated
+    ? `more than ${count(diagnostics.length - 1, last.severity)}`
+    : count(diagnostics.length, last.severity);
   return last.severity === "error"
-    ? statusDot("bad", `This policy has ${count(total, "error")}.`)
-    : statusDot("warn", `${valid}, but has ${count(total, "warning")}.`);
+    ? statusDot("bad", `This policy has ${total}.`)
+    : statusDot("warn", `${valid}, but has ${total}.`);
 }
 
 /**

@@ -138,8 +138,11 @@ export class SettingsSection {
   #report(text) {
     this.#problem.textContent = text;
     show(this.#remarks);
-    for (const { key, element } of this.rows)
-      element.querySelector("[aria-describedby]")?.setAttribute("aria-invalid", String(text.includes(key)));
+    // The edited settings are rejected together.
+    for (const row of this.rows)
+      row.element
+        .querySelector("[aria-describedby]")
+        ?.setAttribute("aria-invalid", String(text !== "" && row.isEdited()));
   }
 
   #countEdits() {

@@ -1,0 +1,130 @@
+//! Lists the values that the text of a [`Command`]'s audit entry mentions.
+
+use super::audit::{Subject, joined};
+use super::transaction::Transaction;
+use crate::{AuditValues as Values, *};
+
+pub(super) fn of(txn: &Transaction, command: &Command, done: &Done) -> Values {
+    of_nodes(txn, command, done)
+        .or_else(|| of_people(txn, command, done))
+        .or_else(|| of_tailnet(txn, command))
+        .unwrap_or_default()
+}
+
+fn owner(state: &State, owner: &Owner) -> AuditValue {
+    match owner {
+        Owner::User(id) => Subject::user(state, *id).into(),
+        Owner::Tags(tags) => joined(tags).into(),
+    }
+}
+
+fn of_nodes(txn: &Transaction, command: &Command, done: &Done) -> Option<Values> {
+    let owned = |id: &NodeId| Some(Values::of("owner", owner(txn, &txn.node(*id)?.owner)));
+    Some(match (command, done) {
+        (Command::RegisterWithKey { prefix, .. }, Done::Node(id)) => owned(id)?.with("authKey", prefix.as_str()),
+        (Command::ApproveLogin { .. }, Done::Node(id)) => owned(id)?,
+        (Command::DecideLogin { auth_id, .. }, _) => {
+            let login = txn.before().login(auth_id)?;
+            Values::of("subject", login.hostinfo.hostname.as_str()).with("address", login.source.to_string())
+        }
+        (Command::Logout { node_key, .. } | Command::ShortenExpiry { node_key, .. }, _)
+            if txn.caller.credential.is_none() =>
+        {
+            Values::of("actor", txn.before().node_by_key(node_key)?.given_name.as_str())
+        }
+        (Command::EnableNodeExpiry { id }, _) => Values::of("time", txn.node(*id)?.expiry),
+        (Command::SetNodeOwner { id, .. }, _) => owned(id)?.with("before", owner(txn, &txn.before().node(*id)?.owner)),
+        (Command::DecideRoutes { routes, .. }, _) => Values::of(
+            if routes.iter().all(|it| it.prefix_len() == 0) { "exitRoutes" } else { "routes" },
+            joined(routes),
+        ),
+        (Command::PutWireguardPeers { peers, .. }, _) if peers.len() == 1 => {
+            Values::of("owner", owner(txn, &peers[0].owner))
+        }
+        (Command::DecideSshCheck { auth_id, .. }, _) => {
+            let check = txn.before().ssh_check(auth_id)?;
+            Values::of("source", Subject::node(txn, check.source))
+                .with("destination", Subject::node(txn, check.destination))
+                .with("login", check.local_user.as_str())
+        }
+        _ => return None,
+    })
+}
+
+fn of_people(txn: &Transaction, command: &Command, done: &Done) -> Option<Values> {
+    let label = |text: &str| Values::of("subject", text);
+    Some(match (command, done) {
+        (Command::PutProviderUser(user), _) => Values::of("identity", user.provider_id.as_str()),
+        (Command::DeleteUserWithNodes { id }, _) => {
+            Values::of("nodes", joined(&txn.before().nodes_of_user(*id).map(|node| &node.given_name).collect()))
+        }
+        (Command::CreatePreAuthKey { .. }, Done::PreAuthKey(key)) => {
+            let kinds = [(key.reusable, "reusable"), (key.ephemeral, "ephemeral"), (key.preapproved, "pre-approved")];
+            let kinds: Vec<_> = kinds.into_iter().filter_map(|(is, kind)| is.then_some(kind)).collect();
+            label(&key.prefix)
+                .with("owner", owner(txn, &key.owner))
+                .with("note", kinds.join(", "))
+                .with("expiry", key.expiration)
+        }
+        (Command::ExpirePreAuthKey { id } | Command::RevokePreAuthKey { id } | Command::DeletePreAuthKey { id }, _) => {
+            label(&txn.before().pre_auth_key(*id)?.prefix)
+        }
+        (Command::CreateApiKey { .. }, Done::ApiKey(key)) => label(&key.prefix)
+            .with("role", key.role.name())
+            .with("dependsOn", key.user.map(|id| Subject::user(txn, id)))
+            .with("label", key.owner.as_str())
+            .with("expiry", key.expiration),
+        (Command::ExpireApiKey { id } | Command::DeleteApiKey { id }, _) => label(&txn.before().api_key(*id)?.prefix),
+        (
+            Command::CreateOauthClient { id, .. }
+            | Command::UpdateOauthClient { id, .. }
+            | Command::DeleteOauthClient { id }
+            | Command::EditFederatedIdentity { id, .. },
+            _,
+        ) => {
+            let description = [&**txn, txn.before()].into_iter().find_map(|state| {
+                let of_client = state.oauth_client(id).map(|client| &client.note.description);
+                of_client.or(state.federated_identity(id).map(|identity| &identity.settings.description))
+            });
+            label(description.filter(|it| !it.is_empty()).unwrap_or(id))
+        }
+        (Command::StartConsoleSession { session, .. }, _) => {
+            Values::of("role", txn.console_session(&session.id)?.nominal_role(txn).name())
+        }
+        _ => return None,
+    })
+}
+
+fn of_tailnet(txn: &Transaction, command: &Command) -> Option<Values> {
+    let policy = || Values::of("subject", format!("version {}", txn.policy_version()));
+    Some(match command {
+        Command::SetPolicy { .. } => policy(),
+        Command::PutPolicy { restores, .. } => policy().with("version", restores.map(|it| it.to_string())),
+        Command::EditDns { edit: DnsEdit::AddRecord(DnsRecord { data, public, .. }) } => {
+            Values::of("type", data.kind().to_string())
+                .with("value", data.to_string())
+                .with("note", public.then_some("public"))
+        }
+        Command::EditDns { edit: DnsEdit::RemoveRecords { kind, value, .. } } => {
+            Values::of("type", kind.clone()).with("value", value.clone())
+        }
+        Command::EditFunnel { edit: FunnelEdit::Join { replica, .. } } => {
+            Values::of("subject", Subject::node(txn, txn.ingress_node(*replica)?.id))
+                .with("replica", replica.to_string())
+        }
+        Command::EditLock { edit: LockEdit::AllowInit { node, .. } } => {
+            Values::of("node", node.map(|id| Subject::node(txn, id))).with("time", txn.lock_consent(txn.now())?.expires)
+        }
+        Command::EditServices { edit: ServiceEdit::DecideHost { node, .. } } => {
+            Values::of("node", Subject::node(txn, *node))
+        }
+        Command::EditServices { edit: ServiceEdit::Put { rename_to: Some(name), .. } } => {
+            Values::of("name", name.to_string())
+        }
+        Command::AdvanceInvitation { id, step: InvitationStep::Accept { .. } } => {
+            let admission = txn.invitation(id)?.admission.as_ref()?;
+            Values::of("replica", admission.replica.to_string()).with("address", admission.address.to_string())
+        }
+        _ => return None,
+    })
+}
