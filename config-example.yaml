@@ -577,6 +577,18 @@ tuning:
 #   # The size of the trash in MiB, at most 1024. Beyond it, the oldest items are purged early.
 #   max_size_mib: 32
 
+# quotas:
+#   # The number of nodes that a new hosted tailnet may have.
+#   nodes: 1000
+#   # The data that a new hosted tailnet may store, in MiB.
+#   storage_mib: 64
+#   # The writes per second of a new hosted tailnet, on each replica.
+#   writes_per_second: 20
+#   # The seconds of policy checks per minute of a new hosted tailnet, on each replica.
+#   policy_seconds_per_minute: 10
+#   # The relayed traffic of a new hosted tailnet in Mbit/s, on each replica.
+#   relay_mbit_per_second: 100
+
 # users:
 #   # Requires an admin to approve each new user from an identity provider.
 #   approval: false

@@ -4,8 +4,11 @@
 Usage: benches/tailnets.py BINARY CLUSTER_DIRECTORY SERVER_URLS TAILNETS NODES (run it through tools/bench-tailnets)
 """
 
+import base64
 import http.client
+import itertools
 import json
+import multiprocessing
 import os
 import pathlib
 import statistics
@@ -13,12 +16,16 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
 BINARY, DIRECTORY, SERVERS = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3].split(",")
 TAILNETS, NODES = int(sys.argv[4]), int(sys.argv[5])
 ROUNDS = 200
-RUNS = 5
+RUNS = int(os.environ.get("RUNS", "3"))
+SECONDS = 10
+# Long enough for the busy tailnet to use up the burst of its write quota.
+WARM_UP = 10
 # A policy whose check is expensive, because it has to be compiled for its test.
 POLICY = json.dumps(
     {
@@ -37,18 +44,18 @@ class Api:
     def __init__(self, server: str, key: str) -> None:
         self.connection = http.client.HTTPConnection(server.removeprefix("http://"))
         self.key = key
-        self.retry_after = 0.0
 
     def send(self, path: str, body: Any, tailnet: str = "") -> tuple[int, Any]:
         headers = {"Authorization": f"Bearer {self.key}"} | ({"Quorumscale-Tailnet": tailnet} if tailnet else {})
-        self.connection.request("POST", f"/api/v1{path}", json.dumps(body).encode(), headers)
+        method, _, path = path.rpartition(" ")
+        data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+        self.connection.request(method or "POST", path if path.startswith("/scim/") else f"/api/v1{path}", data, headers)
         response = self.connection.getresponse()
-        self.retry_after = float(response.headers.get("Retry-After", 0))
         return response.status, json.load(response)
 
     def post(self, path: str, body: Any, tailnet: str = "") -> Any:
         status, result = self.send(path, body, tailnet)
-        if status != 200:
+        if status > 201:
             sys.exit(f"{path}: {result}")
         return result
 
@@ -71,44 +78,140 @@ def replica_usage() -> tuple[float, list[int]]:
     return seconds, [int((it / "statm").read_text().split()[1]) * 4096 >> 20 for it in processes]
 
 
-def make_noise(server: str, key: str, path: str, stop: threading.Event, done: list[str]) -> None:
-    """Sends requests as fast as the tailnet's quotas allow."""
+# The key and the requests of a load. Each list is sent in a loop, to each replica.
+Load = tuple[str, list[list[tuple[str, Any]]]]
+
+
+def peer(number: int, key: bytes = b"", **fields: Any) -> Any:
+    public_key = base64.b64encode(key or os.urandom(31) + b"\1").decode()
+    return {"name": f"peer{number}", "publicKey": public_key, "endpoints": ["192.0.2.1:51820"], **fields}
+
+
+def add_peers(api: Api, tailnet: str, peers: list[Any]) -> None:
+    for start in range(0, len(peers), 250):
+        api.post("/wireguard", {"peers": peers[start : start + 250]}, tailnet)
+
+
+def many_writes(_api: Api, _tailnet: str, key: str) -> Load:
+    return key, [[("/preauthkey", {"user": "USER"})], [("/policy/check", {"policy": POLICY})]]
+
+
+def large_policy(api: Api, tailnet: str, key: str) -> Load:
+    tags = [f"tag:t{n}" for n in range(990)]
+    owners = {"tagOwners": {tag: [] for tag in tags}}
+    api.post("PUT /policy", {"policy": json.dumps(owners)}, tailnet)
+    add_peers(api, tailnet, [peer(n, tags=[tag]) for n, tag in enumerate(tags)])
+    grants = [{"src": [f"10.{n >> 8}.{n & 255}.1"], "dst": [tags[n % 990]], "ip": [str(n + 1)]} for n in range(24_000)]
+    versions = [("PUT /policy", {"policy": json.dumps(owners | {"grants": grants[n:]})}) for n in range(2)]
+    return key, [versions, [("GET /user/search?q=a", None)]]
+
+
+def many_routers(api: Api, tailnet: str, key: str) -> Load:
+    routes = ([f"10.{n >> 8}.{n & 255}.{4 * route}/30" for route in range(45)] for n in range(990))
+    user = api.post("/user", {"name": "routers"}, tailnet)["user"]["id"]
+    add_peers(api, tailnet, [peer(n, user="routers", routes=own) for n, own in enumerate(routes)])
+    return key, [[(f"/user/{user}/disable", {}), (f"/user/{user}/enable", {})]]
+
+
+def scim_patches(api: Api, tailnet: str, _key: str) -> Load:
+    token = api.post("/scim", {"domain": "example.com"}, tailnet)["token"]
+    user = Api(SERVERS[0], token).post("/scim/v2/Users", {"userName": "ann"})["id"]
+    items = {"op": "add", "path": "emails", "value": [{"type": "a"}] * 5000}
+    copy = {"op": "replace", "path": 'emails[type eq "a"].value', "value": "x" * 10_000}
+    return token, [[(f"PATCH /scim/v2/Users/{user}", {"Operations": [items, copy]})]]
+
+
+def key_rotations(_api: Api, _tailnet: str, key: str) -> Load:
+    return key, [[("/id-tokens/rotate-key", {})]]
+
+
+LOADS: dict[str, Callable[[Api, str, str], Load]] = {
+    "writes": many_writes,
+    "policy": large_policy,
+    "routers": many_routers,
+    "scim": scim_patches,
+    "keys": key_rotations,
+}
+
+
+def make_noise(server: str, key: str, requests: list[tuple[str, Any]], user: str) -> None:
+    """Sends requests as fast as they are accepted, and ignores Retry-After."""
+    os.nice(19)
     api = Api(server, key)
-    while not stop.is_set():
-        status, _ = api.send(path, {"policy": POLICY} if "policy" in path else {"name": f"user{time.time_ns()}"})
-        if status == 200:
-            done.append(path)
-        else:
-            stop.wait(max(api.retry_after, 0.1))
+    encoded = [(path, body if body is None else json.dumps(body).replace("USER", user).encode()) for path, body in requests]
+    for path, body in itertools.cycle(encoded):
+        status, result = api.send(path, body)
+        if status not in (200, 413, 429, 503):
+            sys.exit(f"{path}: {result}")
+        time.sleep(0 if status == 200 else 0.1)
+
+
+def create_tailnet(api: Api, name: str, **quotas: int) -> tuple[str, str]:
+    """Creates a tailnet with two clients of the relay. Returns an API key and their user."""
+    api.post("/tailnets", {"name": name, "quotas": quotas})
+    user = api.post("/user", {"name": "relay"}, name)["user"]["id"]
+    keys = subprocess.check_output([os.environ["RELAYLOAD"], "-list", "-pairs=1", f"-seed={name}"], text=True).split()
+    add_peers(api, name, [peer(1000 + n, bytes.fromhex(key[-64:]), user="relay") for n, key in enumerate(keys)])
+    return api.post("/apikey", {}, name)["apiKey"], user
+
+
+def relay_traffic(tailnet: str, mib_per_second: float, seconds: int, burst: int = 1) -> subprocess.Popen[bytes]:
+    options = {"address": "127.0.77.1:8443", "pid": (DIRECTORY / "node1/pid").read_text().strip(), "pairs": 1, "idle": 0}
+    options |= {"seed": tailnet, "rate": mib_per_second, "duration": f"{seconds}s", "burst": burst}
+    return subprocess.Popen([os.environ["RELAYLOAD"], *(f"-{name}={it}" for name, it in options.items())], stdout=subprocess.PIPE)
+
+
+def latencies(key: str, user: str, auth_key: str) -> dict[str, float]:
+    """Returns the quiet tailnet's p99 in milliseconds."""
+    api, relay, started = Api(SERVERS[0], key), relay_traffic("quiet", 0.2, SECONDS), time.monotonic()
+    times: dict[str, list[float]] = {"read": [], "write": []}
+    for step in range(SECONDS * 100):
+        kind, path = ("read", "GET /user") if step % 2 else ("write", f"/user/{user}/rename/relay{step}")
+        due = started + step / 100
+        # A request that an earlier one has delayed counts from the time at which it was due.
+        late = max(0, time.monotonic() - due)
+        time.sleep(max(0, due - time.monotonic()))
+        sent = time.monotonic()
+        api.post(path, None)
+        times[kind].append((time.monotonic() - sent + late) * 1000)
+    results = {kind: statistics.quantiles(values, n=100)[-1] for kind, values in times.items()}
+    results["packet"] = json.loads(relay.communicate()[0])["p99_ms"]
+    options = ["--tailnet", "quiet", "--auth-key", auth_key, "--nodes", str(NODES), "--rounds", str(ROUNDS)]
+    return results | {"map": swarm(*options, "--until", "fanout", "--flaps", "0", "--settle", "0s")["fanout"]["p99_ms"]}
 
 
 def measure_neighbor(api: Api) -> None:
-    api.post("/tailnets", {"name": "quiet", "quotas": {"writesPerSecond": 100_000}})
-    api.post("/tailnets", {"name": "busy"})
-    auth_key, busy_key = api.auth_key("quiet"), api.post("/apikey", {}, "busy")["apiKey"]
-    options = ["--tailnet", "quiet", "--auth-key", auth_key, "--nodes", str(NODES), "--rounds", str(ROUNDS)]
+    quiet = (*create_tailnet(api, "quiet", writesPerSecond=100_000), api.auth_key("quiet"))
+    for name in os.environ.get("LOADS", "").split() or LOADS:
+        alone = [latencies(*quiet) for _ in range(RUNS)]
+        api.connection.close()
+        key, user = create_tailnet(api, name)
+        key, lists = LOADS[name](api, name, key)
+        noise = [multiprocessing.Process(target=make_noise, args=(s, key, it, user), daemon=True) for s in SERVERS for it in lists]
+        traffic = relay_traffic(name, 2, 600, burst=8)
+        try:
+            for process in noise:
+                process.start()
+            time.sleep(WARM_UP)
+            beside = [latencies(*quiet) for _ in range(RUNS)]
+            if traffic.poll() is not None or not all(process.is_alive() for process in noise):
+                sys.exit(f"the load {name} stopped early")
+        finally:
+            for running in [*noise, traffic]:
+                running.kill()
+        medians = {kind: [statistics.median(run[kind] for run in runs) for runs in (alone, beside)] for kind in alone[0]}
+        print(f"{name}:", ", ".join(f"{kind} {a:.1f} to {b:.1f} ms ({b / a:.1f})" for kind, (a, b) in medians.items()))
+        api.connection.close()
+        api.post(f"DELETE /tailnets/{name}", None)
+        wait_until_idle()
 
-    def latency() -> float:
-        return swarm(*options, "--until", "fanout", "--flaps", "0", "--settle", "0s")["fanout"]["p99_ms"]
 
-    paths, alone, beside = ["/user", "/policy/check"], [], []
-    for _ in range(RUNS):
-        alone.append(latency())
-        stop, done = threading.Event(), []
-        noise = [threading.Thread(target=make_noise, args=(s, busy_key, p, stop, done)) for s in SERVERS for p in paths]
-        for thread in noise:
-            thread.start()
-        # Let the busy tailnet use up its burst.
-        time.sleep(10)
-        done.clear()
-        started = time.monotonic()
-        beside.append(latency())
-        rates = ", ".join(f"{done.count(path) / (time.monotonic() - started):.1f}/s of {path}" for path in paths)
-        stop.set()
-        for thread in noise:
-            thread.join()
-        print(f"p99 of a change: {alone[-1]:.1f} ms alone, {beside[-1]:.1f} ms beside {rates}")
-    print(f"ratio of the medians: {statistics.median(beside) / statistics.median(alone):.2f}")
+def wait_until_idle() -> None:
+    for _ in range(120):
+        before = replica_usage()[0]
+        time.sleep(1)
+        if replica_usage()[0] - before < 0.1:
+            return
 
 
 def measure_creation(api: Api) -> None:
@@ -145,6 +248,7 @@ def measure_memory(api: Api) -> None:
 
 def main() -> None:
     sys.stdout.reconfigure(line_buffering=True)
+    multiprocessing.set_start_method("fork")
     key = cli("apikeys", "create")
     parts = [measure_neighbor] if os.environ.get("ONLY") else [measure_neighbor, measure_creation, measure_memory]
     for measure in parts:

@@ -13,7 +13,7 @@
 //!
 //! | Layer | Crate | Purpose |
 //! |---|---|---|
-//! | `util` | | Time, batching, supervised tasks, secrets in memory, an HTTP client |
+//! | `util` | | Time, batching, supervised tasks, lanes for hosted tailnets, secrets in memory, an HTTP client |
 //! | `protocols` | [`tailcfg`] | The types of Tailscale's client protocol |
 //! | | `tka` | The signed log and node key signatures of tailnet lock |
 //! | | `http2` | The HTTP/2 server inside Noise connections |

@@ -1,12 +1,14 @@
 //! The `tailnets` commands.
 
+mod usage;
+
 use super::cluster::encryption::EncryptionArgs;
 use super::context::Context;
 use super::error::Error;
 use super::table::{Cell, Table, sanitize};
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
-use quorumscale_api::tailnets::{TailnetExport, TailnetList, TailnetQuotas, TailnetSummary};
+use quorumscale_api::tailnets::{ImportedTailnet, TailnetExport, TailnetList, TailnetQuotas, TailnetSummary};
 use quorumscale_cluster::ClusterStatus;
 use quorumscale_cluster::tailnets::export_file;
 use quorumscale_util::sensitive::Sensitive;
@@ -19,6 +21,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "tailnets create acme --domain acme.example.org --nodes 50",
     "tailnets rename acme lab",
     "tailnets quota lab --writes-per-second 50",
+    "tailnets usage lab --hourly",
     "tailnets suspend lab",
     "tailnets resume lab",
     "tailnets export lab lab.tailnet --passphrase-file passphrase",
@@ -64,6 +67,8 @@ enum Command {
         #[command(flatten)]
         quotas: QuotaArgs,
     },
+    /// Show what each tailnet has used, or one tailnet's history
+    Usage(usage::UsageArgs),
     /// Disconnect a tailnet's nodes and lock out its admins, but keep its data
     Suspend {
         #[arg(value_name = "NAME")]
@@ -97,6 +102,9 @@ enum Command {
         /// Name to use instead of the exported one
         #[arg(long, value_name = "string")]
         name: Option<String>,
+        /// Domain of a tailnet that is new to this cluster (default: NAME.internal)
+        #[arg(long, value_name = "string")]
+        domain: Option<String>,
         /// Replace the tailnet's current data, if it is on this cluster or in its trash
         #[arg(long)]
         replace: bool,
@@ -150,6 +158,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             context.show(text, &new)
         }
         Command::List => list(context).await,
+        Command::Usage(args) => usage::show(context, args).await,
         Command::Rename { name, new_name } => {
             let tailnet = update(context, &name, json!({"name": new_name})).await?;
             context.show(
@@ -181,7 +190,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             context.show(format!("Moved {} to the trash. To undo this, run \"{undo}\".", tailnet.name), &tailnet)
         }
         Command::Export { name, file, encryption } => export(context, &name, &file, &encryption).await,
-        Command::Import { file, name, replace, encryption } => import(context, &file, name, replace, &encryption).await,
+        Command::Import { file, name, domain, replace, encryption } => {
+            import(context, &file, name, domain, replace, &encryption).await
+        }
     }
 }
 
@@ -248,13 +259,18 @@ async fn export(context: &mut Context<'_>, name: &str, file: &Path, encryption: 
     let failed = |error| Error::message(format!("writing {}: {error}", file.display()));
     let written = export_file::write(File::create_new(file).map_err(failed)?, content.as_bytes(), &key);
     written.and_then(|file| file.sync_all()).inspect_err(|_| _ = std::fs::remove_file(file)).map_err(failed)?;
-    context.show(format!("Exported {} to {}", sanitize(name), file.display()), &json!({ "file": file }))
+    let omitted = left_out(&export.left_out, "Set them again after an import on another cluster.");
+    context.show(
+        format!("Exported {} to {}{omitted}", sanitize(name), file.display()),
+        &json!({ "file": file, "leftOut": export.left_out }),
+    )
 }
 
 async fn import(
     context: &mut Context<'_>,
     file: &Path,
     name: Option<String>,
+    domain: Option<String>,
     replace: bool,
     encryption: &EncryptionArgs,
 ) -> Result<(), Error> {
@@ -269,14 +285,30 @@ async fn import(
         let (name, time) = (state.tailnet_name(), state.clock());
         context.require_confirmation(&format!("Discard all changes to the tailnet {name} since {time}?"))?;
     }
-    let body = json!({"export": export, "name": name, "replace": replace});
-    let tailnet: TailnetSummary = client.send("importing the tailnet", V1::importTailnet, &body).await?;
+    let mut body = json!({"export": export, "name": name, "replace": replace});
+    // Earlier releases reject this field.
+    domain.into_iter().for_each(|domain| body["domain"] = domain.into());
+    let mut imported: ImportedTailnet = client.send("importing the tailnet", V1::importTailnet, &body).await?;
+    imported.left_out.extend(export.left_out);
+    let tailnet = &imported.tailnet;
     let text = format!(
         "Imported {} (users: {}, nodes: {}).\nClients that joined after the export must log in again. So must all \
          clients if the export is from another cluster.",
         tailnet.name, tailnet.users, tailnet.nodes
     );
-    context.show(text, &tailnet)
+    let advice = format!(
+        "To set them, run \"{0} --tailnet {1} settings set\" or \"{0} tailnets quota {1}\".",
+        context.invocation(),
+        tailnet.name
+    );
+    context.show(text + &left_out(&imported.left_out, &advice), &imported)
+}
+
+fn left_out(parts: &[String], advice: &str) -> String {
+    if parts.is_empty() {
+        return String::new();
+    }
+    format!("\nLeft out, because cluster operators decide them: {}.\n{advice}", sanitize(&parts.join(", ")))
 }
 
 /// Returns true for the status that a hosted tailnet gets.

@@ -2,11 +2,11 @@
 
 use crate::{Cluster, Unavailable, WriteError};
 use argon2::{Algorithm, Argon2, Params, Version};
+use quorumscale_limits::workers::Workers;
 use quorumscale_state::{AdoptedKey, Argon2id, Command, Refused, SecretHash, SlowHash};
 use quorumscale_util::sensitive::Sensitive;
 use sha2::{Digest, Sha256};
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
 /// The maximum number of concurrent checks. Each takes about 50 ms of CPU, and anyone can trigger one because key
 /// prefixes are not secret.
@@ -14,7 +14,7 @@ const MAX_CONCURRENT_CHECKS: usize = 2;
 /// How long a check may wait for its turn.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-static PERMITS: Semaphore = Semaphore::const_new(MAX_CONCURRENT_CHECKS);
+static WORKERS: Workers = Workers::new("checks of imported keys", MAX_CONCURRENT_CHECKS, 256);
 
 /// Why a key could not be checked now.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +32,8 @@ pub enum FirstUseError {
 pub async fn adopt(cluster: &Cluster, key: AdoptedKey, slow: &SlowHash, secret: &str) -> Result<bool, FirstUseError> {
     let (secret, slow) = (Sensitive::new(secret.to_owned()), slow.clone());
     let hash = SecretHash::of(&secret);
-    if !with_permit(&PERMITS, move || verify_slow_hash(&secret, &slow)).await? {
+    let Ok(Ok(ticket)) = tokio::time::timeout(TIMEOUT, WORKERS.enter()).await else { return Err(FirstUseError::Busy) };
+    if !ticket.run(move || verify_slow_hash(&secret, &slow)).await.unwrap_or(false) {
         return Ok(false);
     }
     match cluster.write(Command::AdoptKey { key, hash }).await {
@@ -44,21 +45,6 @@ pub async fn adopt(cluster: &Cluster, key: AdoptedKey, slow: &SlowHash, secret: 
         }
         Err(WriteError::Refused(_)) => Err(FirstUseError::Busy),
     }
-}
-
-/// Runs a check once a permit is available. If the caller is canceled, the check continues and holds its permit until
-/// it finishes.
-async fn with_permit(
-    permits: &'static Semaphore,
-    check: impl FnOnce() -> bool + Send + 'static,
-) -> Result<bool, FirstUseError> {
-    let permit = tokio::time::timeout(TIMEOUT, permits.acquire()).await;
-    let Ok(Ok(permit)) = permit else { return Err(FirstUseError::Busy) };
-    let checked = tokio::task::spawn_blocking(move || {
-        let _permit = permit;
-        check()
-    });
-    Ok(checked.await.unwrap_or(false))
 }
 
 /// Verifies the slow hash in constant time.
@@ -83,17 +69,6 @@ fn argon2id(secret: &str, slow: &Argon2id) -> Result<Sensitive<Vec<u8>>, argon2:
 #[cfg(test)]
 mod tests {
     use super::*;
-    use futures::FutureExt;
-
-    #[tokio::test]
-    async fn canceled_check_keeps_its_permit() {
-        static ONE: Semaphore = Semaphore::const_new(1);
-        let (end, ended) = std::sync::mpsc::channel::<()>();
-        assert!(with_permit(&ONE, move || ended.recv().is_ok()).now_or_never().is_none());
-        assert_eq!(ONE.available_permits(), 0);
-        end.send(()).unwrap();
-        assert!(ONE.acquire().await.is_ok(), "the permit is released when the check finishes");
-    }
 
     #[test]
     fn verifies_headscale_key_hashes() {

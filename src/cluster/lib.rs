@@ -105,6 +105,8 @@ pub struct Cluster {
     scope: Option<Arc<tailnets::Scope>>,
     /// `None` for the replica itself.
     caller: Option<Arc<quorumscale_state::Caller>>,
+    /// Whether the tailnet's quota has already been charged for this handle's write.
+    is_prepaid: bool,
 }
 
 /// Stops the replica when the last handle is dropped, if it was not shut down before.
@@ -158,7 +160,7 @@ impl Cluster {
     /// connected to its cluster, or after some seconds without a connection.
     pub async fn start(options: Options) -> Result<Self, StartError> {
         let replica = replica::start::start(options).await?;
-        Ok(Self { replica: Arc::new(RunningReplica::new(replica)), scope: None, caller: None })
+        Ok(Self { replica: Arc::new(RunningReplica::new(replica)), scope: None, caller: None, is_prepaid: false })
     }
 
     /// Returns this replica's ID.
@@ -222,7 +224,7 @@ impl Cluster {
             // Registrations are frequent, and cannot revoke a credential.
             let is_registration = matches!(envelope.command.core(), Some(Command::RegisterWithKey { .. }));
             let before = (ctx.origin.is_some() && !is_registration).then(|| self.view());
-            let done = self.replica.writer.write(ctx, envelope).await?;
+            let done = self.replica.writer.write(ctx, envelope).await.inspect_err(|error| self.count_if_full(error))?;
             self.replica.local_status.counters.count_write(started_at.elapsed());
             drop(permit);
             if before.is_some_and(|before| self.view().has_revoked_since(&before)) {

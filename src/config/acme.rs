@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 /// Settings for an ACME (RFC 8555) CA, such as Let's Encrypt.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Acme {
     /// The certificate's only host name, in lowercase.
     pub host_name: String,
@@ -19,6 +19,8 @@ pub struct Acme {
     /// Headscale's certificate cache directory.
     pub cache_dir: PathBuf,
 }
+
+quorumscale_util::redacted_debug!(Acme: host_name, directory, email, external_account, challenge, cache_dir);
 
 /// Binds the ACME account to an existing account with the CA (RFC 8555, section 7.3.4). Set by `acme_eab_kid` and
 /// `acme_eab_hmac_key`.

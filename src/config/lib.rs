@@ -81,7 +81,7 @@ pub use self::{
 pub type LiveConfig = tokio::sync::watch::Receiver<std::sync::Arc<Config>>;
 
 /// A replica's validated configuration, loaded from its file and environment.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, PartialEq)]
 pub struct Config {
     /// The file that was loaded, if any.
     pub file: Option<PathBuf>,
@@ -140,6 +140,11 @@ pub struct Config {
     pub cli: CliConfig,
 }
 
+quorumscale_util::redacted_debug!(Config: file, source, server_url, listen_addr, metrics_listen_addr, trusted_proxies,
+    trusted_hosts, console, limits, tls, data_dir, unix_socket, unix_socket_permission, noise_private_key_path,
+    prefixes, node, device_approval, messages, probing, offline_grace, dns, derp, funnel, policy, oidc,
+    outbound_allowed_networks, log, logtail_enabled, taildrop_enabled, auto_update_enabled, cluster, cli);
+
 /// The source of the main listener's certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Tls {
@@ -181,7 +186,7 @@ pub struct RouterProbing {
 }
 
 /// The `dns` section.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Dns {
     pub magic_dns: bool,
     /// The MagicDNS domain, without a trailing dot.
@@ -205,6 +210,10 @@ pub struct Dns {
     /// The name server that accepts challenge responses through dynamic updates.
     pub rfc2136: Option<quorumscale_dns::update::UpdateServer>,
 }
+
+quorumscale_util::redacted_debug!(Dns: magic_dns, base_domain, override_local_dns, nameservers, split,
+    used_with_exit_node, search_domains, extra_records, extra_records_path, authoritative, challenge_command,
+    rfc2136);
 
 /// The `dns.authoritative` section.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -247,7 +256,7 @@ impl Dns {
 }
 
 /// The `derp` section.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Derp {
     /// The embedded relay, if enabled.
     pub server: Option<RelayConfig>,
@@ -260,6 +269,8 @@ pub struct Derp {
     /// How often to refresh `urls`. If `None`, they are fetched only at startup.
     pub update_every: Option<Duration>,
 }
+
+quorumscale_util::redacted_debug!(Derp: server, urls, paths, map, update_every);
 
 /// Settings for the embedded relay, which forms its own DERP region (`derp.server`).
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -126,7 +126,9 @@ fn is_own(path: &str) -> bool {
         || ["oidc.roles.", "oidc.refresh_", "oidc.providers"].iter().any(|start| path.starts_with(start))
         || path.starts_with("funnel.")
         || path.starts_with("limits.")
-        || path.starts_with("recordings.")
+        || ["access_requests.", "outbound.", "quotas.", "recordings.", "smtp.", "trash.", "users."]
+            .iter()
+            .any(|start| path.starts_with(start))
 }
 
 /// Returns the expected type of every key that the server reads.

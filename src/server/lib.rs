@@ -229,7 +229,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     quorumscale_cluster::end_process_after(STOP_TIMEOUT);
     // Hand over the virtual IP first, because that requires a write.
     stop_access.cancel();
-    let _ = tokio::join!(access, quorumscale_cluster::archive::flush(&cluster));
+    let _ = tokio::join!(access, sites.flush_usage(), quorumscale_cluster::archive::flush(&cluster));
     cluster.leave().await;
     let hubs = sites.hubs();
     let streams = u32::try_from(hubs.iter().map(Hub::streams).sum::<usize>()).unwrap_or(u32::MAX);

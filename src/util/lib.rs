@@ -8,6 +8,7 @@ pub mod duration;
 pub mod http_client;
 pub mod id_map;
 pub mod idle_threads;
+pub mod json_size;
 pub mod live;
 pub mod opaque;
 pub mod outbound;
@@ -23,5 +24,6 @@ pub mod time;
 pub mod timer_coalescing;
 pub mod tls;
 pub mod udp;
+pub mod work;
 
 pub use built::Built;

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use std::borrow::Cow;
+use std::fmt;
 
 /// The placeholder for a secret.
 pub const REDACTED: &str = "(redacted)";
@@ -23,6 +24,28 @@ pub fn text(text: &str) -> Cow<'_, str> {
         });
     }
     text
+}
+
+/// Formats a value without its secrets.
+pub struct Redacted<'a>(pub &'a dyn fmt::Debug);
+
+impl fmt::Debug for Redacted<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&text(&if f.alternate() { format!("{:#?}", self.0) } else { format!("{:?}", self.0) }))
+    }
+}
+
+/// Implements `Debug` for a struct whose text fields can contain secrets. It doesn't compile if a field is missing.
+#[macro_export]
+macro_rules! redacted_debug {
+    ($name:ident: $($field:ident),+) => {
+        impl std::fmt::Debug for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                let Self { $($field),+ } = self;
+                f.debug_struct(stringify!($name))$(.field(stringify!($field), &$crate::redact::Redacted($field)))+.finish()
+            }
+        }
+    };
 }
 
 /// Removes the secrets from every string in a value.

@@ -5,6 +5,7 @@
 //! that systemd or the container runtime restarts it. Clients fail over to another replica in the meantime.
 
 use crate::process::end_process;
+use crate::work::inherit;
 use futures::FutureExt;
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,12 +15,12 @@ const REMEDY: &str = "systemd will restart it; if this happens again, report a b
 
 /// Spawns a task that must keep running until `stop` is canceled.
 pub fn spawn_until(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(supervised_until(stop.clone(), task));
+    tokio::spawn(inherit(supervised_until(stop.clone(), task)));
 }
 
 /// Spawns a task that runs forever, and drops it when `stop` is canceled.
 pub fn spawn_cancellable(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(stop.clone().run_until_cancelled_owned(supervised_until(stop.clone(), task)));
+    tokio::spawn(stop.clone().run_until_cancelled_owned(inherit(supervised_until(stop.clone(), task))));
 }
 
 /// Runs a task that is allowed to finish. Exits the process if it panics.

@@ -93,6 +93,7 @@ async fn secrets_never_leak() {
         let reused = json!({"user": alice, "reusable": true}).to_string();
         outputs.push(request("POST", &url, &headers, reused.as_bytes()).await.expect("a response").body);
     }
+    cluster.cli(1, "settings set derp.urls https://user:nonsense-sesame@127.0.0.1:1/map");
     let wrong = format!("{}{}", &auth_key[..auth_key.len() - 64], hex::encode([0xabu8; 32]));
     let wrong_api = format!("{}{}", &admin[..admin.len() - 64], hex::encode([0xcdu8; 32]));
     let server = server_key(&cluster.url(1)).await;

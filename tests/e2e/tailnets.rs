@@ -341,3 +341,46 @@ async fn system_policy_selects_the_tailnet() {
     cluster.cli(1, &command.replace("USERNAME", "alice"));
     client.prints(&["status", "--json"], "laptop.acme.internal").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn share_works_with_own_relays_and_a_full_range() {
+    let cluster = Cluster::start(2).await;
+    for name in ["prod", "lab"] {
+        cluster.cli(1, &format!("tailnets create {name}"));
+    }
+    let desk = Three::client(&cluster, 1, "desk", &key_in(&cluster, "default")).await;
+    let map: Value = serde_json::from_slice(&desk.tailscale(&["debug", "derp-map"]).stdout).unwrap();
+    let [mut own, other] = [0, 1].map(|n| map["Regions"].as_object().unwrap().values().nth(n).unwrap().clone());
+    let removed = own["RegionID"].to_string();
+    own["Nodes"].as_array_mut().unwrap().truncate(1);
+    (own["RegionID"], own["Nodes"][0]["RegionID"]) = (json!(950), json!(950));
+    for (tailnet, relays) in [
+        ("prod", json!({"OmitDefaultRegions": true, "Regions": {"950": own}})),
+        ("lab", json!({"Regions": {removed: null}})),
+    ] {
+        let policy = cluster.file("policy", &json!({ "derpMap": relays }).to_string());
+        cluster.cli(1, &format!("--tailnet {tailnet} policy set -f {policy}"));
+    }
+    cluster.cli(1, "--tailnet prod settings set prefixes.v4 100.64.0.0/30");
+    let key = key_in(&cluster, "prod");
+    let db = Three::client(&cluster, 1, "db", &key).await;
+    let laptop = Three::client(&cluster, 2, "laptop", &key_in(&cluster, "lab")).await;
+    let code = cluster.cli(1, "--tailnet prod shares create db");
+    cluster.cli(1, &format!("--tailnet lab shares accept {code} --user alice"));
+    reaches(&laptop, "db.prod.internal", web_server()).await;
+    assert_eq!(
+        [&db, &laptop].map(|it| status(it)["Self"]["Relay"].take()),
+        [own, other].map(|mut it| it["RegionCode"].take())
+    );
+    assert_eq!(status(&Three::client(&cluster, 1, "second", &key).await)["TailscaleIPs"][0], "100.64.0.2");
+
+    let relayed = |replica| {
+        cluster
+            .json(replica, &["tailnets", "usage", "lab"])
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|day| day["relayBytes"].as_u64() > Some(0))
+    };
+    assert!(relayed(1) && relayed(2));
+}

@@ -16,8 +16,7 @@ use openraft::alias::SnapshotOf;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{BasicNode, OptionalSend};
 use quorumscale_state::ReplicaId;
@@ -172,10 +171,9 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, Error> {
+    ) -> Result<wire::AppendResult, Error> {
         let mut responses = self.stream_append(futures::stream::iter([request]), option).await?;
-        let response = responses.next().await.unwrap_or_else(|| Err(network("the stream ended without a response")));
-        response.map(AppendEntriesResponse::from)
+        responses.next().await.unwrap_or_else(|| Err(network("the stream ended without a response")))
     }
 
     /// Pipelines Raft's requests on one stream, without waiting for earlier responses.
@@ -183,7 +181,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
         &'s mut self,
         mut input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, Error>>, Error>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<wire::AppendResult, Error>>, Error>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {

@@ -72,7 +72,7 @@ impl Cluster {
     /// the future can be dropped because no store is open.
     pub async fn start_pod(options: Options, waiting: &watch::Sender<Option<String>>) -> Result<Self, StartError> {
         let replica = crate::replica::start::start_reporting(options, waiting).await?;
-        Ok(Self { replica: Arc::new(RunningReplica::new(replica)), scope: None, caller: None })
+        Ok(Self { replica: Arc::new(RunningReplica::new(replica)), scope: None, caller: None, is_prepaid: false })
     }
 
     /// Returns true if this replica is a pod that is not a voter yet. It becomes one after it has caught up.

@@ -140,7 +140,7 @@ impl Pods {
                 && *cluster.quorum().borrow()
                 && cluster.view().replicas().map(|replica| replica.id.0).eq(expected.iter().copied())
                 && membership.get_joint_config().iter().all(|voters| voters.iter().eq(&expected))
-                && membership.learner_ids().count() == 0
+                && membership.non_write_voter_ids().count() == 0
         };
         eventually(&format!("the voters are {ids:?}"), || ids.iter().all(agrees)).await;
     }

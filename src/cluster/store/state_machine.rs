@@ -9,14 +9,16 @@ use crate::blocking::blocking;
 use crate::feed::Feed;
 use crate::meters::METERS;
 use crate::raft::types::{ApplyResponse, Entry, LogId, LoggedProposal, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::tailnets::quota::Source;
 use crate::wire;
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use prost::Message;
 use quorumscale_state::{
-    AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash, TailnetId,
+    AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash, TailnetId, Time,
 };
+use quorumscale_util::work::steps::{Kind, Step};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -98,7 +100,7 @@ impl StateMachine {
     /// Applies entries only in memory.
     pub fn replay(&self, state: &mut State, applied: &mut AppliedPosition, entries: Vec<Entry>) -> io::Result<()> {
         let mut batch = ApplyBatch::default();
-        entries.into_iter().try_for_each(|entry| batch.take(state, applied, entry).map(drop))
+        entries.into_iter().try_for_each(|entry| batch.take(state, applied, entry, None).map(drop))
     }
 
     /// Replaces all records on disk. Raft must not be running.
@@ -133,7 +135,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             #[cfg(test)]
             let entry = super::tests::inject_fault(&self.feed, &mut self.state, entry);
             let started_at = Instant::now();
-            let response = batch.take(&mut self.state, &mut self.applied, entry)?;
+            let response = batch.take(&mut self.state, &mut self.applied, entry, Some(&self.feed))?;
             batch.took += started_at.elapsed();
             self.feed.reached(self.applied.index(), &self.state);
             batch.responses.extend(responder.map(|responder| (responder, response)));
@@ -200,8 +202,14 @@ impl ApplyBatch {
         self.entries >= MAX_BATCH_ENTRIES || self.bytes >= MAX_BATCH_BYTES
     }
 
-    /// Applies one entry, and collects its changes in the batch.
-    fn take(&mut self, state: &mut State, applied: &mut AppliedPosition, entry: Entry) -> io::Result<ApplyResponse> {
+    /// Applies one entry, and collects its changes in the batch. With a `feed`, a hosted tailnet is charged for the work.
+    fn take(
+        &mut self,
+        state: &mut State,
+        applied: &mut AppliedPosition,
+        entry: Entry,
+        feed: Option<&Feed>,
+    ) -> io::Result<ApplyResponse> {
         self.entries += 1;
         applied.last = Some(entry.log_id);
         match entry.payload {
@@ -211,12 +219,19 @@ impl ApplyBatch {
                 Ok(ApplyResponse(None))
             }
             EntryPayload::Normal(logged) => {
-                let index = entry.log_id.index;
+                let (index, step) = (entry.log_id.index, Step::start());
                 let proposal = decode(index, &logged)?;
                 if let Some(&Command::ReplicaRemoved(id)) = proposal.command.at_root() {
                     applied.removed.insert(id);
                 }
+                let (tailnet, name) = (proposal.command.tailnet, proposal.command.command.kind());
+                // A replica that is catching up must not charge hours of work at once.
+                let source = Source::of(&proposal.command).filter(|_| Time::cluster_now() <= proposal.deadline);
                 let (result, hosted) = state.apply_with_hosted(index, proposal);
+                let time = step.finish(Kind::Apply, name);
+                if let Some((feed, source)) = feed.zip(source) {
+                    feed.hosted().charge(state, tailnet, source, &result.rows, time);
+                }
                 hosted.into_iter().for_each(|(id, changes)| self.hosted_changes.entry(id).or_default().extend(changes));
                 for Row { key, value } in result.rows {
                     self.bytes += key.len() + value.as_ref().map_or(0, Vec::len);

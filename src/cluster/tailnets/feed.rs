@@ -1,12 +1,14 @@
 //! Delivers each hosted tailnet's changes only to that tailnet's subscribers, so that a write wakes no other's tasks.
 
+use super::quota::{Source, WriteQuotas};
+use super::usage::Ledger;
 use crate::feed::subscription::Subscribers;
 use crate::status::concern::{Concern, Placement};
 use crate::status::notes::Notes;
-use quorumscale_limits::Pacer;
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::{Batch, Change, State, TailnetId};
+use quorumscale_state::{Batch, Change, Row, State, TailnetId};
+use quorumscale_util::work::Account;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -17,8 +19,6 @@ use tokio::sync::{Semaphore, broadcast, watch};
 const BATCHES_KEPT: usize = 128;
 /// The writes of one tailnet that a replica has in flight, which keeps a burst from filling the leader's batches.
 const IN_FLIGHT: usize = 8;
-/// For how long a tailnet can save up its write quota.
-const WRITE_BURST: Duration = Duration::from_secs(10);
 /// The number of hosted tailnets' notes that `cluster status` shows for each replica.
 const MAX_NOTES: usize = 10;
 
@@ -41,17 +41,24 @@ pub(crate) struct Scope {
     pub in_flight: Semaphore,
     pub clients: AtomicU64,
     pub notes: Notes,
+    pub account: Arc<Account>,
 }
 
 pub(crate) struct HostedFeeds {
     scopes: Mutex<HashMap<TailnetId, Weak<Scope>>>,
     events: broadcast::Sender<HostedEvent>,
-    pub writes: Pacer<TailnetId>,
+    pub quotas: WriteQuotas,
+    pub ledger: Arc<Ledger>,
 }
 
 impl HostedFeeds {
     pub fn new() -> Self {
-        Self { scopes: Mutex::default(), events: broadcast::Sender::new(1024), writes: Pacer::new(WRITE_BURST) }
+        Self {
+            scopes: Mutex::default(),
+            events: broadcast::Sender::new(1024),
+            quotas: WriteQuotas::new(),
+            ledger: Arc::default(),
+        }
     }
 
     fn scopes(&self) -> MutexGuard<'_, HashMap<TailnetId, Weak<Scope>>> {
@@ -68,6 +75,7 @@ impl HostedFeeds {
                 in_flight: Semaphore::new(IN_FLIGHT),
                 clients: AtomicU64::new(0),
                 notes: Notes::default(),
+                account: self.ledger.account(id),
             });
             scopes.insert(id, Arc::downgrade(&scope));
             scope
@@ -79,6 +87,13 @@ impl HostedFeeds {
         let mut live = Vec::new();
         self.scopes().retain(|_, scope| scope.upgrade().map(|scope| live.push(scope)).is_some());
         live
+    }
+
+    /// Charges an applied entry to its tailnet.
+    pub fn charge(&self, root: &State, id: TailnetId, source: Source, rows: &[Row], time: Duration) {
+        let Some(state) = root.hosted(id) else { return };
+        self.quotas.charge(state, source, rows, time);
+        self.ledger.account(id).count(|usage| usage.apply_micros += time.as_micros() as u64);
     }
 
     pub fn subscribe(&self) -> broadcast::Receiver<HostedEvent> {

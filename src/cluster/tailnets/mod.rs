@@ -8,30 +8,30 @@
 pub mod export_file;
 mod feed;
 mod invitations;
+pub(crate) mod quota;
+mod usage;
 
 pub use feed::HostedEvent;
 pub(crate) use feed::{HostedFeeds, Scope};
 pub use invitations::Offer;
 
-use crate::{Cluster, ClusterStatus, RequestContext, Unavailable, WriteError};
+use crate::{Cluster, ClusterStatus, RequestContext, WriteError};
 use futures::future::BoxFuture;
+use quorumscale_state::Refused;
 use quorumscale_state::joining::superseded;
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::tailnets::TailnetEdit;
+use quorumscale_state::tailnets::{Claim, TailnetEdit, check_move};
 use quorumscale_state::{
     AuthId, Caller, Credential, Done, Envelope, FeatureEdit, InternalCommand, LoginDecision, PendingLogin, State,
     TailnetId,
 };
 use quorumscale_util::sensitive::Sensitive;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::{SemaphorePermit, broadcast};
+use tokio::sync::broadcast;
 
 /// The purpose that a tailnet's key is encrypted for.
 const KEY_PURPOSE: &str = "tailnet key";
-/// How long a write waits for its tailnet's quota before it is refused.
-const MAX_WAIT: Duration = Duration::from_secs(5);
 
 /// Returns the component that serves a hosted tailnet, and starts the tailnet on this replica if it is idle. The result
 /// is `None` if there is no such tailnet.
@@ -62,7 +62,7 @@ impl Tailnets {
     /// Returns the handle for a tailnet. If the tailnet doesn't exist, its view is empty and its writes are refused.
     pub fn open(&self, id: TailnetId) -> Cluster {
         let scope = (!id.is_default()).then(|| self.0.replica.node.feed().hosted().scope(id));
-        Cluster { replica: self.0.replica.clone(), scope, caller: None }
+        Cluster { replica: self.0.replica.clone(), scope, caller: None, is_prepaid: false }
     }
 
     /// Subscribes to the changes in all hosted tailnets. After a lag, the subscriber must resubscribe and reread the view.
@@ -92,12 +92,21 @@ impl Cluster {
     /// Moves a pending login into this tailnet. Knowing its ID is the permission to do so.
     pub fn adopt_login<'a>(&'a self, auth_id: &'a AuthId) -> BoxFuture<'a, Result<Done, WriteError>> {
         let command = InternalCommand::MoveLogin { auth_id: auth_id.clone(), to: self.tailnet() };
-        self.replica.writer.write(RequestContext::default(), command)
+        Box::pin(async move {
+            // Anyone can ask for this, so it must not reach the log unless it changes something.
+            let (root, time) = (self.root_view(), self.now());
+            let from = root.claimant(&Claim::Request(auth_id.clone())).ok_or(Refused::LoginNotFound)?;
+            check_move(&root, auth_id, self.tailnet(), time)?;
+            if from == self.tailnet() {
+                return Ok(Done::Nothing);
+            }
+            self.replica.writer.write(RequestContext::default(), command).await
+        })
     }
 
-    /// Returns the size of a hosted tailnet's records.
+    /// Returns the size of a hosted tailnet's records that count toward its quota.
     pub fn stored_bytes(&self) -> Option<u64> {
-        self.scope.as_ref().map(|scope| self.root_view().stored_bytes(scope.id))
+        self.scope.as_ref().map(|scope| self.root_view().counted_bytes(scope.id))
     }
 
     /// Moves this tailnet to the trash.
@@ -163,26 +172,5 @@ impl Cluster {
         }
         let key = root.unseal(KEY_PURPOSE, &self.view().tailnet()?.sealed_key).ok()?;
         Some(Sensitive::new(key.as_slice().try_into().ok()?))
-    }
-
-    /// Charges a command to a hosted tailnet's quota, and waits for its turn.
-    pub(crate) async fn wait_for_quota(&self, envelope: &Envelope) -> Result<Option<SemaphorePermit<'_>>, Unavailable> {
-        // An operator must be able to intervene in a tailnet that has exhausted its quota.
-        let Some(scope) = self.scope.as_ref().filter(|_| !self.is_operator()) else { return Ok(None) };
-        let rate = self.view().tailnet().map(|tailnet| tailnet.quotas).unwrap_or_default().writes_per_second;
-        let cost = envelope.rules(&self.root_view()).cost;
-        let wait = self.replica.node.feed().hosted().writes.reserve(scope.id, cost as f64, rate.into(), MAX_WAIT);
-        let wait = wait.map_err(|_| {
-            metrics::counter!("quorumscale_limited_total", "what" => "tailnet writes").increment(1);
-            Unavailable::Refused(format!(
-                "this tailnet is limited to {rate} writes per second: slow down, or ask a cluster operator to raise \
-                 its quota"
-            ))
-        })?;
-        // Even an elapsed timer would take up to a millisecond.
-        if !wait.is_zero() {
-            tokio::time::sleep(wait).await;
-        }
-        Ok(scope.in_flight.acquire().await.ok())
     }
 }

@@ -33,6 +33,7 @@ impl Cluster {
             }),
             scope: None,
             caller: None,
+            is_prepaid: false,
         }
     }
 

@@ -81,7 +81,12 @@ impl SimulatedReplica {
     /// Starts Raft, and returns when [`Cluster::start`] would.
     pub async fn run(&self) -> Result<Cluster, StartError> {
         start::run(&self.replica).await?;
-        Ok(Cluster { replica: Arc::new(RunningReplica::new(self.replica.clone())), scope: None, caller: None })
+        Ok(Cluster {
+            replica: Arc::new(RunningReplica::new(self.replica.clone())),
+            scope: None,
+            caller: None,
+            is_prepaid: false,
+        })
     }
 
     /// Handles a gRPC call from the replica with these credentials.

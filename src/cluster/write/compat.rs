@@ -32,7 +32,7 @@ impl ReleaseGate {
         match self.too_old_for(command.format()) {
             Some(replica) => {
                 let (replica, release) = (replica.id, replica.version.clone());
-                Err(Unavailable::Mixed { replica, release, command: command.command.name().into() })
+                Err(Unavailable::Mixed { replica, release, command: command.command.kind().into() })
             }
             None => Ok(()),
         }

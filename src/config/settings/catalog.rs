@@ -264,6 +264,23 @@ catalog! {
             "The size of the trash in MiB, at most 1024. Beyond it, the oldest items are purged early.",
             accepts Range(1, 1024);
     }
+    "Default quotas" for Admin {
+        QUOTAS_NODES: Number = "quotas.nodes", Value("1000"),
+            "The number of nodes that a new hosted tailnet may have.",
+            accepts Range(1, 1_000_000);
+        QUOTAS_STORAGE_MIB: Number = "quotas.storage_mib", Value("64"),
+            "The data that a new hosted tailnet may store, in MiB.",
+            accepts Range(1, 1_000_000);
+        QUOTAS_WRITES_PER_SECOND: Number = "quotas.writes_per_second", Value("20"),
+            "The writes per second of a new hosted tailnet, on each replica.",
+            accepts Range(1, 1_000_000);
+        QUOTAS_POLICY_SECONDS_PER_MINUTE: Number = "quotas.policy_seconds_per_minute", Value("10"),
+            "The seconds of policy checks per minute of a new hosted tailnet, on each replica.",
+            accepts Range(1, 1_000_000);
+        QUOTAS_RELAY_MBIT_PER_SECOND: Number = "quotas.relay_mbit_per_second", Value("100"),
+            "The relayed traffic of a new hosted tailnet in Mbit/s, on each replica.",
+            accepts Range(1, 1_000_000);
+    }
     "Backups" for Admin {
         CLUSTER_BACKUP_ENABLED: Boolean = "cluster.backup.enabled", Derived("true if a directory or bucket is set"),
             "Saves backups on a schedule. Without a directory or bucket, they go to the backups directory in data_dir.";

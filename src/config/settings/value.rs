@@ -12,6 +12,8 @@ use std::time::Duration;
 pub const REDACTED: &str = redact::REDACTED;
 /// The size limit of a value. Every replica keeps it in memory, and clients receive some values with every full map.
 const MAX_BYTES: usize = 256 << 10;
+const MAX_TEXT: usize = 16 << 10;
+const MAX_ITEMS: usize = 16_384;
 /// The maximum number of characters of a value to quote in an error.
 const MAX_SHOWN: usize = 80;
 
@@ -29,6 +31,10 @@ pub struct InvalidValue {
 enum Reason {
     #[error("must not be larger than {} KiB", MAX_BYTES >> 10)]
     TooLarge,
+    #[error("must not have a text that is larger than {} KiB", MAX_TEXT >> 10)]
+    TextTooLong,
+    #[error("must not have more than {MAX_ITEMS} items")]
+    TooManyItems,
     #[error("must not contain control characters")]
     ControlCharacters,
     #[error("must be a single value, not a list or a map")]
@@ -65,9 +71,12 @@ enum Reason {
 }
 
 impl Setting {
+    #[doc(hidden)]
+    pub const MAX_BYTES: usize = MAX_BYTES;
+
     /// Validates a value from the CLI or the API. Text is accepted for every kind.
     pub fn parse(&self, value: &Value) -> Result<Value, InvalidValue> {
-        self.convert(value).map_err(|reason| {
+        self.convert(value).and_then(|value| self.check_parts(&value).map(|()| value)).map_err(|reason| {
             let shown = match self.kind {
                 _ if self.has_secrets() => Some(REDACTED.into()),
                 // These are often read from a file, which may be the wrong one and contain a secret.
@@ -76,6 +85,18 @@ impl Setting {
             };
             InvalidValue { key: self.key, shown, reason }
         })
+    }
+
+    /// Applies only to new values, so that stored ones keep loading.
+    fn check_parts(&self, value: &Value) -> Result<(), Reason> {
+        match value {
+            Value::String(text) if text.len() > MAX_TEXT && self.kind != Kind::RelayMap => Err(Reason::TextTooLong),
+            Value::Array(items) if items.len() > MAX_ITEMS => Err(Reason::TooManyItems),
+            Value::Object(entries) if entries.len() > MAX_ITEMS => Err(Reason::TooManyItems),
+            Value::Array(items) => items.iter().try_for_each(|item| self.check_parts(item)),
+            Value::Object(entries) => entries.values().try_for_each(|item| self.check_parts(item)),
+            _ => Ok(()),
+        }
     }
 
     fn convert(&self, value: &Value) -> Result<Value, Reason> {

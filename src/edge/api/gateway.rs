@@ -9,7 +9,7 @@ use crate::console::{SESSION_PREFIX, SIGN_IN_PATH};
 use crate::rest::body::read_up_to;
 use crate::rest::problem::ApiError;
 use crate::tailnet::events::Streams;
-use crate::{Options, v2};
+use crate::{Options, scheduling, v2};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderMap, Method, header};
@@ -112,7 +112,7 @@ pub(crate) async fn select_on_socket(
     if !id.is_default() {
         parts.extensions.insert(api.options.acting_as(quorumscale_state::Caller::operator(None)));
     }
-    Ok(next.run(Request::from_parts(parts, body)).await)
+    Ok(scheduling::run("socket", Request::from_parts(parts, body), next).await)
 }
 
 /// Middleware for requests that carry a credential in their headers. [`crate::auth::authorize`] verifies it.
@@ -170,8 +170,13 @@ pub(crate) async fn select_for_sign_in(
         Some(name) => default.view().find_tailnet(name).ok_or_else(|| not_found(name))?,
         None => home(&default, parts.extensions.get().cloned(), claim).await?,
     };
-    default.open(id, parts.extensions.remove()).await?.enter(&mut parts.extensions);
-    Ok(next.run(Request::from_parts(parts, body)).await)
+    let api = default.open(id, parts.extensions.remove()).await?;
+    if !api.view().is_active() {
+        return Err(suspended().into());
+    }
+    api.enter(&mut parts.extensions);
+    let source = parts.extensions.get().map(|quorumscale_web::ClientIp(ip)| quorumscale_limits::SourceNetwork::of(*ip));
+    Ok(scheduling::run(&format!("{source:?}"), Request::from_parts(parts, body), next).await)
 }
 
 /// Returns the tailnet of a credential. The default tailnet rejects the unknown ones.
@@ -184,12 +189,13 @@ async fn home(
     let id = default.find(attempts, |view| view.claimant(&claim)).await.unwrap_or(TailnetId::DEFAULT);
     match default.view().hosted(id).and_then(|state| state.tailnet()) {
         Some(tailnet) if tailnet.deletion.is_some() => Ok(TailnetId::DEFAULT),
-        Some(tailnet) if tailnet.is_suspended => {
-            Err(OperationError::forbidden("this tailnet is suspended: ask a cluster operator")
-                .with_reason(Reason::TailnetClosed))
-        }
+        Some(tailnet) if tailnet.is_suspended => Err(suspended()),
         _ => Ok(id),
     }
+}
+
+fn suspended() -> OperationError {
+    OperationError::forbidden("this tailnet is suspended: ask a cluster operator").with_reason(Reason::TailnetClosed)
 }
 
 /// Returns the public part of the credential in a request's headers.

@@ -9,6 +9,7 @@
 //! | `auth` | authentication, and rate limits for invalid credentials |
 //! | [`gateway`] | the choice of a request's tailnet |
 //! | `routing` | the routers, which serve only declared routes |
+//! | `scheduling` | the thread on which a request runs |
 //! | [`route`] | the methods and paths of the operations that the CLI calls |
 //! | `rest` | route declarations, request extractors and validation, and error responses |
 //! | `openapi` | the OpenAPI document, generated from the operations |
@@ -24,7 +25,7 @@
 //! | `funnel` | enabling Funnel, its readiness and the public nodes |
 //! | `policy` | the policy, its history, tests and explanations |
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
-//! | [`tailnets`], [`shares`] | hosted tailnets, and the nodes that tailnets share |
+//! | [`tailnets`], [`usage`], [`shares`] | hosted tailnets, what they use, and the nodes that tailnets share |
 //! | `cluster` | health, membership, invitations and backups |
 //! | [`trash`], `impact`, [`stranded`] | undoing deletions, previewing them, and the aftermath of a restore |
 //! | `audit` | the audit log |
@@ -68,6 +69,7 @@ mod policy;
 mod rest;
 pub mod route;
 mod routing;
+mod scheduling;
 pub mod scim;
 mod services;
 pub mod shares;
@@ -76,6 +78,7 @@ mod tailnet;
 pub mod tailnets;
 pub mod trash;
 pub mod types;
+pub mod usage;
 mod users;
 mod v2;
 

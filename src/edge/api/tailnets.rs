@@ -15,7 +15,7 @@ use quorumscale_admin::tailnets::{self, Draft, add, not_found};
 use quorumscale_admin::{RequestAuthor, WriteContext};
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::tailnets::{PackedTailnet, Quotas};
+use quorumscale_state::tailnets::{PackedTailnet, Quotas, transfer};
 use quorumscale_state::{State as View, TailnetId};
 use quorumscale_util::sensitive::Sensitive;
 use schemars::JsonSchema;
@@ -27,6 +27,9 @@ const MAX_QUOTA: u32 = 1_000_000;
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
         operation!(V1::listTailnets, get, "/tailnets", "Lists the tailnets, with their quotas and usage", list),
+        operation!(V1::getTailnetUsage, get, "/usage", "Returns what hosted tailnets have used", crate::usage::get)
+            .errors(&[409])
+            .expensive(),
         operation!(V1::createTailnet, post, "/tailnets", "Creates a tailnet", create)
             .audits(&["tailnet.create"])
             .errors(&[409]),
@@ -110,10 +113,23 @@ pub struct CurrentTailnet {
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub struct TailnetExport {
     /// The records, in an internal format that later releases also read.
-    #[schemars(with = "String")]
+    #[schemars(with = "String", length(max = MAX_IMPORT))]
     pub content: PackedTailnet,
     /// The key for the tailnet's secrets, in hexadecimal.
     pub key: String,
+    /// The operator settings that the export doesn't have.
+    #[serde(default, rename = "leftOut", skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<String>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ImportedTailnet {
+    #[serde(flatten)]
+    pub tailnet: TailnetSummary,
+    /// The parts of the export that only this cluster's operators decide.
+    #[serde(default)]
+    pub left_out: Vec<String>,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -141,6 +157,8 @@ struct ImportTailnet {
     export: TailnetExport,
     /// Replaces the name in the export.
     name: Option<String>,
+    /// The base domain of a tailnet that is new to this cluster. The default is `NAME.internal`.
+    domain: Option<String>,
     /// Whether the export may replace the data of the same tailnet on this cluster.
     #[serde(default)]
     replace: bool,
@@ -188,7 +206,7 @@ impl TailnetSummary {
             nodes: state.node_count(),
             nodes_online: state.online_count(),
             created_at: tailnet.map(|tailnet| tailnet.created.to_string()),
-            stored_bytes: tailnet.map(|tailnet| root.stored_bytes(tailnet.id)),
+            stored_bytes: tailnet.map(|tailnet| root.counted_bytes(tailnet.id)),
             quotas: tailnet.map(|tailnet| tailnet.quotas.into()),
         }
     }
@@ -219,7 +237,12 @@ pub(crate) fn all(root: &View) -> Vec<&View> {
     all
 }
 
-fn find<'v>(root: &'v View, name: &str) -> Result<&'v View, OperationError> {
+/// Returns the hosted tailnets, including those in the trash.
+pub(crate) fn hosted(root: &View) -> impl Iterator<Item = &View> {
+    root.all_tailnets().skip(1)
+}
+
+pub(crate) fn find<'v>(root: &'v View, name: &str) -> Result<&'v View, OperationError> {
     root.find_tailnet(name).and_then(|id| root.of_tailnet(id)).ok_or_else(|| not_found(name))
 }
 
@@ -237,7 +260,7 @@ async fn create(
     ctx: WriteContext,
     Body(CreateTailnet { name, domain, quotas }): Body<CreateTailnet>,
 ) -> Result<Json<TailnetSummary>, OperationError> {
-    let quotas = quotas.over(Quotas::default())?;
+    let quotas = quotas.over(tailnets::default_quotas(&options))?;
     let (id, _) =
         add(&options, ctx, Draft { display_name: name.clone(), name, domain, quotas, has_client: false }).await?;
     summary(&options, id)
@@ -277,17 +300,22 @@ async fn export(
     let root = options.cluster.linearizable().await?;
     let id = find(&root, &name)?.tailnet_id();
     let (content, key) = tailnets::export(&options, ctx, &root, id).await?;
-    Ok(Json(TailnetExport { content, key: hex::encode(*key) }))
+    Ok(Json(TailnetExport {
+        content,
+        key: hex::encode(*key),
+        left_out: transfer::operator_settings(find(&root, &name)?).cloned().collect(),
+    }))
 }
 
 async fn import(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
-    Body(ImportTailnet { export, name, replace }): Body<ImportTailnet, MAX_IMPORT>,
-) -> Result<Json<TailnetSummary>, OperationError> {
+    Body(ImportTailnet { export, name, domain, replace }): Body<ImportTailnet, MAX_IMPORT>,
+) -> Result<Json<ImportedTailnet>, OperationError> {
     let mut key = Sensitive::new([0; 32]);
     hex::decode_to_slice(&export.key, &mut *key).map_err(|_| {
         OperationError::conflict("the export's key is not 64 hexadecimal digits: export the tailnet again")
     })?;
-    summary(&options, tailnets::import(&options, ctx, export.content, &key, name, replace).await?)
+    let (id, left_out) = tailnets::import(&options, ctx, export.content, &key, (name, domain), replace).await?;
+    Ok(Json(ImportedTailnet { tailnet: summary(&options, id)?.0, left_out }))
 }

@@ -57,8 +57,9 @@ impl super::relay::Inner {
         let Some(quotas) = view.hosted(tailnet).and_then(|state| Some(state.tailnet()?.quotas)) else { return false };
         let rate = f64::from(quotas.relay_mbit_per_second) * 1e6 / 8.0;
         let is_admitted = boundaries.traffic.reserve(tailnet, bytes as f64, rate, Duration::ZERO).is_ok();
-        if !is_admitted {
-            metrics::counter!("quorumscale_limited_total", "what" => "relayed packets").increment(1);
+        match boundaries.cluster.account_of(tailnet) {
+            account if is_admitted => account.count(|usage| usage.relay_bytes += bytes),
+            account => account.count_refusal("relayed packets"),
         }
         is_admitted
     }

@@ -3,6 +3,10 @@
 use metrics::{describe_counter, describe_gauge, describe_histogram};
 
 pub fn register() {
+    describe_histogram!(
+        "quorumscale_slow_step_seconds",
+        "CPU time of the task polls and log entries that took over 1 ms."
+    );
     for (name, help) in [
         ("quorumscale_comparisons_total", "Comparisons of the replicas' records that this replica led, by result."),
         ("quorumscale_damaged_snapshots_total", "Damaged snapshots that this replica has found."),
@@ -13,11 +17,14 @@ pub fn register() {
         ("quorumscale_rollbacks_total", "Times that this replica found its data replaced by an older copy."),
         ("quorumscale_scrubs_total", "Comparisons of this replica's disk with its memory, by result."),
         ("quorumscale_strangers_closed_total", "Unauthenticated connections that were closed to make room."),
+        ("quorumscale_tailnet_refusals_total", "Requests and packets that a limit rejected, by hosted tailnet."),
+        ("quorumscale_tailnet_usage_total", "The resources that each hosted tailnet has used on this replica."),
     ] {
         describe_counter!(name, help);
     }
     for (name, help) in [
         ("quorumscale_clock_off_seconds", "How far this replica's clock is ahead of the replicas' median."),
+        ("quorumscale_longest_step_seconds", "CPU time of the longest step since the start, by kind."),
         ("quorumscale_disk_free_bytes", "Free space on the disk that holds the data directory."),
         ("quorumscale_disk_low", "Whether the disk is nearly full (1) or not (0)."),
         ("quorumscale_disk_slow", "Whether the disk syncs too slowly (1) or not (0)."),

@@ -66,7 +66,7 @@ impl PageLimiter {
 }
 
 pub fn rate_limited(subject: &str, wait: Duration) -> Response {
-    metrics::counter!("quorumscale_limited_total", "what" => "login pages").increment(1);
+    quorumscale_util::work::count_refusal("login pages");
     let seconds = wait.as_secs() + 1;
     let reason = format!("Too many {subject} were opened from your address. Reload this page in {seconds} seconds.");
     let mut response = error_page(StatusCode::TOO_MANY_REQUESTS, &reason);

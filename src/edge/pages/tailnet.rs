@@ -61,8 +61,15 @@ pub async fn select(State(default): State<Arc<Options>>, mut request: Request, n
         Some((id, HostedPages(open))) => open(id).await,
         None => None,
     };
-    request.extensions_mut().insert(hosted.unwrap_or(default));
-    next.run(request).await
+    let options = hosted.unwrap_or(default);
+    if !options.cluster.view().is_active() {
+        return error_page(StatusCode::FORBIDDEN, "This tailnet is suspended. Ask your administrator.");
+    }
+    request.extensions_mut().insert(options.clone());
+    match options.cluster.account() {
+        Some(account) => account.serve(Box::pin(next.run(request))).await,
+        None => next.run(request).await,
+    }
 }
 
 /// Returns the flag that a command needs to apply to this tailnet, with a leading space.

@@ -2,14 +2,14 @@
 
 use lettre::message::header::ContentType;
 use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
+use quorumscale_limits::workers::Workers;
 use quorumscale_util::sensitive::Sensitive;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
 /// Short enough for the console to still get its response.
 const TIMEOUT: Duration = Duration::from_secs(6);
 
-static CONNECTIONS: Semaphore = Semaphore::const_new(8);
+static CONNECTIONS: Workers = Workers::new("emails", 8, 256);
 
 /// The `smtp` settings.
 pub struct Mailer {
@@ -52,7 +52,7 @@ impl Mailer {
         text: &str,
     ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         type Transport = AsyncSmtpTransport<Tokio1Executor>;
-        let _permit = CONNECTIONS.acquire().await?;
+        let _permit = CONNECTIONS.enter().await?;
         let mut transport = match self.security {
             Security::StartTls => Transport::starttls_relay(&self.host)?,
             Security::Tls => Transport::relay(&self.host)?,

@@ -1,20 +1,22 @@
 //! Checks and hashes passwords.
 
 use argon2::{Algorithm, Argon2, Params, Version};
+use quorumscale_limits::workers::{Ticket, Workers};
 use quorumscale_util::sensitive::Sensitive;
 use subtle::ConstantTimeEq;
-use tokio::sync::{Semaphore, SemaphorePermit};
 
 const MIN_CHARACTERS: usize = 12;
 const MAX_CHARACTERS: usize = 256;
 /// The first byte of a stored hash. It stands for Argon2id with OWASP's parameters: 19 MiB, two passes and one lane.
 const VERSION: u8 = 1;
 
-/// One hash runs at a time, which leaves the other cores to the control plane.
-static WORKER: Semaphore = Semaphore::const_new(1);
-/// Unknown browsers have their own queue, so that they cannot crowd out known users.
-static UNKNOWN: Semaphore = Semaphore::const_new(16);
-static KNOWN: Semaphore = Semaphore::const_new(16);
+/// The time to rate a password grows steeply with its length, so a long one is rated in parts.
+const RATED_CHARACTERS: usize = 32;
+
+/// Unknown browsers have their own queue, so that they cannot crowd out known users. Each queue runs one hash at a time,
+/// which leaves the other cores to the control plane.
+static UNKNOWN: Workers = Workers::new("passwords", 1, 16);
+static KNOWN: Workers = Workers::new("passwords", 1, 16);
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WeakPassword {
@@ -25,12 +27,12 @@ pub enum WeakPassword {
 }
 
 /// A place in the queue for hashing.
-pub struct Hasher(SemaphorePermit<'static>);
+pub struct Hasher(Ticket);
 
 impl Hasher {
     /// Returns `None` if the queue is full.
     pub fn reserve(is_known: bool) -> Option<Self> {
-        if is_known { &KNOWN } else { &UNKNOWN }.try_acquire().ok().map(Self)
+        if is_known { &KNOWN } else { &UNKNOWN }.admit().ok().map(Self)
     }
 
     /// Hashes a new password. `context` has the words that someone would try for this user.
@@ -40,7 +42,9 @@ impl Hasher {
         }
         self.run(password, move |password| {
             let words = [&context[0], &context[1], "quorumscale", "headscale", "tailscale", "tailnet"];
-            let is_strong = zxcvbn::zxcvbn(password, &words).score() >= zxcvbn::Score::Three;
+            let characters: Vec<_> = password.chars().collect();
+            let rate = |part| zxcvbn::zxcvbn(&String::from_iter::<&[char]>(part), &words).score();
+            let is_strong = characters.chunks(RATED_CHARACTERS).take(3).any(|part| rate(part) >= zxcvbn::Score::Three);
             is_strong.then(|| encode(password, rand::random())).ok_or(WeakPassword::Guessable)
         })
         .await
@@ -53,13 +57,8 @@ impl Hasher {
     }
 
     async fn run<T: Send + 'static>(self, password: &str, work: impl FnOnce(&str) -> T + Send + 'static) -> T {
-        let (permits, password) = ((self.0, WORKER.acquire().await), Sensitive::new(password.to_owned()));
-        let task = tokio::task::spawn_blocking(move || {
-            // The hash continues after its request is canceled.
-            let _held = permits;
-            work(&password)
-        });
-        task.await.expect("hashing should not panic")
+        let password = Sensitive::new(password.to_owned());
+        self.0.run(move || work(&password)).await.expect("hashing should not panic")
     }
 }
 

@@ -32,7 +32,7 @@ pub async fn request(
     }
     let view = options.cluster.linearizable().await?;
     check(options, &view, &group, duration)?;
-    let subject = format!("{} requests {group} for {text}", me.user.name);
+    let subject = format!("{} requests {group} for {}", me.user.name, duration::display_prometheus(duration));
     let message = format!("Reason: {reason:?}\n\n{}\n", console_url(options, "/approve"));
     submit(options, ctx, "requesting access", AccessEdit::Request { user: me.user.id, group, reason, duration })
         .await?;

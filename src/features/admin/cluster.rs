@@ -6,10 +6,12 @@ use crate::{Options, WriteContext, write};
 use bytes::Bytes;
 use quorumscale_cluster::invite::{InvitationRequest, IssuedInvitation};
 use quorumscale_cluster::{Rotation, Unavailable};
+use quorumscale_limits::workers::Workers;
 use quorumscale_recorder::RecordingId;
 use quorumscale_state::{Command, InvitationStep, ReplicaId, State as View};
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::mpsc;
 
 pub async fn add_member(
@@ -80,13 +82,27 @@ pub async fn take_backup(
     view: Arc<View>,
     stale: bool,
 ) -> Result<mpsc::Receiver<io::Result<Bytes>>, OperationError> {
-    let parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
+    /// Each has a thread and a compressor, and keeps an old state in memory.
+    static BACKUPS: Workers = Workers::new("backups", 2, 16);
+    /// A reader that has stopped must not keep others from taking a backup.
+    const READ_TIMEOUT: Duration = Duration::from_secs(60);
+    let slot = BACKUPS.enter().await?;
+    let mut parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
     let admin_action = admin_action("backup.take", "the whole state and the server's keys", "");
     match stale {
         true => AdminActions::record(options, &ctx, None, admin_action).await,
         false => AdminActions::record_or_fail(options, &ctx, None, admin_action).await?,
     }
-    Ok(parts)
+    let (sender, receiver) = mpsc::channel(1);
+    tokio::spawn(async move {
+        while let Some(part) = parts.recv().await {
+            if sender.send_timeout(part, READ_TIMEOUT).await.is_err() {
+                drop((slot, parts));
+                return drop(sender.send(Err(io::ErrorKind::TimedOut.into())).await);
+            }
+        }
+    });
+    Ok(receiver)
 }
 
 /// Audits the viewing of an SSH recording, which must not start unless this succeeds.

@@ -2,6 +2,7 @@
 
 use crate::error_text::{scrub, scrub_value};
 use quorumscale_cluster::{MembershipError, Unavailable, WriteError};
+use quorumscale_limits::workers::WorkError;
 use quorumscale_policy::Diagnostic;
 use quorumscale_state::{NodeId, Refused, ServiceConflict, tagged_devices};
 use schemars::JsonSchema;
@@ -64,6 +65,15 @@ pub enum Reason {
     FailedPolicyTests {
         errors: Vec<Diagnostic>,
     },
+}
+
+impl From<WorkError> for OperationError {
+    fn from(error: WorkError) -> Self {
+        Self::new(
+            if matches!(error, WorkError::Busy(..)) { ErrorKind::Unavailable } else { ErrorKind::Internal },
+            error.to_string(),
+        )
+    }
 }
 
 impl OperationError {

@@ -13,6 +13,10 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
+/// The maximum size of a compressed import request, in bytes: about 20,000 nodes with one key each. An import is a
+/// single log entry, and the size limit for log entries is slightly higher.
+pub const MAX_IMPORT: usize = 30 << 20;
+
 /// How long to retry an import whose outcome is unknown.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -201,7 +205,7 @@ pub struct ImportRequest {
     #[schemars(with = "formats::PrivateKey")]
     pub noise_private_key: PrivateKeyText,
     /// All records as JSON, compressed with zstd and encoded in base64.
-    #[schemars(with = "String")]
+    #[schemars(with = "String", length(max = MAX_IMPORT))]
     pub content: quorumscale_state::PackedImport,
 }
 

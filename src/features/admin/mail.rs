@@ -24,11 +24,11 @@ pub fn mailer(options: &Options) -> Option<Mailer> {
 pub fn notify(options: &Options, user: &User, subject: &str, text: &str) {
     let Some(mailer) = mailer(options).filter(|_| !user.email.is_empty()) else { return };
     let (to, subject, text) = (user.email.clone(), subject.to_owned(), text.to_owned());
-    tokio::spawn(async move {
+    tokio::spawn(quorumscale_util::work::inherit(async move {
         if let Err(error) = mailer.send(&to, &subject, &text).await {
             tracing::warn!(to, "{error}");
         }
-    });
+    }));
 }
 
 pub fn console_url(options: &Options, fragment: &str) -> String {

@@ -3,15 +3,21 @@
 use crate::audit::{AdminActions, admin_action};
 use crate::auth::CLIENT_PREFIX;
 use crate::error::{ErrorKind, OperationError, Reason, unexpected};
-use crate::{Options, WriteContext, revoked_everywhere, task};
-#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use crate::{Options, WriteContext, revoked_everywhere};
 use quorumscale_cluster::tailnets::OpenTailnets;
+use quorumscale_config::key;
+use quorumscale_limits::workers::Workers;
 use quorumscale_state::SecretHash;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit};
+use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit, transfer};
 use quorumscale_state::{Done, FeatureEdit, State as View, TailnetId};
 use quorumscale_util::sensitive::Sensitive;
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
+use quorumscale_util::work::Usage;
+use std::collections::BTreeMap;
+
+static TRANSFERS: Workers = Workers::new("exports and imports", 1, 16);
 
 /// A tailnet to create.
 pub struct Draft {
@@ -85,25 +91,52 @@ pub async fn export(
     let key = options.cluster.tailnets().and_then(|tailnets| tailnets.key_of(&state)).ok_or_else(failed)?;
     let subject = format!("tailnet {id} ({})", state.tailnet_name());
     AdminActions::record_or_fail(options, &ctx, None, admin_action("tailnet.export", subject, "")).await?;
-    let content = task::spawn_blocking(move || PackedTailnet::of(&state)).await.map_err(|_| failed())?;
+    let content = TRANSFERS.run(move || PackedTailnet::of(&transfer::without_operator_settings(&state))).await?;
     Ok((content, key))
 }
 
+/// Returns the usage that is not in the history yet.
+pub async fn unwritten_usage(options: &Options) -> BTreeMap<TailnetId, Usage> {
+    let Some(tailnets) = options.cluster.tailnets() else { return BTreeMap::new() };
+    tailnets.unwritten_usage().await
+}
+
+/// Returns the quotas of new tailnets.
+pub fn default_quotas(options: &Options) -> Quotas {
+    let quota = |key| u32::try_from(options.setting::<u64>(key)).unwrap_or(u32::MAX);
+    Quotas {
+        nodes: quota(key::QUOTAS_NODES),
+        storage_mib: quota(key::QUOTAS_STORAGE_MIB),
+        writes_per_second: quota(key::QUOTAS_WRITES_PER_SECOND),
+        policy_seconds_per_minute: quota(key::QUOTAS_POLICY_SECONDS_PER_MINUTE),
+        relay_mbit_per_second: quota(key::QUOTAS_RELAY_MBIT_PER_SECOND),
+    }
+}
+
+/// Imports a tailnet on this cluster's terms. Returns its ID, and the parts of the export that were left out.
 pub async fn import(
     options: &Options,
     ctx: WriteContext,
     content: PackedTailnet,
     key: &[u8; 32],
-    name: Option<String>,
+    (name, domain): (Option<String>, Option<String>),
     replace: bool,
-) -> Result<TailnetId, OperationError> {
+) -> Result<(TailnetId, Vec<String>), OperationError> {
     const ACTION: &str = "importing the tailnet";
+    let (root, terms) = (
+        options.cluster.linearizable().await?,
+        transfer::Terms { name: name.clone(), domain, quotas: default_quotas(options) },
+    );
     // Invalid content is rejected here, so that it doesn't take up space in the log.
-    let checked = task::spawn_blocking(move || content.open().map(|_| content)).await;
-    let content = checked.map_err(|error| error.to_string()).flatten();
-    let content = content.map_err(|reason| OperationError::conflict(ACTION).because(reason))?;
+    let prepare = move || {
+        let exported = content.open()?;
+        let (state, left_out) = terms.apply(&exported, root.hosted(exported.tailnet_id()).map(AsRef::as_ref))?;
+        Ok((PackedTailnet::of(&state), left_out))
+    };
+    let (content, left_out) =
+        TRANSFERS.run(prepare).await?.map_err(|reason: String| OperationError::conflict(ACTION).because(reason))?;
     let edit = TailnetEdit::Import { content, sealed_key: seal(options, key)?, name, replace };
-    Ok(write(options, ctx, ACTION, edit).await?.0)
+    Ok((write(options, ctx, ACTION, edit).await?.0, left_out))
 }
 
 fn seal(options: &Options, key: &[u8; 32]) -> Result<String, OperationError> {

@@ -1,15 +1,18 @@
 //! Spawns work on behalf of a request. A plain tokio task would lose the request's ID and span.
 
+use futures::future::BoxFuture;
 use quorumscale_util::request_id::TraceId;
+use quorumscale_util::work::Account;
 use tokio::task::JoinHandle;
 use tracing::{Instrument, Span};
 
-/// Spawns a task with the current request ID and span.
+/// Spawns a task with the current request ID, span and tailnet.
 pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
-    let work = work.in_current_span();
-    match TraceId::current() {
-        Some(id) => tokio::spawn(id.scope(work)),
-        None => tokio::spawn(work),
+    let work: BoxFuture<T> = Box::pin(work.in_current_span());
+    match (Account::current(), TraceId::current()) {
+        (Some(account), _) => tokio::spawn(account.serve(work)),
+        (None, Some(id)) => tokio::spawn(id.scope(work)),
+        (None, None) => tokio::spawn(work),
     }
 }
 

@@ -170,7 +170,7 @@ impl Evaluation {
         let wanted: BTreeSet<_> = ends.filter(|node| TailnetId::of_node(*node) != id).collect();
         let added: Vec<_> = wanted.iter().copied().filter(|node| state.guest_addresses(*node).is_none()).collect();
         let removed: Vec<_> = state.guests().filter(|node| !wanted.contains(node)).collect();
-        let guests = Guests::new(root, state, links());
+        let guests = Guests::new(root, state, links(), &|id| self.sides.get(&id)?.policy.as_deref());
         if !added.is_empty() || !removed.is_empty() {
             self.edits.insert(id, ShareEdit::SetGuests { added, removed });
         }

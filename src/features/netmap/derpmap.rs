@@ -4,6 +4,7 @@
 use super::lock;
 use super::render::{Json, to_json};
 use quorumscale_policy::NetworkOptions;
+use quorumscale_policy::sharing::GuestRelays;
 use quorumscale_state::{FEATURE_FORMAT, Relay, Replica, ReplicaId, State, retired_relays};
 use quorumscale_tailcfg::{DerpMap, DerpNode, DerpRegion};
 use serde::Serialize;
@@ -17,6 +18,7 @@ pub(super) struct DerpMapCache {
     /// The replica whose relay clients should use only if all others fail.
     avoided: Option<ReplicaId>,
     last: Mutex<Option<CachedDerpMap>>,
+    guests: Mutex<Arc<GuestRelays>>,
 }
 
 struct CachedDerpMap {
@@ -48,7 +50,12 @@ struct HomeParams {
 impl DerpMapCache {
     /// Creates a cache. `configured` provides the map loaded from files and URLs.
     pub fn new(configured: watch::Receiver<Arc<DerpMap>>, avoided: Option<ReplicaId>) -> Self {
-        Self { configured, avoided, last: Mutex::default() }
+        Self { configured, avoided, last: Mutex::default(), guests: Mutex::default() }
+    }
+
+    pub fn set_guest_relays(&self, relays: Arc<GuestRelays>) {
+        *lock(&self.guests) = relays;
+        *lock(&self.last) = None;
     }
 
     /// Returns the DERP map for `state`. A replica's built-in relay replaces a configured region with the same ID,
@@ -82,10 +89,14 @@ impl DerpMapCache {
         for relay in replicas.iter().filter_map(|replica| replica.relay.as_ref()) {
             map.regions.insert(relay.region_id, region(relay));
         }
+        let guests = lock(&self.guests).clone();
+        let mut shared = if guests.is_empty() { DerpMap::default() } else { map.clone() };
+        add_fallbacks(&mut shared, &replicas, &withdrawn, self.avoided);
         options.change_relays(&mut map);
         add_fallbacks(&mut map, &replicas, &withdrawn, self.avoided);
         let retired: Vec<_> = retired_relays::all(state).cloned().collect();
         let region_score = add_retired(&mut map, &replicas, &retired);
+        guests.regions(&shared).for_each(|(id, region)| _ = map.regions.entry(id).or_insert(region));
         rename_duplicates(&mut map);
         let (json, detects_portals) =
             (to_json(&Scored { map: &map, home_params: HomeParams { region_score } }), map.detects_portals());

@@ -99,9 +99,10 @@ pub use frame::frame as frame_message;
 pub use ping::PingOutcome;
 pub use policy_delivery::ListOutdated;
 pub use quorumscale_cluster::C2nError;
-#[doc(hidden)]
 use quorumscale_util::opaque::Opaque;
 pub use quorumscale_util::timer_coalescing::coalesce;
+#[doc(hidden)]
+use quorumscale_util::work::inherit;
 pub use render::{own_profile, profile};
 pub use round_gate::RoundGate;
 #[cfg(test)]
@@ -249,6 +250,10 @@ impl Hub {
     #[doc(hidden)]
     pub fn set_guests(&self, guests: Arc<quorumscale_policy::sharing::Guests>) {
         let before = self.inner.policies.replace_guests(guests.clone());
+        if before.relays() != guests.relays() {
+            self.inner.renderer.set_guest_relays(guests.relays());
+            add_to_all(&self.inner, |changes| changes.derp_map = true);
+        }
         let nodes = self.inner.cluster.view().node_count();
         for (_, mailbox) in self.inner.registry.streams_of(guests.changed_viewers(&before)) {
             mailbox.add(nodes, |changes| changes.guests = true);
@@ -298,14 +303,15 @@ impl Hub {
         stream_calls::serve(&inner);
         policy_delivery::serve(&inner);
         let mut tasks = JoinSet::new();
-        tasks.spawn(supervised(async move { updates.run().await }));
-        tasks.spawn(supervised(distribute::follow(inner.clone(), cluster.changes())));
-        tasks.spawn(supervised(follow(inner.clone(), environment.derp_map, |changes| changes.derp_map = true)));
-        tasks.spawn(supervised(follow(inner.clone(), environment.dns, |changes| {
+        tasks.spawn(inherit(supervised(async move { updates.run().await })));
+        tasks.spawn(inherit(supervised(distribute::follow(inner.clone(), cluster.changes()))));
+        tasks
+            .spawn(inherit(supervised(follow(inner.clone(), environment.derp_map, |changes| changes.derp_map = true))));
+        tasks.spawn(inherit(supervised(follow(inner.clone(), environment.dns, |changes| {
             (changes.dns, changes.rules) = (true, true)
-        })));
-        tasks.spawn(supervised(end_without_quorum(inner.clone())));
-        tasks.spawn(supervised(trim_caches(inner.clone())));
+        }))));
+        tasks.spawn(inherit(supervised(end_without_quorum(inner.clone()))));
+        tasks.spawn(inherit(supervised(trim_caches(inner.clone()))));
         Self { inner: Opaque::new(inner), _tasks: Arc::new(tasks) }
     }
 
@@ -326,6 +332,7 @@ impl Hub {
     ) -> Result<MapStream, WriteError> {
         self.inner.storm.connected();
         let session = StreamSession::open(Arc::clone(&self.inner), update, host, activity.clone()).await?;
+        self.inner.policies.ready().await;
         Ok(stream::stream(Arc::clone(&self.inner), session, options, activity)?)
     }
 

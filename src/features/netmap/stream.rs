@@ -91,17 +91,27 @@ pub(super) fn stream(
     } else if !stream.render_full_map(permit) {
         return Err(Refused::NodeNotFound);
     }
-    Ok(Box::pin(futures::stream::unfold(stream, |mut stream| async {
-        let message = stream.next().await?;
-        METERS.sent_bytes.increment(message.len() as u64);
-        let share = 1.0 + KEEP_ALIVE_JITTER * rand::random::<f64>();
-        let due = Instant::now() + stream.inner.keep_alive.mul_f64(share);
-        stream.keep_alive_at = coalesce(due.into_std(), stream.inner.keep_alive).into();
-        Some((message, stream))
-    })))
+    Ok(match stream.inner.cluster.account().cloned() {
+        Some(account) => {
+            Box::pin(futures::stream::unfold(stream, move |stream| account.run(Box::pin(stream.advance()))))
+        }
+        None => Box::pin(futures::stream::unfold(stream, Stream::advance)),
+    })
 }
 
 impl Stream {
+    #[allow(clippy::manual_async_fn, reason = "an async function would hold a second copy of the stream")]
+    fn advance(mut self) -> impl Future<Output = Option<(Bytes, Self)>> {
+        async move {
+            let message = self.next().await?;
+            METERS.sent_bytes.increment(message.len() as u64);
+            let share = 1.0 + KEEP_ALIVE_JITTER * rand::random::<f64>();
+            let due = Instant::now() + self.inner.keep_alive.mul_f64(share);
+            self.keep_alive_at = coalesce(due.into_std(), self.inner.keep_alive).into();
+            Some((message, self))
+        }
+    }
+
     /// Queues the client for its full map.
     fn wait_for_permit(&mut self) {
         let (inner, connected) = (Arc::clone(&self.inner), Instant::now());
@@ -215,6 +225,7 @@ impl Stream {
             if let Some(request) = self.session.mailbox.take_request() {
                 return Some(request.into_message(self.options.zstd));
             }
+            self.inner.policies.ready().await;
             let sent = self.sent.as_mut()?;
             sent.users = self.session.mailbox.take_known_users();
             // Take the changes before reading the view, so that the view includes all of them.

@@ -75,5 +75,6 @@ pub fn owner_of_login(policy: &PolicyView, view: &State, user: UserId, login: &P
 
 /// Moves a pending login from the default tailnet to this one. Knowing the login's ID is the permission to do so.
 pub async fn adopt(cluster: &Cluster, id: &AuthId) -> Result<(), WriteError> {
+    cluster.linearizable().await?;
     cluster.adopt_login(id).await.map(drop)
 }

@@ -47,7 +47,8 @@ pub fn list_response(resources: Vec<Value>, start: usize, total: usize) -> Value
 
 /// Returns an attribute, or `null`.
 pub fn get<'v>(object: &'v Value, name: &str) -> &'v Value {
-    object.as_object().map_or(&Value::Null, |map| &object[key(map, name)])
+    let mut fields = object.as_object().into_iter().flatten();
+    fields.find(|(key, _)| key.eq_ignore_ascii_case(name)).map_or(&Value::Null, |(_, value)| value)
 }
 
 /// Returns the values of an attribute, whether or not it is multi-valued.

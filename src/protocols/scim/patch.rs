@@ -2,9 +2,14 @@
 
 use super::filter::Path;
 use super::*;
+use std::borrow::Cow;
 use std::collections::HashSet;
 
 pub(crate) const MAX_OPERATIONS: usize = 1000;
+/// The estimated bytes that one request may add to a resource. A filter can copy one value into many items.
+const MAX_ADDED: usize = 64 << 20;
+/// The estimated bytes that one request may look at.
+const MAX_VISITED: usize = 128 << 20;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Op {
@@ -42,12 +47,87 @@ pub fn patch(mut resource: Value, request: &Value) -> Result<Value, Error> {
             format!("send 1 to {MAX_OPERATIONS} Operations, not {}", steps.len()),
         ));
     }
-    for (op, text, value) in steps {
+    let mut cost = Cost::default();
+    for (op, text, path, value) in &combine(steps)? {
+        let op = *op;
+        cost.add(&resource, path, value)?;
         let mismatch =
             || Error::invalid("invalidPath", format!("the value for {text:.200} does not match that attribute's type"));
-        apply(&mut resource, op, &Path::parse(text)?, value).ok_or_else(mismatch)?;
+        apply(&mut resource, op, path, value).ok_or_else(mismatch)?;
     }
     Ok(resource)
+}
+
+type Step<'r> = (Op, &'r str, Path, Cow<'r, Value>);
+
+/// Parses the paths, and joins consecutive additions or removals of members. Clients send an operation for each member,
+/// and each operation has to look at the whole group.
+fn combine<'r>(steps: Vec<(Op, &'r str, &'r Value)>) -> Result<Vec<Step<'r>>, Error> {
+    let mut combined: Vec<Step> = Vec::new();
+    for (op, text, value) in steps {
+        let mut path = Path::parse(text)?;
+        let members = match (op, &path.filter) {
+            _ if !path.names.concat().eq_ignore_ascii_case("members") || path.sub_attribute.is_some() => None,
+            (Op::Remove, Some(filter)) if filter.0.len() == 1 => filter.required("value").map(|id| vec![id.into()]),
+            (Op::Add | Op::Remove, None) => value.as_array().cloned(),
+            _ => None,
+        };
+        match (members, combined.last_mut()) {
+            (Some(members), Some((last, _, _, Cow::Owned(Value::Array(all))))) if *last == op => all.extend(members),
+            (Some(members), _) => {
+                path.filter = None;
+                combined.push((op, text, path, Cow::Owned(members.into())));
+            }
+            (None, _) => combined.push((op, text, path, Cow::Borrowed(value))),
+        }
+    }
+    Ok(combined)
+}
+
+#[derive(Default)]
+struct Cost {
+    added: usize,
+    visited: usize,
+}
+
+impl Cost {
+    /// Counts an operation before it is applied.
+    fn add(&mut self, resource: &Value, path: &Path, value: &Value) -> Result<(), Error> {
+        let target = path.names.iter().fold(resource, |object, name| get(object, name));
+        let fields = |value: &Value| value.as_object().map_or(0, Map::len);
+        // Names are case-insensitive, so merging compares each new field with all others.
+        let passes = 1 + if target.is_array() && path.filter.is_none() { 0 } else { fields(value) };
+        self.visited += (size(target, 0) + size(value, 0)) * passes * path.filter.as_ref().map_or(1, |it| it.0.len());
+        if self.visited <= MAX_VISITED {
+            let copies = path
+                .filter
+                .as_ref()
+                .map_or(1, |filter| values(target).iter().filter(|it| filter.matches(it)).count().max(1));
+            self.added += copies
+                * (size(value, OBJECT) + path.sub_attribute.iter().map(|name| name.len() + VALUE).sum::<usize>());
+            self.visited += copies * size(value, 0) * passes;
+        }
+        let is_within = self.added <= MAX_ADDED && self.visited <= MAX_VISITED;
+        is_within
+            .then_some(())
+            .ok_or_else(|| Error::new(413, "these operations change too much data: send fewer or smaller ones"))
+    }
+}
+
+const VALUE: usize = size_of::<Value>();
+/// A map allocates room for eleven entries.
+const OBJECT: usize = 11 * (size_of::<String>() + VALUE);
+
+fn size(value: &Value, per_object: usize) -> usize {
+    VALUE
+        + match value {
+            Value::String(text) => text.len(),
+            Value::Array(items) => items.iter().map(|item| size(item, per_object)).sum(),
+            Value::Object(fields) => {
+                fields.iter().fold(per_object, |sum, (name, it)| sum + name.len() + size(it, per_object))
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        }
 }
 
 /// Returns an attribute, which is `null` if it is new.
@@ -132,5 +212,25 @@ mod tests {
             let members = members_after(json!({"op": "remove", "path": "members", "value": value}));
             assert_eq!(members.unwrap_err().status, 400, "{value}");
         }
+    }
+
+    #[test]
+    fn expensive_operations_are_refused() {
+        let items = json!({"op": "add", "path": "emails", "value": vec![json!({"type": "a"}); 5000]});
+        let copy = json!({"op": "replace", "path": "emails[type eq \"a\"].value", "value": "x".repeat(200_000)});
+        let fields: Value = (0..50_000).map(|n| (format!("f{n}"), 1)).collect();
+        for operations in [json!([items, copy]), json!([{"op": "add", "path": "name", "value": fields}])] {
+            assert_eq!(patch(json!({"name": {}}), &json!({"Operations": operations})).unwrap_err().status, 413);
+        }
+    }
+
+    #[test]
+    fn large_group_takes_an_operation_for_each_member() {
+        let members = |ids: std::ops::Range<u32>| -> Value { ids.map(|id| json!({"value": id.to_string()})).collect() };
+        let removals = (0..500).map(|id| json!({"op": "remove", "path": format!("members[value eq \"{id}\"]")}));
+        let additions =
+            (20_000..20_500).map(|id| json!({"op": "add", "path": "members", "value": members(id..id + 1)}));
+        let request = json!({"Operations": Value::from_iter(removals.chain(additions))});
+        assert!(patch(json!({"members": members(0..20_000)}), &request).unwrap()["members"] == members(500..20_500));
     }
 }

@@ -81,7 +81,11 @@ impl Sites {
     pub async fn run(self: Arc<Self>) {
         let Common { sharing, tailnets, .. } = &self.common;
         let notify = |id| self.hub(id).into_iter().for_each(|hub| hub.set_guests(sharing.guests(id)));
-        tokio::join!(self.supervise(), sharing.clone().run(tailnets.clone(), notify));
+        tokio::join!(self.supervise(), tailnets.record_usage(), sharing.clone().run(tailnets.clone(), notify));
+    }
+
+    pub async fn flush_usage(&self) {
+        self.common.tailnets.flush_usage().await;
     }
 
     async fn supervise(&self) {

@@ -136,8 +136,13 @@ impl Site {
         Ok(Self::start(common, Own { api, local, live, providers, clients: client_settings::of, stop }))
     }
 
+    /// Starts a hosted tailnet, all of whose tasks run in its lane.
     pub fn start_hosted(common: &Common, id: TailnetId) -> Result<Arc<Self>, LoadError> {
-        let (cluster, stop) = (common.tailnets.open(id), common.stop.child_token());
+        common.tailnets.root().account_of(id).charging(|| Self::assemble(common, common.tailnets.open(id)))
+    }
+
+    fn assemble(common: &Common, cluster: Cluster) -> Result<Arc<Self>, LoadError> {
+        let stop = common.stop.child_token();
         let settings = TailnetSettings::new(
             cluster.clone(),
             Source::for_hosted_tailnet(&routers::server_url(&common.live).get())?,
@@ -191,7 +196,8 @@ impl Site {
     }
 
     pub fn machine(&self) -> Router {
-        self.machine.get_or_init(|| quorumscale_control::machine_router(&self.control, self.issuer.clone())).clone()
+        let start = || quorumscale_control::machine_router(&self.control, self.issuer.clone());
+        self.machine.get_or_init(|| self.control.cluster.account().map_or_else(start, |it| it.charging(start))).clone()
     }
 
     pub fn api(&self) -> Arc<TailnetApi> {
@@ -261,24 +267,39 @@ fn start_providers(
             .unwrap_or_default()
     };
     let providers = providers.boxed().shared();
-    tokio::spawn(supervised(providers.clone().map(drop)));
+    tokio::spawn(quorumscale_util::work::inherit(supervised(providers.clone().map(drop))));
     providers
 }
 
-/// Starts a hosted tailnet's senders once they are configured, because they have timers. Those of the default tailnet
-/// also export metrics.
+/// Starts a hosted tailnet's senders once they are configured, because they have timers, and stops them while it is
+/// suspended. Those of the default tailnet also export metrics.
 fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop: &CancellationToken) {
-    let quorumscale_api::Options { cluster, outbound, server_url, .. } = api;
-    let certificate_end = local.certificate_end.clone();
-    let once = |is_needed: fn(&State) -> bool, task: BoxFuture<'static, ()>| {
-        let (cluster, mut applied) = (cluster.clone(), cluster.applied());
+    let run = |is_needed: fn(&State) -> bool,
+               task: fn(quorumscale_api::Options, LocalSettings) -> BoxFuture<'static, ()>| {
+        let (api, local, mut applied) = (api.clone(), local.clone(), api.cluster.applied());
         spawn_cancellable(stop, async move {
-            while !cluster.tailnet().is_default() && !is_needed(&cluster.view()) && applied.changed().await.is_ok() {}
-            task.await;
+            let cluster = api.cluster.clone();
+            while !cluster.tailnet().is_default() {
+                while !(cluster.view().is_active() && is_needed(&cluster.view())) {
+                    _ = applied.changed().await;
+                }
+                let suspension = async {
+                    while cluster.view().is_active() {
+                        _ = applied.changed().await;
+                    }
+                };
+                tokio::select! {
+                    () = task(api.clone(), local.clone()) => return,
+                    () = suspension => {}
+                }
+            }
+            task(api, local).await;
         });
     };
     let has_webhooks = |view: &State| view.webhooks_including_deleted().next().is_some();
-    once(has_webhooks, quorumscale_webhooks::run(cluster.clone(), outbound.clone(), server_url.clone()));
-    once(has_webhooks, quorumscale_webhooks::watch_conditions(cluster.clone(), Live::new(move || certificate_end())));
-    once(|view| view.log_stream().is_some(), quorumscale_log_stream::run(cluster.clone(), outbound.clone()));
+    run(has_webhooks, |api, _| quorumscale_webhooks::run(api.cluster, api.outbound, api.server_url));
+    run(has_webhooks, |api, local| {
+        quorumscale_webhooks::watch_conditions(api.cluster, Live::new(move || (local.certificate_end)()))
+    });
+    run(|view| view.log_stream().is_some(), |api, _| quorumscale_log_stream::run(api.cluster, api.outbound));
 }

@@ -63,11 +63,15 @@ impl<S: Requester> FairQueue<S> {
 
     /// Waits for a slot. Dropping the future removes the request from the queue.
     pub async fn enter(&self, source: S) -> QueueSlot<S> {
+        self.wait(source, || metrics::counter!("quorumscale_handshakes_waited_total").increment(1)).await
+    }
+
+    pub(crate) async fn wait(&self, source: S, on_wait: fn()) -> QueueSlot<S> {
         let (id, slot) = match self.try_acquire(source) {
             Ok(slot) => return slot,
             Err(waiting) => waiting,
         };
-        metrics::counter!("quorumscale_handshakes_waited_total").increment(1);
+        on_wait();
         let guard = WaiterGuard { queue: self, source, id };
         let slot = slot.await.expect("the queue should keep the sender while the guard exists");
         drop(guard);

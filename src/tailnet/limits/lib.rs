@@ -43,6 +43,7 @@ mod open_files;
 mod pacer;
 mod request_limiter;
 mod source;
+pub mod workers;
 
 pub use connection_limiter::{ConnectionLimiter, ConnectionPermit};
 pub use failure_limiter::FailureLimiter;

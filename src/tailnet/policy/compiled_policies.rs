@@ -6,13 +6,18 @@ use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet, is_subject};
 use super::{Policy, PolicyView};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use quorumscale_state::{NodeId, State};
-use std::sync::{Arc, Mutex, PoisonError};
+use quorumscale_util::work::SlowLock;
+use std::sync::Arc;
+
+/// The product of the policy's size in bytes and the number of records to evaluate, above which an update may take too
+/// long for an async worker.
+const SLOW: usize = 2_000_000;
 
 /// The compiled active policy of one tailnet, updated incrementally as users, nodes and services change.
 #[derive(Default)]
 pub struct CompiledPolicies {
     cached: ArcSwapOption<CompiledPolicy>,
-    compile_lock: Mutex<()>,
+    compile_lock: SlowLock,
     guests: ArcSwap<Guests>,
     regional_routers: ArcSwap<RegionalRouters>,
 }
@@ -36,10 +41,30 @@ impl CompiledPolicies {
             return cached.view.clone();
         }
         // Many streams call this concurrently. One compiles the view, and the others reuse it.
-        let _guard = self.compile_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.compile_lock.lock();
         let cached = self.cached.load_full().filter(|cached| cached.state.tailnet_id() == state.tailnet_id());
-        // An import can replace a tailnet's policy with another of the same version.
-        let identity = |state: &State| state.policy().map(|policy| (policy.version, policy.updated));
+        let changed = match cached.as_ref().filter(|cached| identity(&cached.state) == identity(state)) {
+            Some(cached) => {
+                cached.state.differing_nodes(state).count()
+                    + cached.state.differing_users(state).count()
+                    + cached.state.nodes_with_differing_attributes(state).len()
+                    + cached.state.differing_services(state).len()
+            }
+            // Parsing takes about as long as evaluating a few records.
+            None => state.node_count() + state.users().count() + 16,
+        };
+        let size = state.policy().map_or(0, |policy| policy.text.len()).max(1000);
+        let update = || self.update(state, cached);
+        if changed * size > SLOW { self.compile_lock.run_slow(update) } else { update() }
+    }
+
+    /// Waits until [`Self::in_force`] would not have to wait for another caller's long compilation.
+    #[doc(hidden)]
+    pub async fn ready(&self) {
+        self.compile_lock.ready().await;
+    }
+
+    fn update(&self, state: &State, cached: Option<Arc<CompiledPolicy>>) -> Arc<PolicyView> {
         let has_policy = |cached: &Arc<CompiledPolicy>| identity(&cached.state) == identity(state);
         if let Some(cached) = cached.as_ref().filter(|cached| has_policy(cached)) {
             let view = cached.at(state);
@@ -130,6 +155,7 @@ impl CompiledPolicy {
             (old.map(PolicyUser::of) != user).then_some((id, user))
         });
         let nodes = self.state.differing_nodes(state).filter_map(|(old, new)| Some(old.or(new)?.id));
+        let nodes = nodes.chain(self.state.nodes_with_differing_lock_out(state));
         let devices = nodes.chain(self.state.nodes_with_differing_attributes(state)).map(|id| {
             let node = state.node(id).filter(|node| is_subject(state, node));
             (id, node.map(|node| Device::of(state, node, &self.view.policy)))
@@ -147,6 +173,11 @@ impl CompiledPolicy {
             Some(view) => Arc::new(view),
         }
     }
+}
+
+/// An import can replace a tailnet's policy with another of the same version.
+fn identity(state: &State) -> Option<(u64, quorumscale_state::Time)> {
+    state.policy().map(|policy| (policy.version, policy.updated))
 }
 
 fn read(state: &State, last_valid: Option<&Arc<Policy>>) -> Arc<Policy> {

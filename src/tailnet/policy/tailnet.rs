@@ -43,7 +43,7 @@ pub(super) struct Device {
     pub exit: bool,
     /// Whether the node is an app connector. Rules for the internet treat it like an exit node.
     pub connector: bool,
-    /// Whether the node is tagged and its key has expired. Expiry only affects the choice of recorders.
+    /// Whether the node is tagged, and has expired or is locked out. This only affects the choice of recorders.
     pub expired: bool,
     /// The reported attributes, and the custom attributes that postures test. Empty unless the policy uses postures.
     pub posture_attrs: MachineAttributes,
@@ -171,7 +171,8 @@ impl Device {
         } else {
             MachineAttributes::default()
         };
-        let (exit, expired) = (!exits.is_empty(), node.expired && matches!(node.owner, Owner::Tags(_)));
+        let (exit, expired) =
+            (!exits.is_empty(), matches!(node.owner, Owner::Tags(_)) && (node.expired || state.is_locked_out(node.id)));
         Self { id: node.id, owner: node.owner.clone(), ips, routes, exit, connector, expired, posture_attrs }
     }
 

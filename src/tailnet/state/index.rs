@@ -207,6 +207,9 @@ pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Opt
     let idle = |node: &Node| node.idle_since.map(|since| (since, id));
     move_member(&mut ix.idle, old.and_then(idle), new.and_then(idle));
 
+    if old.zip(new).is_some_and(|(old, new)| apply::routes::have_same_routes(old, new)) {
+        return;
+    }
     let routes = |node: Option<&Node>| node.map(apply::routes::subnet_routes).unwrap_or_default();
     let (before, after) = (routes(old), routes(new));
     if before != after {

@@ -115,7 +115,7 @@ pub use clock_history::{CLOCK_PULSE, CLOCK_TOLERANCE, ClockCorrection};
 pub use cluster_event::*;
 pub use command::envelope::{AnyCommand, AnyProposal, Caller, Envelope, OperatorAccess};
 pub use command::internal::InternalCommand;
-pub use command::rules::Urgency;
+pub use command::rules::{Removal, Urgency};
 pub use command::{
     COMMAND_FORMAT, ClientReport, Command, Expiry, FEATURE_FORMAT, JOIN_RULES_FORMAT, NodeUpdate, Probe, Proposal,
     Registration, RequestId, STRICT_ACCESS_FORMAT, login_source,

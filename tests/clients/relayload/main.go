@@ -4,6 +4,8 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"flag"
@@ -37,11 +39,19 @@ var (
 	rate     = flag.Float64("rate", 5, "send rate per sender, in MiB/s, or 0 for as fast as possible")
 	burst    = flag.Int("burst", 1, "number of packets that are sent back to back")
 	duration = flag.Duration("duration", 10*time.Second, "how long to send packets")
+	seed     = flag.String("seed", rand.Text(), "the text from which the clients' keys are derived")
+	list     = flag.Bool("list", false, "only print the public keys of the pairs")
 	idle     = flag.Int("idle", 10000, "number of idle connections to open afterward")
 )
 
 func main() {
 	flag.Parse()
+	if *list {
+		for range 2 * *pairs {
+			fmt.Println(nextKey().Public())
+		}
+		return
+	}
 	if at, err := netip.ParseAddrPort(*address); err != nil || !at.Addr().IsLoopback() {
 		log.Fatalf("-address %q must be IP:PORT on loopback", *address)
 	}
@@ -94,13 +104,20 @@ func connect() *derphttp.Client {
 	// Both relays under test use self-signed certificates.
 	node := &tailcfg.DERPNode{HostName: at.Addr().String(), IPv4: at.Addr().String(), IPv6: "none", DERPPort: int(at.Port()), InsecureForTests: true}
 	region := &tailcfg.DERPRegion{RegionID: 1, Nodes: []*tailcfg.DERPNode{node}}
-	client := derphttp.NewRegionClient(key.NewNode(), logger.Discard, monitor, func() *tailcfg.DERPRegion { return region })
+	client := derphttp.NewRegionClient(nextKey(), logger.Discard, monitor, func() *tailcfg.DERPRegion { return region })
 	must.Do(client.Connect(context.Background()))
 	must.Get(client.Recv())
 	return client
 }
 
 var monitor = netmon.NewStatic()
+
+var keys atomic.Int64
+
+func nextKey() (private key.NodePrivate) {
+	must.Do(private.UnmarshalText(fmt.Appendf(nil, "privkey:%x", sha256.Sum256(fmt.Append(nil, *seed, keys.Add(1))))))
+	return private
+}
 
 // transfer sends packets between two new clients, and returns the delay of each one that arrives.
 func transfer(sent *atomic.Int64) (delays []time.Duration) {

@@ -55,6 +55,16 @@ async fn operator_manages_tailnets() {
     browser.press("Save").await;
     shows("0 of 25").await;
     inspect_all_viewports(&browser, "tailnets").await;
+    browser.choose("Actions for acme", "View usage").await;
+    shows("Apply time").await;
+    inspect_all_viewports(&browser, "tailnet-usage").await;
+    browser.press("Export as CSV").await;
+    assert_eq!(String::from_utf8_lossy(&browser.downloaded(".csv").await).matches("acme").count(), 48);
+    browser.press("Close").await;
+    browser.press("Usage").await;
+    shows("Refusals").await;
+    inspect_all_viewports(&browser, "tailnet-ranking").await;
+    browser.press("Close").await;
 
     browser.choose("Actions for acme", "Delete").await;
     shows("with its 0 machines").await;

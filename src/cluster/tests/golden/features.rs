@@ -13,6 +13,7 @@ use quorumscale_state::{
     FeatureEdit, InternalCommand, JOIN_RULES_FORMAT, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit,
     WebhookEdit, WebhookProvider, WebhookUrl, Withdrawal,
 };
+use quorumscale_state::{AuditValues, Time};
 
 /// A proposal, and the rows that it writes.
 type Step = (Value, BTreeMap<String, Option<String>>);
@@ -49,7 +50,13 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
         providers(&["https://id.example.com/"]).into(),
         providers(&[]).into(),
         Envelope { caller: Credential::ApiKey(key.0, key.1).into(), ..rename.into() },
-        Envelope { caller: Credential::Verified(AuditAuthor::Provider).into(), ..note.into() },
+        Envelope {
+            caller: Caller {
+                values: AuditValues::of("stage", "done").with("time", Time(1)),
+                ..AuditAuthor::Provider.into()
+            },
+            ..note.into()
+        },
         Command::EditWebhooks { edit }.into(),
         feature(FeatureEdit::DelayWebhook { id: 3, seconds: 30 }),
         url("http://192.0.2.1:8080").into(),
@@ -69,6 +76,10 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
         feature(FeatureEdit::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
         feature(FeatureEdit::Trash(TrashEdit::SetLimits(TrashLimits { retention: DAY, max_bytes: 1 << 20 }))),
         feature(FeatureEdit::Restoration(RestorationEdit::Begin { replica, source: "s3://backups".into() })),
+        feature(FeatureEdit::Usage(quorumscale_state::tailnets::usage::UsageReport(vec![(
+            TailnetId(TailnetId::HOSTED.start),
+            Default::default(),
+        )]))),
         feature(FeatureEdit::Joining(JoiningEdit::ConfirmMap(session.node))),
         feature(FeatureEdit::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),

@@ -107,7 +107,7 @@ fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
 }
 
 fn rate_limited(wait: Duration) -> Response {
-    metrics::counter!("quorumscale_limited_total", "what" => "API keys").increment(1);
+    quorumscale_util::work::count_refusal("API keys");
     ApiError(OperationError::too_many_requests("too many invalid API keys from this address", wait)).into_response()
 }
 

@@ -35,7 +35,7 @@ impl MemberGuard {
         // Signing out must always work.
         if !request.method.is_safe() && needed != [Permission::OwnSession] {
             self.writes.try_spend(member).map_err(|wait| {
-                metrics::counter!("quorumscale_limited_total", "what" => "member writes").increment(1);
+                quorumscale_util::work::count_refusal("member writes");
                 OperationError::too_many_requests(
                     &format!("members are limited to {WRITES_PER_MINUTE} changes per minute"),
                     wait,

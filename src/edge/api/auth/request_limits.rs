@@ -4,8 +4,9 @@ use axum::http::Method;
 use quorumscale_admin::error::OperationError;
 use quorumscale_limits::{OverLimit, Pacer, RequestLimiter, RequestLimits, RequestPermit};
 use quorumscale_state::{Actor, TailnetId};
-use std::collections::HashMap;
-use std::sync::{LazyLock, OnceLock};
+use quorumscale_util::work::Account;
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
 /// Leaves room for bulk scripts, whose concurrent writes share a disk sync.
@@ -20,6 +21,30 @@ pub const EXPENSIVE: RequestLimits = RequestLimits { per_minute: 600, concurrent
 /// All callers in one hosted tailnet together. Its admins can create any number of principals.
 const HOSTED: RequestLimits = RequestLimits { per_minute: 12_000, concurrent: 16 };
 
+/// The requests with a large body, each of which is held in memory several times.
+const LARGE: RequestLimits = RequestLimits { concurrent: 4, ..OPERATOR };
+
+/// Returns true if an operation takes access away. These have limits of their own, which other requests cannot use up.
+fn is_removal(operation: &(String, Method)) -> bool {
+    const VERBS: [&str; 10] = [
+        ".delete",
+        ".disable",
+        ".disconnect",
+        ".expire",
+        ".offboard",
+        ".reject",
+        ".revoke",
+        ".signout",
+        ".unapprove",
+        "policy.set",
+    ];
+    static REMOVALS: OnceLock<HashSet<(String, Method)>> = OnceLock::new();
+    let removes = |action: &&str| VERBS.iter().any(|verb| action.ends_with(verb));
+    let all = || crate::routing::declared().filter(|(_, it)| it.audit.actions().iter().any(removes));
+    operation.1 == Method::DELETE
+        || REMOVALS.get_or_init(|| all().map(|(path, it)| (path, it.method)).collect()).contains(operation)
+}
+
 /// The operations that declare additional limits.
 fn declared() -> &'static [((String, Method), RequestLimits)] {
     static DECLARED: OnceLock<Vec<((String, Method), RequestLimits)>> = OnceLock::new();
@@ -33,16 +58,18 @@ fn declared() -> &'static [((String, Method), RequestLimits)] {
 pub(super) struct PrincipalLimiter {
     operators: RequestLimiter,
     members: RequestLimiter,
-    tailnet: Option<RequestLimiter>,
+    large: RequestLimiter,
+    tailnet: Option<(Arc<Account>, RequestLimiter)>,
     /// The additional limits that operations declare.
     operations: HashMap<(String, Method), RequestLimiter>,
 }
 
 impl PrincipalLimiter {
-    pub fn new(is_hosted: bool) -> Self {
+    pub fn new(account: Option<Arc<Account>>) -> Self {
         let limited = declared().iter().map(|(operation, limits)| (operation.clone(), RequestLimiter::new(*limits)));
         Self {
-            tailnet: is_hosted.then(|| RequestLimiter::new(HOSTED)),
+            tailnet: account.map(|account| (account, RequestLimiter::new(HOSTED))),
+            large: RequestLimiter::new(LARGE),
             operators: RequestLimiter::new(OPERATOR),
             members: RequestLimiter::new(MEMBER),
             operations: limited.collect(),
@@ -55,17 +82,29 @@ impl PrincipalLimiter {
         actor: &Actor,
         method: &Method,
         path: &str,
+        is_large: bool,
     ) -> Result<Vec<RequestPermit>, OperationError> {
         let shared = if matches!(actor, Actor::Member(_)) { &self.members } else { &self.operators };
-        let own = self.operations.get(&(path.to_owned(), crate::routing::declared_method(method)));
-        let mut permits = Vec::new();
+        let operation = (path.to_owned(), crate::routing::declared_method(method));
+        let (is_removal, mut permits) = (is_removal(&operation), Vec::new());
+        let (account, tailnet) = self.tailnet.as_ref().map(|(account, limiter)| (account, limiter)).unzip();
         // The operation's own limit comes first, so that its queue doesn't hold up the principal's other requests.
-        for limiter in own.into_iter().chain([shared]) {
-            permits.push(limiter.admit(actor.to_string()).await.map_err(|limit| refusal("you have", limit))?);
+        let limiters = [
+            (self.operations.get(&operation), false),
+            (is_large.then_some(&self.large), account.is_some()),
+            (Some(shared), false),
+            (tailnet, true),
+        ];
+        for (limiter, is_shared) in limiters {
+            let Some(limiter) = limiter else { continue };
+            let refuse = |limit| refusal(if is_shared { "this tailnet has" } else { "you have" }, limit);
+            let permit = limiter.admit(((!is_shared).then(|| actor.to_string()), is_removal)).await;
+            permits.push(permit.map_err(|limit| match account {
+                Some(account) => account.charging(|| refuse(limit)),
+                None => refuse(limit),
+            })?);
         }
-        if let Some(limiter) = &self.tailnet {
-            permits.push(limiter.admit(()).await.map_err(|limit| refusal("this tailnet has", limit))?);
-        }
+        account.inspect(|account| account.count(|usage| usage.requests += 1));
         Ok(permits)
     }
 }
@@ -79,7 +118,7 @@ pub(crate) async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Resu
     static PARSED: LazyLock<Pacer<TailnetId>> = LazyLock::new(|| Pacer::new(Duration::from_secs(30)));
     let Some(tailnet) = tailnet.filter(|id| !id.is_default() && bytes > SMALL) else { return Ok(()) };
     let wait = PARSED.reserve(tailnet, bytes as f64, f64::from(1 << 20), MAX_WAIT).map_err(|wait| {
-        metrics::counter!("quorumscale_limited_total", "what" => "API requests").increment(1);
+        quorumscale_util::work::count_refusal("API requests");
         OperationError::too_many_requests("this tailnet is limited to 1 MiB of large requests per second", wait)
     })?;
     tokio::time::sleep(wait).await;
@@ -88,7 +127,7 @@ pub(crate) async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Resu
 
 /// Returns the error for a request over a limit. `subject` is the start of its sentence.
 pub fn refusal(subject: &str, limit: OverLimit) -> OperationError {
-    metrics::counter!("quorumscale_limited_total", "what" => "API requests").increment(1);
+    quorumscale_util::work::count_refusal("API requests");
     OperationError::too_many_requests(&format!("{subject} {limit}"), limit.wait())
 }
 

@@ -9,22 +9,26 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use quorumscale_admin::error::{ErrorKind, OperationError};
-use quorumscale_admin::{WriteContext, cluster, formats, task};
+use quorumscale_admin::{WriteContext, cluster, formats};
 use quorumscale_cluster::backup::{BackupError, BackupWriter, EncryptionKey};
+use quorumscale_limits::workers::Workers;
 use quorumscale_util::sensitive::Sensitive;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
+use tokio::io::AsyncReadExt;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 
 const ACTION: &str = "taking a backup";
 
 /// The minimum passphrase length. Shorter passphrases can be brute-forced even with slow key derivation.
 const MIN_PASSPHRASE_LEN: usize = 8;
+
+/// Deriving the key from a passphrase takes 64 MiB.
+static ENCRYPTING: Workers = Workers::new("backups", 1, 16);
 
 /// The size of a response chunk, in bytes.
 const CHUNK_SIZE: usize = 64 << 10;
@@ -48,13 +52,15 @@ pub(super) async fn take(
         let reason = format!("the passphrase must be at least {MIN_PASSPHRASE_LEN} characters long, got {length}");
         return Err(OperationError::bad_request(ACTION).because(reason));
     }
+    let slot = ENCRYPTING.enter().await?;
     let parts = cluster::take_backup(&options, ctx, view, false).await?;
-    let written = task::spawn_blocking(move || write(parts, EncryptionKey::Passphrase(passphrase))).await;
-    let file = written.map_err(FileError::from).flatten();
+    let file = slot.run(move || write(parts, EncryptionKey::Passphrase(passphrase))).await?;
     let file = file.map_err(|error| OperationError::new(ErrorKind::Internal, ACTION).because(error))?;
-    let (sender, receiver) = mpsc::channel(4);
-    task::spawn_blocking(move || send(file, &sender));
-    let body = axum::body::Body::from_stream(ReceiverStream::new(receiver));
+    let chunks = futures::stream::try_unfold(tokio::fs::File::from_std(file), async |mut file| {
+        let mut chunk = Vec::with_capacity(CHUNK_SIZE);
+        io::Result::Ok((file.read_buf(&mut chunk).await? > 0).then_some((chunk, file)))
+    });
+    let body = axum::body::Body::from_stream(chunks);
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())
 }
 
@@ -78,8 +84,6 @@ enum FileError {
     Backup(#[from] BackupError),
     #[error("{}: {source}", path.display())]
     Io { path: PathBuf, source: io::Error },
-    #[error(transparent)]
-    Task(#[from] tokio::task::JoinError),
 }
 
 struct TempFile(PathBuf);
@@ -88,21 +92,5 @@ impl Drop for TempFile {
     fn drop(&mut self) {
         // The file does not exist if the backup was never finished.
         let _ = std::fs::remove_file(&self.0);
-    }
-}
-
-fn send(mut file: File, parts: &mpsc::Sender<io::Result<Bytes>>) {
-    let mut buffer = vec![0; CHUNK_SIZE];
-    loop {
-        let part = match file.read(&mut buffer) {
-            Ok(0) => return,
-            Ok(length) => Ok(Bytes::copy_from_slice(&buffer[..length])),
-            Err(error) => Err(error),
-        };
-        let failed = part.is_err();
-        // Stop early if the client has disconnected.
-        if parts.blocking_send(part).is_err() || failed {
-            return;
-        }
     }
 }

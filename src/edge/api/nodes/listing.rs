@@ -1,13 +1,12 @@
 //! Paging and scheduling for requests that scan all nodes.
 
 use crate::rest::request::invalid_param;
-use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats::read_id;
-use quorumscale_admin::task;
 use quorumscale_inventory::Search;
+use quorumscale_limits::workers::Workers;
 use std::ops::Range;
 use std::str::FromStr;
-use tokio::sync::Semaphore;
 
 /// The maximum length of a search or a filter, in characters. The longest DNS name fits.
 pub const MAX_TEXT: usize = 256;
@@ -67,18 +66,8 @@ pub fn search(words: &str) -> Result<Search, OperationError> {
 pub(crate) async fn scan<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, OperationError> + Send + 'static,
 ) -> Result<T, OperationError> {
-    static ADMITTED: Semaphore = Semaphore::const_new(MAX_ADMITTED);
-    static RUNNING: Semaphore = Semaphore::const_new(MAX_RUNNING);
-    let admitted = ADMITTED.try_acquire().map_err(|_| {
-        let text = format!("this replica is already handling {MAX_ADMITTED} node searches; retry later");
-        OperationError::new(ErrorKind::Unavailable, text)
-    })?;
-    let running = RUNNING.acquire().await.expect("the semaphore is never closed");
-    let task = task::spawn_blocking(move || {
-        let _permits = (admitted, running);
-        work()
-    });
-    task.await.map_err(|_| OperationError::new(ErrorKind::Internal, "searching the nodes failed; see the log"))?
+    static WORKERS: Workers = Workers::new("node searches", MAX_RUNNING, MAX_ADMITTED);
+    WORKERS.run(work).await?
 }
 
 /// Sorts a list in either direction, and keeps the order of equal items.

@@ -73,6 +73,7 @@ fn describe(
     }
     (operation.describe)(&mut draft);
     draft.errors.extend(operation.errors);
+    draft.parameters.iter_mut().map(|parameter| &mut parameter["schema"]).for_each(crate::rest::bounds::declare);
     let (media, schema) = draft.response;
     let mut content = json!({media: {"schema": schema}});
     // A client can request HuJSON as strict JSON.

@@ -14,6 +14,7 @@ use axum::extract::{FromRequest, Request};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_admin::error_text::{MAX_EXAMPLES, scrub_value};
+use quorumscale_util::json_size;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -80,9 +81,24 @@ pub(crate) async fn read_up_to(limit: usize, request: Request) -> Result<bytes::
 /// Reads the body of a request, which may exceed `limit` if its schema has a policy.
 async fn read(schema: &Value, limit: usize, request: Request) -> Result<bytes::Bytes, OperationError> {
     let has_policy = schema["properties"].get("policy").is_some();
-    match has_policy {
-        true => read_up_to(limit.max(MAX_POLICY_BODY), request).await.map_err(with_policy_size_hint),
-        false => read_up_to(limit, request).await,
+    let bytes = match has_policy {
+        true => read_up_to(limit.max(MAX_POLICY_BODY), request).await.map_err(with_policy_size_hint)?,
+        false => read_up_to(limit, request).await?,
+    };
+    check_values(&bytes).map(|()| bytes)
+}
+
+pub(crate) fn check_values(json: &[u8]) -> Result<(), OperationError> {
+    json_size::check(json, json_size::MAX_VALUES)
+        .map_err(|error| OperationError::new(ErrorKind::TooLarge, error.to_string()))
+}
+
+/// Reads a JSON body that is not an object with named fields.
+pub(crate) async fn read_json(limit: usize, request: Request) -> Result<serde_json::Result<Value>, OperationError> {
+    let parsed = serde_json::from_slice(&read(&Value::Null, limit, request).await?);
+    match parsed.as_ref().ok().and_then(|value| super::bounds::excess(&Value::Null, value)) {
+        Some(excess) => Err(OperationError::bad_request(format!("a value in the request body {excess}"))),
+        None => Ok(parsed),
     }
 }
 
@@ -173,6 +189,10 @@ fn normalize(schema: &Value, path: &str, object: Map<String, Value>, errors: &mu
             continue;
         };
         if value.is_null() {
+            continue;
+        }
+        if let Some(excess) = super::bounds::excess(schema, &value) {
+            errors.add(format!("body.{name}"), format!("{name}: {excess}"), Value::Null);
             continue;
         }
         if let Some(expected) = mismatch(schema, &value) {

@@ -1,6 +1,7 @@
 //! The building blocks of every operation: its declaration, request extractors, responses and errors.
 
 pub mod body;
+pub mod bounds;
 pub mod operation;
 pub mod problem;
 pub mod query;

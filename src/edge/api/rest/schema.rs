@@ -17,7 +17,10 @@ pub fn parameters<T: JsonSchema>() -> Vec<(String, Value)> {
 }
 
 fn derive<T: JsonSchema>(settings: SchemaSettings) -> Value {
-    T::json_schema(&mut settings.with(|settings| settings.inline_subschemas = true).into_generator()).to_value()
+    let mut schema =
+        T::json_schema(&mut settings.with(|settings| settings.inline_subschemas = true).into_generator()).to_value();
+    super::bounds::declare(&mut schema);
+    schema
 }
 
 /// Returns the required properties of an object.

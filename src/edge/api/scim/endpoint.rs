@@ -13,15 +13,21 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::scim;
+use quorumscale_limits::workers::Workers;
 use quorumscale_scim::schema::{self, Kind};
 use quorumscale_scim::{Error, patch};
 use quorumscale_state::people::directory::{self, Provision};
 use quorumscale_state::{Origin, SecretHash};
+use quorumscale_util::json_size;
 use serde_json::Value;
 use std::sync::Arc;
 
 const ROOT: &str = "/scim/v2";
 const MAX_BODY: usize = 2 << 20;
+const MAX_QUERY: usize = 4 << 10;
+/// Enough for a group with all users.
+const MAX_VALUES: usize = 160_000;
+static LARGE_REQUESTS: Workers = Workers::new("large SCIM requests", 2, 64);
 /// How often a change is recomputed after another replica has changed the same resource.
 const ATTEMPTS: usize = 10;
 
@@ -66,6 +72,10 @@ async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Res
     let token = SecretHash::of(&presented(request.headers()).ok_or_else(unauthorized)?);
     let call = Call { endpoint, token, from: peer_address(request.extensions()) };
     let (resources, method) = (call.resources().await?, request.method().clone());
+    let _slot = match crate::scheduling::is_large(request.body()) {
+        true => Some(LARGE_REQUESTS.enter().await.map_err(failed)?),
+        false => None,
+    };
     let query: Value = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes()).collect();
     let path = path.trim_matches('/');
     let (name, id) = path.split_once('/').map_or((path, None), |(name, id)| (name, Some(id)));
@@ -107,7 +117,9 @@ async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Res
 }
 
 async fn read(request: Request) -> Result<Value, Error> {
-    let body = serde_json::from_slice(&read_up_to(MAX_BODY, request).await.map_err(failed)?);
+    let bytes = read_up_to(MAX_BODY, request).await.map_err(failed)?;
+    json_size::check(&bytes, MAX_VALUES).map_err(|error| Error::new(413, error.to_string()))?;
+    let body = serde_json::from_slice(&bytes);
     body.map_err(|error| Error::invalid("invalidSyntax", format!("the body is not valid JSON: {error}")))
 }
 
@@ -121,6 +133,10 @@ impl Call {
     }
 
     async fn search(&self, kinds: Vec<Kind>, query: Value) -> Result<(u16, Value), Error> {
+        // Each attribute in the query is compared with each one of every result.
+        if query.to_string().len() > MAX_QUERY {
+            return Err(Error::new(413, format!("a search is limited to {MAX_QUERY} bytes: name fewer attributes")));
+        }
         let resources = self.resources().await?;
         Ok((200, scan(move || Ok(resources.search(&kinds, &query))).await.map_err(failed)??))
     }

@@ -16,9 +16,7 @@ use std::sync::Arc;
 #[doc(hidden)]
 pub use self::TIMEOUT as PATIENCE;
 
-/// The maximum size of a compressed import request, in bytes: about 20,000 nodes with one key each. An import is a
-/// single log entry, and the size limit for log entries is slightly higher.
-pub const MAX_IMPORT: usize = 30 << 20;
+pub use quorumscale_admin::import::MAX_IMPORT;
 
 /// Returns `POST /import`, which applies an [`ImportRequest`] to a cluster without nodes, users or auth keys. Repeating
 /// the same import has no effect.

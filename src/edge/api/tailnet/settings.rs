@@ -115,6 +115,7 @@ pub(crate) fn operations() -> Vec<Operation> {
 #[derive(Deserialize, JsonSchema)]
 struct NewValues {
     /// The new values by key. null unsets one.
+    #[schemars(extend("additionalProperties" = {"maxLength": Setting::MAX_BYTES}))]
     values: Map<String, Value>,
 }
 

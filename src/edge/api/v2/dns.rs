@@ -3,7 +3,7 @@
 use super::settings::refusal;
 use crate::Options;
 use crate::openapi::{Describe, Draft};
-use crate::rest::body::{Body, MAX_BODY, read_up_to};
+use crate::rest::body::{Body, MAX_BODY, read_json};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::ReadState;
@@ -140,7 +140,9 @@ impl<S: Send + Sync> FromRequest<S> for SplitBody {
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
         const EXPECTED: &str = r#"the request body must be a JSON object such as {"corp.example.com": ["10.0.0.53"]}"#;
-        let domains: NewSplitDns = serde_json::from_slice(&read_up_to(MAX_BODY, request).await?)
+        let domains: NewSplitDns = read_json(MAX_BODY, request)
+            .await?
+            .and_then(serde_json::from_value)
             .map_err(|error| OperationError::bad_request(EXPECTED).because(error))?;
         let entry = |(domain, list): (String, Option<_>)| (domain, NewResolver::list(list.unwrap_or_default()));
         Ok(Self(domains.into_iter().map(entry).collect()))

@@ -1,7 +1,7 @@
 //! The body of the operations that create invitations. Unlike other bodies, it is a list.
 
 use crate::openapi::{Describe, Draft};
-use crate::rest::body::{Body, read_up_to};
+use crate::rest::body::{Body, read_json};
 use crate::rest::problem::ApiError;
 use axum::extract::{FromRequest, Request};
 use quorumscale_admin::error::OperationError;
@@ -18,7 +18,8 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for ListBody<T> {
         let invalid =
             || OperationError::bad_request(format!("expected a list of 1 to {MAX_ITEMS} objects, one per invitation"));
         // Serde would also read a struct from an array.
-        let objects = serde_json::from_slice::<Vec<serde_json::Map<_, _>>>(&read_up_to(64 << 10, request).await?);
+        let objects =
+            read_json(64 << 10, request).await?.and_then(serde_json::from_value::<Vec<serde_json::Map<_, _>>>);
         let all: Vec<_> =
             objects.and_then(|all| serde_json::from_value(all.into())).map_err(|error| invalid().because(error))?;
         (1..=MAX_ITEMS).contains(&all.len()).then_some(Self(all)).ok_or_else(|| invalid().into())

@@ -145,7 +145,13 @@ async fn create(
     }
     // A number would be read as an ID.
     let name = if name.starts_with(|first: char| first.is_ascii_digit()) { format!("t{name}") } else { name };
-    let draft = Draft { name, display_name, domain: None, quotas: Default::default(), has_client: true };
+    let draft = Draft {
+        name,
+        display_name,
+        domain: None,
+        quotas: quorumscale_admin::tailnets::default_quotas(&options),
+        has_client: true,
+    };
     let (id, client) = tailnets::add(&options, ctx, draft).await.map_err(|error| match error.kind() {
         ErrorKind::Conflict => OperationError::bad_request(error.to_string()),
         _ => error,

@@ -153,6 +153,9 @@ export interface components {
       resource?: components["schemas"]["AuditResource"];
       subject: string;
       time: string;
+      values?: {
+        [key: string]: components["schemas"]["AuditValue"];
+      };
     };
     AuditList: {
       q?: string;
@@ -172,6 +175,12 @@ export interface components {
       name?: string;
       target: string;
     };
+    AuditValue:
+      | string
+      | {
+          time: string;
+        }
+      | components["schemas"]["AuditResource"];
     AuthApproveRequestBody: {
       authId: string;
     };
@@ -698,12 +707,27 @@ export interface components {
       dryRun?: boolean | null;
     };
     ImportTailnetRequestBody: {
+      domain?: string | null;
       export: {
         content: string;
         key: string;
+        leftOut?: string[];
       };
       name?: string | null;
       replace?: boolean | null;
+    };
+    ImportedTailnet: {
+      createdAt: string | null;
+      domain: string;
+      id: string;
+      isSuspended: boolean;
+      leftOut: string[];
+      name: string;
+      nodes: number;
+      nodesOnline: number;
+      quotas: components["schemas"]["TailnetQuotas"] | null;
+      storedBytes: number | null;
+      users: number;
     };
     InboxItem: {
       auth: components["schemas"]["PendingAuth"] | null;
@@ -1363,6 +1387,7 @@ export interface components {
       "POST /cluster/invitation": components["schemas"]["CreateInvitationRequestBody"];
       "POST /cluster/leader": components["schemas"]["TransferLeaderRequestBody"];
       "POST /cluster/member": components["schemas"]["AddMemberRequestBody"];
+      "POST /cluster/skip": components["schemas"]["SkipLogEntryRequestBody"];
       "POST /cluster/snapshot": components["schemas"]["CreateBackupRequestBody"];
       "POST /console/links": components["schemas"]["CreateConsoleLinkRequestBody"];
       "POST /debug/node": components["schemas"]["DebugCreateNodeRequestBody"];
@@ -1484,6 +1509,7 @@ export interface components {
       "DELETE /cluster/member/{id}": components["schemas"]["Empty"];
       "POST /cluster/member/{id}/promote": components["schemas"]["Empty"];
       "POST /cluster/secret": components["schemas"]["Rotation"];
+      "POST /cluster/skip": components["schemas"]["Empty"];
       "GET /cluster/snapshot": unknown;
       "POST /cluster/snapshot": unknown;
       "GET /cluster/stranded": components["schemas"]["StrandedList"];
@@ -1511,7 +1537,7 @@ export interface components {
       "POST /id-tokens/rotate-key": components["schemas"]["IdTokenIssuer"];
       "POST /impact": components["schemas"]["Impact"];
       "POST /import": components["schemas"]["ImportAnswer"];
-      "POST /import/tailnet": components["schemas"]["TailnetSummary"];
+      "POST /import/tailnet": components["schemas"]["ImportedTailnet"];
       "GET /inbox": components["schemas"]["InboxPage"];
       "GET /invites": components["schemas"]["UserInvites"];
       "POST /invites": components["schemas"]["UserInvite"];
@@ -1608,6 +1634,7 @@ export interface components {
       "GET /trash": components["schemas"]["TrashList"];
       "POST /trash/purge": components["schemas"]["TrashResult"];
       "POST /trash/restore": components["schemas"]["TrashResult"];
+      "GET /usage": components["schemas"]["UsageList"];
       "GET /user": components["schemas"]["UsersAnswer"];
       "POST /user": components["schemas"]["UserAnswer"];
       "POST /user/move-provider": components["schemas"]["MovePlan"];
@@ -1817,6 +1844,10 @@ export interface components {
       sent: components["schemas"]["SentShare"][];
       tailnetId: string;
     };
+    SkipLogEntryRequestBody: {
+      index: string | number;
+      sameKind?: boolean | null;
+    };
     SshExplanation: {
       allowed: number;
       asked: number;
@@ -1874,6 +1905,7 @@ export interface components {
     TailnetExport: {
       content: string;
       key: string;
+      leftOut?: string[];
     };
     TailnetList: {
       tailnets: components["schemas"]["TailnetSummary"][];
@@ -1896,6 +1928,22 @@ export interface components {
       quotas: components["schemas"]["TailnetQuotas"] | null;
       storedBytes: number | null;
       users: number;
+    };
+    TailnetUsage: {
+      applySeconds: number;
+      cpuSeconds: number;
+      id: string;
+      name: string;
+      nodes: number;
+      nodesOnline: number;
+      refusals: {
+        [key: string]: number;
+      };
+      relayBytes: number;
+      requests: number;
+      storedBytes: number;
+      time: string;
+      writes: number;
     };
     TestPolicyRequestBody: {
       policy?: string | null;
@@ -1956,6 +2004,9 @@ export interface components {
         storageMib?: number | null;
         writesPerSecond?: number | null;
       } | null;
+    };
+    UsageList: {
+      usage: components["schemas"]["TailnetUsage"][];
     };
     User: {
       createdAt: string;

@@ -60,7 +60,7 @@ async fn endpoint(
     let node = node.ok_or("node not found").map_err(with(StatusCode::FORBIDDEN))?;
     let node = view.authorize(node, now(&view)).map_err(with(StatusCode::FORBIDDEN))?;
     recorder.entries.try_spend(peer.machine_key).map_err(|wait| {
-        metrics::counter!("quorumscale_limited_total", "what" => "client audit entries").increment(1);
+        quorumscale_util::work::count_refusal("client audit entries");
         (StatusCode::TOO_MANY_REQUESTS, format!("too many entries: try again in {} seconds", wait.as_secs() + 1))
     })?;
     let written = super::operations::disconnect::record(&recorder.cluster, &peer, &node, &details).await;

@@ -22,6 +22,7 @@ use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{Claim, split_login_path};
 use quorumscale_state::{State, TailnetId, restoration};
 use quorumscale_tailcfg::{AuthKeyText, NodeKey};
+use quorumscale_util::json_size;
 use serde::Deserialize;
 use std::sync::Arc;
 use tower::ServiceExt;
@@ -61,6 +62,9 @@ struct Auth {
 impl Dispatcher {
     pub fn handle(self: &Arc<Self>, peer: ClientMachine, mut request: Request<Bytes>) -> BoxFuture<'static, Response> {
         let address = take_address(&mut request);
+        if let Err(error) = json_size::check(request.body(), super::request_limiter::max_values(request.uri().path())) {
+            return std::future::ready((StatusCode::PAYLOAD_TOO_LARGE, format!("{error}\n")).into_response()).boxed();
+        }
         if address.is_some() || self.hosted.is_some() && self.cluster.view().has_hosted() {
             return self.clone().route(peer, address, request).boxed();
         }

@@ -108,7 +108,7 @@ impl TokenHandler {
         }
         self.lookups.record(peer)?;
         self.requests.try_spend(peer.machine_key).map_err(|wait| {
-            metrics::counter!("quorumscale_limited_total", "what" => "ID tokens").increment(1);
+            quorumscale_util::work::count_refusal("ID tokens");
             IdTokenError::TooManyTokens(wait.as_secs() + 1)
         })?;
         // A local view could miss a revocation, and a token cannot be recalled.

@@ -30,7 +30,7 @@ impl LookupLimiter {
         }
         let source = SourceNetwork::of(peer.ip);
         if let Some(wait) = self.budget.wait(source) {
-            metrics::counter!("quorumscale_limited_total", "what" => self.label).increment(1);
+            quorumscale_util::work::count_refusal(self.label);
             return Err(RetryLater(wait.as_secs() + 1));
         }
         self.budget.spend(source);

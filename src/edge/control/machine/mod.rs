@@ -28,6 +28,8 @@ mod report_order;
 mod request_limiter;
 mod set_device_attr;
 mod set_dns;
+#[cfg(test)]
+mod size_tests;
 mod ssh;
 mod ssh_recording;
 mod stranded;

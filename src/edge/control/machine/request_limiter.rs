@@ -9,6 +9,8 @@ use http::{StatusCode, header};
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{RequestLimiter, RequestLimits};
 use quorumscale_operations::audit::Audit::{self, ChangesNothing, Exempt, Records};
+use quorumscale_util::json_size;
+use quorumscale_util::work::steps;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -77,9 +79,30 @@ pub(super) fn limit(router: Router, cluster: &Cluster) -> Router {
     router.route_layer(from_fn_with_state(Arc::new(limiters), check))
 }
 
+/// Returns the number of JSON values that a request may have. Each kind of request has stricter limits for its fields.
+pub(super) fn max_values(path: &str) -> usize {
+    // Enabling tailnet lock takes a signature for every node.
+    if path.starts_with("/machine/tka/") { json_size::MAX_VALUES } else { json_size::MAX_VALUES / 2 }
+}
+
 async fn check(
     State(limiters): State<Arc<Limiters>>,
     Extension(peer): Extension<ClientMachine>,
+    path: MatchedPath,
+    request: Request,
+    next: Next,
+) -> Response {
+    match limiters.cluster.account().cloned() {
+        Some(account) => account.serve(Box::pin(admit(limiters, peer, path, request, next))).await,
+        None => {
+            steps::measured(path.as_str(), std::pin::pin!(admit(limiters, peer, path.clone(), request, next))).await
+        }
+    }
+}
+
+async fn admit(
+    limiters: Arc<Limiters>,
+    peer: ClientMachine,
     path: MatchedPath,
     request: Request,
     next: Next,
@@ -90,9 +113,9 @@ async fn check(
         return next.run(request).await;
     }
     match limiter.admit(peer.machine_key).await {
-        Ok(_permit) => next.run(request).await,
+        Ok(_permit) => quorumscale_limits::workers::on_behalf_of(&peer.machine_key, next.run(request)).await,
         Err(limit) => {
-            metrics::counter!("quorumscale_limited_total", "what" => "node requests").increment(1);
+            quorumscale_util::work::count_refusal("node requests");
             let text = format!("this machine has {limit}: try again shortly\n");
             (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, limit.wait().as_secs() + 1)], text).into_response()
         }

@@ -40,7 +40,7 @@ async fn endpoint(
 ) -> Result<(), SetAttributesError> {
     setter.lookups.record(&peer)?;
     setter.requests.try_spend(peer.machine_key).map_err(|wait| {
-        metrics::counter!("quorumscale_limited_total", "what" => "posture attributes").increment(1);
+        quorumscale_util::work::count_refusal("posture attributes");
         SetAttributesError::TooFrequent(wait.as_secs() + 1)
     })?;
     let set = setter.set(&peer, serde_json::from_slice(&body)?).await;

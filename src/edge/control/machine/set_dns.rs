@@ -49,7 +49,7 @@ impl IntoResponse for SetDnsError {
             | Self::Write(WriteError::Refused(Refused::Conflict(_)))
             | Self::Write(WriteError::Refused(Refused::Service(ServiceConflict::NotFound(_)))) => StatusCode::FORBIDDEN,
             Self::Busy(_) => {
-                metrics::counter!("quorumscale_limited_total", "what" => "DNS records").increment(1);
+                quorumscale_util::work::count_refusal("DNS records");
                 return (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "60")], text).into_response();
             }
             Self::Value(_) => StatusCode::BAD_REQUEST,

@@ -25,13 +25,15 @@ const MAX_MISTAKES: usize = 5;
 const FETCH: RequestLimits = RequestLimits { time: Duration::from_secs(15), body: MAX_MAP };
 
 /// The sources of maps. They are merged in this order: URLs, then files.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct MapSources {
     /// The HTTP or HTTPS URLs in `derp.urls`, which serve JSON.
     pub urls: Vec<String>,
     /// The files in `derp.paths`, which contain YAML or JSON.
     pub paths: Vec<PathBuf>,
 }
+
+quorumscale_util::redacted_debug!(MapSources: urls, paths);
 
 /// One source of a map.
 #[derive(Clone, Debug, PartialEq, Eq)]

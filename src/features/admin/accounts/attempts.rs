@@ -46,6 +46,6 @@ pub async fn admit(options: &Options, attempt: &Attempt<'_>) -> Result<(Vec<Buck
 }
 
 fn throttled(wait: Duration) -> OperationError {
-    metrics::counter!("quorumscale_limited_total", "what" => "passwords").increment(1);
+    quorumscale_util::work::count_refusal("passwords");
     OperationError::too_many_requests("too many failed sign-ins", wait)
 }

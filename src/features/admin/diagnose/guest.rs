@@ -41,6 +41,13 @@ pub async fn diagnose(
         let (ipv4, ipv6) = (guest.addresses.ipv4, guest.addresses.ipv6);
         let hop = &Node { given_name: name.into(), ipv4, ipv6, ..Node::clone(&guest.peer.node) };
         let (results, taken) = Link { source, hop, may_inspect_hop: false, peer_relays: &[] }.check(&pings, relay_name);
+        if guests.relays().contains(guest.peer.home_relay)
+            && results.iter().any(|it| it.status == FindingStatus::Failed)
+        {
+            let text = format!("{name} doesn't respond, and the two tailnets use different relays.");
+            let fix = "Check that each node can reach the other's relay, and that those relays accept the nodes of both tailnets.";
+            findings.push(Stage::Path.failed(FindingCode::Other, text).with_fix(fix));
+        }
         findings.extend(results);
         path = taken;
     }

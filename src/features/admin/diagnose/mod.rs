@@ -30,18 +30,18 @@ pub use types::{
 };
 
 use crate::auth::Principal;
-use crate::error::{ErrorKind, OperationError};
+use crate::error::OperationError;
 use crate::policy::workers::READS;
 use crate::relays::region_name;
 use crate::{LocalSettings, Options};
 use context::Context;
 use plan::Plan;
 use question::{MAX_NAME, Question};
+use quorumscale_limits::workers::Workers;
 use quorumscale_state::{Node, Owner, State as View, UserId};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
-use tokio::sync::Semaphore;
 
 /// The limit for one replica. Each diagnosis holds a view of the state for up to 15 seconds.
 const MAX_RUNNING: usize = 64;
@@ -64,7 +64,7 @@ pub async fn run(
     local: Option<&LocalSettings>,
     request: DiagnosisRequest,
 ) -> Result<Diagnosis, OperationError> {
-    static RUNNING: Semaphore = Semaphore::const_new(MAX_RUNNING);
+    static RUNNING: Workers = Workers::new("diagnoses", MAX_RUNNING, MAX_RUNNING);
     let question = Question::parse(&request.destination, &request.protocol)?;
     let member = principal.member();
     let source = find_source(&view, &request.source, member)?;
@@ -74,10 +74,7 @@ pub async fn run(
             "{name} is both the source and the destination: name another node"
         )));
     }
-    let _running = RUNNING.try_acquire().map_err(|_| {
-        let text = format!("this replica is already running {MAX_RUNNING} diagnoses; retry later");
-        OperationError::new(ErrorKind::Unavailable, text)
-    })?;
+    let _running = RUNNING.enter().await?;
 
     let relay_name = |region| region_name(&view, local, region);
     if let Some(diagnosis) = guest::diagnose(options, &view, &source, &question, member.is_some(), &relay_name).await {

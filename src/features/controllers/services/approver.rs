@@ -113,7 +113,9 @@ fn decide(view: &State, policies: &CompiledPolicies, pending: &mut BTreeSet<Serv
             || add_decisions(&mut approvals, view, service, &is_allowed)
     });
     // If a newer release wrote a policy that this one cannot read, its approvals must not be revoked.
-    if pending.is_empty() || view.policy().is_some_and(|active| Policy::parse(&active.text).is_err()) {
+    if pending.is_empty()
+        || view.policy().is_some_and(|active| quorumscale_util::work::blocking(|| Policy::parse(&active.text).is_err()))
+    {
         pending.clear();
         return None;
     }

@@ -2,7 +2,6 @@
 //! the other peers, because neither the state nor the policy of the viewer's tailnet has them.
 
 use super::message::Message;
-use super::node::home_derp;
 use super::peer_blocks::PeerBlock;
 use super::sent_state::SentState;
 use super::{Json, RenderContext, to_json};
@@ -89,7 +88,7 @@ fn render(guest: &Guest) -> Json {
         allowed_ips: guest.is_exit_node().then(|| addresses.iter().copied().chain(exits).collect()),
         addresses,
         endpoints: node.endpoints.iter().map(|endpoint| endpoint.addr).collect(),
-        home_derp: home_derp(node),
+        home_derp: peer.home_relay,
         hostinfo: hostinfo.map(ShownHostinfo::OfPeer),
         created: node.created.to_jiff(),
         cap: node.cap_ver,

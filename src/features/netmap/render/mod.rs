@@ -102,6 +102,10 @@ struct RenderContext<'a> {
 }
 
 impl Renderer {
+    pub fn set_guest_relays(&self, relays: &Arc<quorumscale_policy::sharing::GuestRelays>) {
+        [&self.derp_maps, &self.detour_maps].iter().for_each(|maps| maps.set_guest_relays(relays.clone()));
+    }
+
     /// Creates a renderer with the environment's settings.
     pub fn new(environment: &Environment) -> Self {
         let Environment {

@@ -266,7 +266,7 @@ impl Oidc {
         let code = params.code.filter(|code| !code.is_empty()).ok_or(LoginError::MissingParameters)?;
         let source = SourceNetwork::of(params.ip);
         if let Some(wait) = self.callback_limiter.wait(source) {
-            metrics::counter!("quorumscale_limited_total", "what" => "provider logins").increment(1);
+            quorumscale_util::work::count_refusal("provider logins");
             return Err(LoginError::TooMany(wait.as_secs() + 1));
         }
         self.callback_limiter.spend(source);

@@ -19,8 +19,10 @@ pub use well_known::{hosted_router, router};
 
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_jwt::{SigningError, SigningKey};
+use quorumscale_limits::workers::{WorkError, Workers};
 use quorumscale_state::{Command, IdTokenKey, State, Time};
 use quorumscale_util::live::Live;
+use quorumscale_util::work::at_low_priority;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The purpose that the private key is encrypted for.
@@ -63,6 +65,8 @@ pub enum KeyError {
     Encryption,
     #[error("the server is stopping: try again")]
     Interrupted,
+    #[error(transparent)]
+    Work(#[from] WorkError),
     #[error(transparent)]
     Signing(#[from] SigningError),
     #[error(transparent)]
@@ -119,7 +123,8 @@ pub async fn generate_key(cluster: &Cluster, server_url: String) -> Result<IdTok
     if !cluster.supports(KEY_FORMAT) {
         return Err(KeyError::UpgradePending);
     }
-    let pkcs8 = tokio::task::spawn_blocking(SigningKey::generate).await.map_err(|_| KeyError::Interrupted)??;
+    static WORKERS: Workers = Workers::new("key generations", 1, 16);
+    let pkcs8 = WORKERS.run(|| at_low_priority(SigningKey::generate)).await??;
     let key = SigningKey::from_pkcs8(&pkcs8)?;
     let sealed = cluster.seal(PURPOSE, &pkcs8).ok_or(KeyError::Encryption)?;
     Ok(IdTokenKey {

@@ -47,7 +47,7 @@ pub fn router(issuer: Arc<Issuer>) -> Router {
 pub fn hosted_router(issuers: Opener<Arc<Issuer>>) -> Router {
     let document = |render: fn(&Signer) -> Value| {
         get(async move |State(issuers): State<Opener<Arc<Issuer>>>, Path(id): Path<u64>| {
-            match issuers(TailnetId(id)).await {
+            match issuers(TailnetId(id)).await.filter(|issuer| issuer.cluster.view().is_active()) {
                 Some(issuer) => respond(&issuer, render).await,
                 None => StatusCode::NOT_FOUND.into_response(),
             }

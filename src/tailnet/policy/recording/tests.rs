@@ -146,3 +146,21 @@ fn comparison_reports_removed_recording() {
     let changes: Vec<_> = found.changes.iter().map(|change| (change.is_loss, change.access.as_str())).collect();
     assert_eq!(changes, [(true, "tcp:80"), (true, "ssh as root with enforced recording"), (false, "ssh as root")]);
 }
+
+#[test]
+fn locked_out_node_is_no_recorder() {
+    use quorumscale_state::{LockEdit, tka::testing::Signer};
+    let (mut state, policies, signer) = (world(&policy(json!({}))), CompiledPolicies::default(), Signer::new(1));
+    run(&mut state, tag(SPARE, "tag:recorder"));
+    assert_eq!(action(&policies.in_force(&state))["recorders"][0], "100.64.0.4:80");
+    let signed: Vec<_> =
+        state.nodes().filter(|it| it.id != SPARE).map(|it| signer.sign_node(it.node_key, None)).collect();
+    let begin = [
+        LockEdit::AllowInit { node: None, by: "admin".into() },
+        LockEdit::BeginInit { node: SERVER, genesis: signer.genesis() },
+    ];
+    for edit in begin.into_iter().chain(LockEdit::finish_init(SERVER, signer.genesis().hash(), &signed)) {
+        run(&mut state, Command::EditLock { edit });
+    }
+    assert_eq!(action(&policies.in_force(&state))["recorders"], json!(["100.64.0.3:80"]));
+}

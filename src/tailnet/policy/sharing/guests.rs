@@ -1,6 +1,6 @@
 //! The nodes of other tailnets in each node's map.
 
-use super::{Link, Permit};
+use super::{GuestRelays, Link, Permit, Policy};
 use quorumscale_state::sharing::{GuestAddresses, login_name};
 #[allow(clippy::disallowed_types, reason = "connects tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// The guests of one tailnet's nodes.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct Guests(HashMap<NodeId, Arc<[Guest]>>);
+#[derive(Debug, Default, PartialEq)]
+pub struct Guests(HashMap<NodeId, Arc<[Guest]>>, Arc<GuestRelays>);
 
 /// A node of another tailnet, as one viewer sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,11 +37,19 @@ pub struct GuestNode {
     /// A tagged node has a user of its own, because clients trust the nodes of their own user.
     pub user: UserId,
     pub login_name: String,
+    /// The ID of the guest's home region in the viewer's DERP map.
+    pub home_relay: u32,
 }
 
 impl Guests {
     /// Collects the guests of a tailnet from the links that start or end in it. `root` is the cluster's state.
-    pub fn new<'l>(root: &State, own: &State, links: impl Iterator<Item = &'l Link>) -> Self {
+    pub fn new<'l>(
+        root: &State,
+        own: &State,
+        links: impl Iterator<Item = &'l Link>,
+        policy: &dyn Fn(TailnetId) -> Option<&'l Policy>,
+    ) -> Self {
+        let mut relays = GuestRelays::default();
         let (mut by_viewer, mut peers) = (HashMap::<_, BTreeMap<_, Option<Guest>>>::new(), HashMap::new());
         for link in links {
             let is_inbound = own.node(link.destination).is_some();
@@ -49,7 +57,14 @@ impl Guests {
                 if is_inbound { (link.destination, link.source) } else { (link.source, link.destination) };
             let guest = by_viewer.entry(viewer).or_default().entry(id).or_insert_with(|| {
                 let other = root.of_tailnet(TailnetId::of_node(id))?;
-                let peer = peers.entry(id).or_insert_with(|| GuestNode::new(other, with_access(other, id)?)).clone()?;
+                let peer = peers
+                    .entry(id)
+                    .or_insert_with(|| {
+                        let (guest, [ours, theirs]) =
+                            (with_access(other, id)?, [own, other].map(|it| policy(it.tailnet_id())));
+                        GuestNode::new(other, guest, relays.add(&guest, &ours?.options, &theirs?.options))
+                    })
+                    .clone()?;
                 Guest::new(own, with_access(own, viewer)?, other, peer)
             });
             if let Some(guest) = guest {
@@ -57,7 +72,11 @@ impl Guests {
             }
         }
         let lists = by_viewer.into_iter().map(|(viewer, guests)| (viewer, guests.into_values().flatten().collect()));
-        Self(lists.filter(|(_, guests): &(_, Arc<[_]>)| !guests.is_empty()).collect())
+        Self(lists.filter(|(_, guests): &(_, Arc<[_]>)| !guests.is_empty()).collect(), relays.into())
+    }
+
+    pub fn relays(&self) -> &Arc<GuestRelays> {
+        &self.1
     }
 
     /// Returns a node's guests sorted by ID, or `None` if it has none.
@@ -87,7 +106,7 @@ fn with_access(state: &State, id: NodeId) -> Option<Authorized<'_>> {
 }
 
 impl GuestNode {
-    fn new(state: &State, guest: Authorized) -> Option<Arc<Self>> {
+    fn new(state: &State, guest: Authorized, home_relay: u32) -> Option<Arc<Self>> {
         let (id, node) = (guest.id, state.node(guest.id)?);
         let name = state.domain_name(node).unwrap_or_else(|| format!("{}.{}", node.given_name, state.tailnet_name()));
         let (user, login_name) = match node.owner {
@@ -98,7 +117,7 @@ impl GuestNode {
         let is_online = state.is_shown_online(node);
         // Clients reject a whole map that has an invalid name.
         (name.len() <= 253)
-            .then(|| Arc::new(Self { node: node.clone(), name, is_online, is_exit_node, user, login_name }))
+            .then(|| Arc::new(Self { node: node.clone(), name, is_online, is_exit_node, user, login_name, home_relay }))
     }
 }
 

@@ -6,8 +6,10 @@
 
 pub(crate) mod comparison;
 mod guests;
+mod relays;
 
 pub use guests::{Guest, GuestNode, Guests};
+pub use relays::GuestRelays;
 
 use super::Policy;
 use super::alias::{Alias, SHARED, autogroups_of, domain_of, is_requested};

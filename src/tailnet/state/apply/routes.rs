@@ -93,6 +93,10 @@ pub(crate) fn effective_routes(node: &Node) -> Vec<IpNet> {
     announced.intersection(&node.approved_routes).copied().collect()
 }
 
+pub(crate) fn have_same_routes(one: &Node, other: &Node) -> bool {
+    one.hostinfo.routable_ips == other.hostinfo.routable_ips && one.approved_routes == other.approved_routes
+}
+
 /// Returns the [`effective_routes`] without exit routes.
 pub(crate) fn subnet_routes(node: &Node) -> Vec<IpNet> {
     let mut routes = effective_routes(node);
@@ -110,13 +114,15 @@ fn is_exit(route: &IpNet) -> bool {
 /// the lowest ID takes over. A router whose replica is unreachable, or whose client fails probes, is the last choice.
 /// If no router is online, the current primary keeps the route as long as it is advertised and approved.
 pub(super) fn elect(txn: &mut Transaction) {
-    let mut routes = BTreeSet::new();
-    for node in txn.touched_nodes() {
-        for record in [txn.record_before::<Nodes>(&node).as_ref(), txn.node(node)].into_iter().flatten() {
-            routes.extend(subnet_routes(record));
-        }
-        routes.extend(txn.primary_routes(node));
+    let mut routes = Vec::new();
+    for id in txn.touched_nodes() {
+        let (old, new) = (txn.record_before::<Nodes>(&id), txn.node(id));
+        let old = old.filter(|old| new.is_none_or(|new| !have_same_routes(old, new)));
+        routes.extend(old.iter().chain(new).flat_map(|node| subnet_routes(node)));
+        routes.extend(txn.primary_routes(id));
     }
+    routes.sort();
+    routes.dedup();
     for route in routes {
         let old = txn.tables.primaries.get(&route).map(|node| **node);
         let new = choose(txn, route, old);

@@ -107,6 +107,15 @@ impl AnyCommand {
         }
     }
 
+    /// Like [`Self::name`], which stored refusals depend on, but tells the features' edits apart.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Edit(FeatureEdit::People(edit) | FeatureEdit::Salted { edit, .. }) => edit.into(),
+            Self::Edit(edit) => edit.into(),
+            Self::Core(_) | Self::Internal(_) => self.name(),
+        }
+    }
+
     pub fn core(&self) -> Option<&Command> {
         if let Self::Core(command) = self { Some(command) } else { None }
     }

@@ -24,6 +24,7 @@ pub struct Rules {
     pub(crate) reach: Reach,
     pub(crate) members: Members,
     pub urgency: Urgency,
+    pub removal: Removal,
     /// The number of writes that the tailnet's quota is charged.
     pub cost: usize,
 }
@@ -56,6 +57,21 @@ pub enum Urgency {
     Revocation,
 }
 
+/// Whether a command takes access away, which no quota may prevent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal {
+    Never,
+    /// Depending on its content, the command can also grant access.
+    Possible,
+    Only,
+}
+
+impl Rules {
+    fn removing(self, removes: bool) -> Self {
+        Self { removal: if removes { Removal::Only } else { Removal::Never }, ..self }
+    }
+}
+
 impl Members {
     fn owner(owner: Option<&Owner>) -> Self {
         match owner {
@@ -83,7 +99,8 @@ fn cluster(urgency: Urgency) -> Rules {
 }
 
 fn self_service(urgency: Urgency, members: Members) -> Rules {
-    Rules { reach: Reach::Tailnet, members, urgency, cost: 1 }
+    let removal = if urgency == Revocation { Removal::Possible } else { Removal::Never };
+    Rules { reach: Reach::Tailnet, members, urgency, removal, cost: 1 }
 }
 
 impl Envelope {
@@ -125,11 +142,13 @@ fn of_core(command: &Command, state: &State) -> Rules {
         | EditFunnel { .. } => cluster(Revocation),
 
         RenameNode { id, .. } | ResetNodeName { id } => self_service(Deferrable, owner_of(state.node(*id))),
-        DeleteNode { id } => self_service(Revocation, owner_of(state.node(*id))),
-        ShortenExpiry { node_key, .. } => self_service(Revocation, owner_of(state.node_by_key(node_key))),
+        DeleteNode { id } => self_service(Revocation, owner_of(state.node(*id))).removing(true),
+        ShortenExpiry { node_key, .. } => {
+            self_service(Revocation, owner_of(state.node_by_key(node_key))).removing(true)
+        }
         CreatePreAuthKey { owner, preapproved: false, .. } => self_service(Deferrable, Members::owner(Some(owner))),
         ExpirePreAuthKey { id } => {
-            self_service(Revocation, Members::owner(state.pre_auth_key(*id).map(|key| &key.owner)))
+            self_service(Revocation, Members::owner(state.pre_auth_key(*id).map(|key| &key.owner))).removing(true)
         }
         ApproveLogin { auth_id, user, .. } => {
             let urgency = state.login(auth_id).map_or(Deferrable, |login| of_machine(&login.machine_key));
@@ -142,7 +161,8 @@ fn of_core(command: &Command, state: &State) -> Rules {
             None => self_service(Revocation, Members::All),
             Some(ConsoleSessionKind::Member(user)) => self_service(Revocation, Members::Only(vec![user])),
             Some(ConsoleSessionKind::Link | ConsoleSessionKind::Browser) => tailnet(Revocation),
-        },
+        }
+        .removing(true),
 
         RegisterWithKey { registration, .. } => tailnet(of_machine(&registration.machine_key)),
         StartLogin(login) | StartBoundedLogin { login, .. } => tailnet(of_machine(&login.machine_key)),
@@ -176,29 +196,33 @@ fn of_core(command: &Command, state: &State) -> Rules {
         // An admin needs these to repair the cluster. A backup is not handed out without its audit entry, which is a note.
         EditDns { .. } | Note(_) | StartConsoleSession { .. } | AdoptKey { .. } => tailnet(Revocation),
 
+        SetUserDisabled { disabled, .. } => tailnet(Revocation).removing(*disabled),
+        SetNodeApproval { approved: grants, .. }
+        | DecideRoutes { approve: grants, .. }
+        | DecideLogin { approve: grants, .. } => tailnet(Revocation).removing(!grants),
         DeleteUser { .. }
         | DeleteUserWithNodes { .. }
-        | SetUserAccess { .. }
-        | SetUserDisabled { .. }
         | RevokePreAuthKey { .. }
         | DeletePreAuthKey { .. }
         | ExpireApiKey { .. }
         | DeleteApiKey { .. }
         | DeleteOauthClient { .. }
+        | Logout { .. }
+        | RejectNode { .. }
+        | SetUserAccess { access: UserAccess { disabled: true, .. }, .. }
+        | SetNodeExpiry { expiry: Expiry::Now, .. }
+        | EditFederatedIdentity { edit: FederationEdit::Delete, .. } => tailnet(Revocation).removing(true),
+
+        SetUserAccess { .. }
         | UpdateOauthClient { .. }
         | EditFederatedIdentity { .. }
         | PutIdTokenKey { .. }
-        | DecideLogin { .. }
-        | Logout { .. }
         | SetNodeExpiry { .. }
         | EnableNodeExpiry { .. }
-        | SetNodeApproval { .. }
-        | RejectNode { .. }
         | SetNodeOwner { .. }
         | SetTags { .. }
         | EditPostureAttributes { .. }
         | SetApprovedRoutes { .. }
-        | DecideRoutes { .. }
         | SetPolicy { .. }
         | PutPolicy { .. }
         | EditLock { .. }
@@ -229,14 +253,13 @@ fn of_edit(edit: &FeatureEdit, state: &State) -> Rules {
     match edit {
         People(edit) | Salted { edit, .. } => of_people(edit, state),
         Tailnet(TailnetEdit::Create(_) | TailnetEdit::Import { .. }) => cluster(Deferrable),
-        Restoration(_) => cluster(Upkeep),
+        Restoration(_) | Usage(_) => cluster(Upkeep),
+        Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. }) => tailnet(Revocation).removing(true),
         Tailnet(TailnetEdit::Update { .. } | TailnetEdit::Delete { .. }) => cluster(Revocation),
         Trash(TrashEdit::Restore(_)) | Share(ShareEdit::Invite(_) | ShareEdit::Accept(_)) => tailnet(Deferrable),
         Joining(_) | DelayWebhook { .. } | NodeNote { .. } => tailnet(Upkeep),
         Trash(TrashEdit::Purge(_) | TrashEdit::Empty | TrashEdit::SetLimits(_))
-        | Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. } | ShareEdit::SetGuests { .. }) => {
-            tailnet(Revocation)
-        }
+        | Share(ShareEdit::SetGuests { .. }) => tailnet(Revocation),
     }
 }
 
@@ -249,22 +272,27 @@ fn of_people(edit: &PeopleEdit, state: &State) -> Rules {
             AccountEdit::Link { from, into, .. } => self_service(Deferrable, Members::Only(vec![from, into])),
             AccountEdit::Change { user, .. } => self_service(Revocation, Members::Only(vec![user])),
         },
-        CountAttempt(_) => self_service(Upkeep, Members::All),
+        // An admin has to sign in before they can take access away.
+        CountAttempt(_) => Rules { removal: Removal::Possible, ..self_service(Upkeep, Members::All) },
         Access(AccessEdit::Request { user, .. }) => self_service(Deferrable, Members::Only(vec![*user])),
         Access(AccessEdit::Close { id, .. }) => {
             let request = people::access::request(state, *id);
             self_service(Revocation, request.map_or(Members::All, |(user, _)| Members::Only(vec![user.id])))
+                .removing(true)
         }
         Invite(InviteEdit::Create { .. } | InviteEdit::Email(_))
         | Access(AccessEdit::Approve { .. })
         | MoveProvider(_)
         | Rename { .. }
         | Merge { .. } => tailnet(Deferrable),
-        Invite(InviteEdit::Revoke(_))
-        | Access(AccessEdit::SetEndDate { .. })
-        | Directory(DirectoryEdit::Connect(..) | DirectoryEdit::Disconnect(_) | DirectoryEdit::Provision { .. })
-        | Offboard(_)
-        | RevokeChain(_)
+        Directory(DirectoryEdit::Provision { change, .. }) if change.only_removes(state) => {
+            tailnet(Revocation).removing(true)
+        }
+        Invite(InviteEdit::Revoke(_)) | Directory(DirectoryEdit::Disconnect(_)) | Offboard(_) | RevokeChain(_) => {
+            tailnet(Revocation).removing(true)
+        }
+        Access(AccessEdit::SetEndDate { .. })
+        | Directory(DirectoryEdit::Connect(..) | DirectoryEdit::Provision { .. })
         | RequireApproval(_) => tailnet(Revocation),
     }
 }

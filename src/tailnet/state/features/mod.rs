@@ -23,7 +23,7 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 /// The commands that features define in their own modules.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum FeatureEdit {
     Trash(trash::TrashEdit),
     Restoration(restoration::RestorationEdit),
@@ -31,6 +31,7 @@ pub enum FeatureEdit {
     Tailnet(tailnets::TailnetEdit),
     Share(sharing::ShareEdit),
     Joining(joining::JoiningEdit),
+    Usage(tailnets::usage::UsageReport),
     /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
     DelayWebhook {
         id: u64,
@@ -59,6 +60,7 @@ impl FeatureEdit {
             Self::Tailnet(edit) => edit.apply(txn),
             Self::Share(edit) => edit.apply(txn),
             Self::Joining(edit) => Ok(edit.apply(txn)),
+            Self::Usage(report) => Ok(report.apply(txn)),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::NodeNote { node, note } => {
                 let subject =
@@ -81,7 +83,7 @@ impl FeatureEdit {
             | Self::DelayWebhook { .. }
             | Self::NodeNote { .. } => 11,
             Self::People(edit) | Self::Salted { edit, .. } => edit.format(),
-            Self::Joining(_) => 12,
+            Self::Joining(_) | Self::Usage(_) => 12,
         }
     }
 

@@ -11,6 +11,7 @@ use crate::refusal::{Limit, TailnetConflict};
 use crate::table::{self, Guests, ReceivedShares, Shares};
 use crate::tailnets::{self, TailnetId};
 use crate::*;
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -22,6 +23,11 @@ pub const INVITATION_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60)
 pub const MAX_SHARES: usize = 1000;
 /// The maximum number of users who can accept one invitation.
 pub const MAX_RECIPIENTS: usize = 100;
+
+/// The ranges for the guests of a tailnet that uses only a part of Tailscale's ranges.
+const GUESTS_V4: [Ipv4Net; 2] =
+    [Ipv4Net::new_assert(Ipv4Addr::new(100, 120, 0, 0), 13), Ipv4Net::new_assert(Ipv4Addr::new(100, 72, 0, 0), 13)];
+const GUESTS_V6: Ipv6Net = Ipv6Net::new_assert(Ipv6Addr::new(0xfd7a, 0x115c, 0xa1e0, 0xfffe, 0, 0, 0, 0), 64);
 
 /// An invitation to use a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -220,12 +226,25 @@ fn leave(txn: &mut Transaction, is_selected: impl Fn(&ReceivedShare) -> bool) ->
 fn assign_addresses(txn: &mut Transaction, node: NodeId) {
     let Some(settings) = txn.settings().cloned().filter(|_| txn.guest_addresses(node).is_none()) else { return };
     let last = txn.tables.counters.get(&()).map(|counters| **counters).unwrap_or_default();
+    // The other tailnet decides how many guests there are, so they must not use up a small range.
+    let outside_v4 = settings
+        .prefix_v4
+        .filter(|_| txn.has_join_rules())
+        .and_then(|own| GUESTS_V4.into_iter().find(|range| !own.contains(range) && !range.contains(&own)));
+    let outside_v6 = settings.prefix_v6.filter(|own| txn.has_join_rules() && own.prefix_len() > 104).map(|_| GUESTS_V6);
+    let spread = Settings { allocation: Allocation::Random, ..Settings::clone(&settings) };
+    let rules = |is_outside| if is_outside { &spread } else { &*settings };
     let addresses = GuestAddresses {
-        ipv4: settings.prefix_v4.and_then(|prefix| addresses::free_v4(prefix, &settings, txn, last.last_v4, node.0)),
-        ipv6: settings.prefix_v6.and_then(|prefix| addresses::free_v6(prefix, &settings, txn, last.last_v6, node.0)),
+        ipv4: outside_v4
+            .or(settings.prefix_v4)
+            .and_then(|prefix| addresses::free_v4(prefix, rules(outside_v4.is_some()), txn, last.last_v4, node.0)),
+        ipv6: outside_v6
+            .or(settings.prefix_v6)
+            .and_then(|prefix| addresses::free_v6(prefix, rules(outside_v6.is_some()), txn, last.last_v6, node.0)),
     };
     txn.update_counters(|last| {
-        (last.last_v4, last.last_v6) = (addresses.ipv4.or(last.last_v4), addresses.ipv6.or(last.last_v6));
+        last.last_v4 = addresses.ipv4.filter(|_| outside_v4.is_none()).or(last.last_v4);
+        last.last_v6 = addresses.ipv6.filter(|_| outside_v6.is_none()).or(last.last_v6);
     });
     txn.put::<Guests>(node, addresses);
 }
@@ -406,8 +425,7 @@ impl State {
 
     /// Returns false if the tailnet certainly shares nothing, without parsing its policy.
     pub fn may_share(&self) -> bool {
-        const SECTION: &[u8] = b"externalTailnets";
-        let mentions = |text: &str| text.as_bytes().windows(SECTION.len()).any(|it| it.eq_ignore_ascii_case(SECTION));
+        let mentions = |text: &str| text.to_ascii_lowercase().contains("externaltailnets");
         !(self.tables.shares.is_empty() && self.tables.received_shares.is_empty() && self.tables.guests.is_empty())
             || self.policy().is_some_and(|policy| mentions(&policy.text))
     }

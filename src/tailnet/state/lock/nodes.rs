@@ -80,6 +80,20 @@ impl State {
         self.lock_log().is_some() && !self.is_signed(node)
     }
 
+    /// Returns the nodes that are locked out in only one of two states.
+    #[doc(hidden)]
+    pub fn nodes_with_differing_lock_out(&self, other: &Self) -> Vec<NodeId> {
+        let mut nodes: Vec<_> = match [self, other].map(|state| state.lock_log().map(|log| log.head())) {
+            [None, None] => Vec::new(),
+            [own, others] if own == others => {
+                self.tables.node_signatures.diff(&other.tables.node_signatures).into_iter().map(|(id, ..)| id).collect()
+            }
+            _ => other.nodes().map(|node| node.id).collect(),
+        };
+        nodes.retain(|id| self.is_locked_out(*id) != other.is_locked_out(*id));
+        nodes
+    }
+
     /// Returns the number of locked-out nodes without scanning the nodes.
     pub fn locked_out_count(&self) -> usize {
         let Some(log) = self.lock_log() else { return 0 };

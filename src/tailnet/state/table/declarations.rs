@@ -43,6 +43,8 @@ declare! {
     Withdrawals: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
     FileSettingsTable: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
     RetiredRelays: Exempt, Local, unaudited(), [];
+    HourlyUsage: Exempt, Local, unaudited(), [];
+    DailyUsage: Exempt, Local, unaudited(), [];
     PodReplicas: Counted, Local, audited(|pod| feature("pod", *pod), |_, it| json!({"replica": it.replica})), [];
     Invitations: Counted, Local, audited(|_| Target::Tailnet, fields::replica_invitation), [];
     Certificates: Counted, Local, unaudited(), [];
@@ -64,7 +66,7 @@ declare! {
     UserApproval: Counted, Portable, unaudited(), [];
     ProviderTable: Counted, Portable, unaudited(), [];
     PolicyTable: Counted, Portable, audited(|()| Target::Policy, |(), it| json!({"version": it.version})), [];
-    PolicyHistory: Counted, Portable, unaudited(), [];
+    PolicyHistory: Exempt, Portable, unaudited(), [];
     RetiredTags: Counted, Portable, unaudited(), [];
     DnsTable: Counted, Portable, audited(|()| Target::Settings, |(), it| fields::nameservers(it)), [];
     DnsRecords: Counted, Portable, audited(|_| Target::Dns, |_, it| json!({it.name.to_string(): it.data})), [];

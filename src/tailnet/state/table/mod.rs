@@ -287,6 +287,8 @@ tables! {
     118 RetiredRelays retired_relays: Few<ReplicaId, retired_relays::RetiredRelay>, index::none, write_set::replica;
     119 Issuances issuances: ByKey<String, people::issuance::Issuance>, index::none, write_set::none;
     120 PendingLinks pending_links: Single<(), ()>, index::none, write_set::none;
+    121 HourlyUsage hourly_usage: ByKey<(u64, u64), tailnets::usage::UsageRecord>, index::none, write_set::none;
+    122 DailyUsage daily_usage: ByKey<(u64, u64), tailnets::usage::UsageRecord>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

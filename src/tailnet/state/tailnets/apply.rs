@@ -16,6 +16,8 @@ const TAILNETS_PER_TICK: usize = 256;
 
 /// How much a record may grow in a tailnet that is over its storage quota, so that it can still revoke access.
 const SMALL_EDIT: i64 = 256;
+/// Narrower rules can be longer than the ones that they replace.
+const SMALL_POLICY_EDIT: usize = 64 << 10;
 
 /// Rejects a command that the caller may not write in a hosted tailnet.
 fn check(command: &AnyCommand, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
@@ -47,10 +49,22 @@ pub(crate) fn run(root: &mut Transaction, proposal: &AnyProposal) -> Outcome {
     if state.base_domain() != before.base_domain() {
         SettingScope::check("dns.base_domain", operator.is_some())?;
     }
-    check_quotas(root, &before, &state, if is_request { &writes.0 } else { &[] })?;
+    let is_exempt = root.has_join_rules() && may_exceed_storage(command, &before, &state);
+    check_quotas(root, &before, &state, if is_request && !is_exempt { &writes.0 } else { &[] })?;
     commit(root, id, Some(state), writes)?;
     sharing::deliver(root)?;
     Ok(done)
+}
+
+fn may_exceed_storage(command: &AnyCommand, before: &State, after: &State) -> bool {
+    let size = |state: &State| state.policy().map_or(0, |policy| policy.text.len());
+    let sets_policy = matches!(command.core(), Some(Command::SetPolicy { .. } | Command::PutPolicy { .. }));
+    command.rules(before).removal == Removal::Only || sets_policy && size(after) <= size(before) + SMALL_POLICY_EDIT
+}
+
+/// Returns true if a record counts toward the storage quota. A tailnet cannot delete the others, which have their own limits.
+pub(super) fn is_counted(write: &Write) -> bool {
+    table::lifecycle::of(write.key[0]).is_none_or(|table| table.quota == Quota::Counted)
 }
 
 fn check_quotas(root: &State, before: &State, after: &State, writes: &[Write]) -> Result<(), Refused> {
@@ -59,15 +73,13 @@ fn check_quotas(root: &State, before: &State, after: &State, writes: &[Write]) -
     if after.node_count() > before.node_count().max(quotas.nodes as usize) {
         return Err(Limit::TailnetNodes { name, limit: quotas.nodes }.into());
     }
-    let own = || {
-        writes
-            .iter()
-            .filter(|write| table::lifecycle::of(write.key[0]).is_none_or(|table| table.quota == Quota::Counted))
-    };
+    let was_counted =
+        |write: &Write| !root.has_join_rules() && write.key[0] == <table::PolicyHistory as table::Table>::NUMBER;
+    let own = || writes.iter().filter(|write| is_counted(write) || was_counted(write));
+    let used = if root.has_join_rules() { root.counted_bytes(tailnet.id) } else { root.stored_bytes(tailnet.id) };
     let growth: i64 = own().map(Write::growth).sum();
     let is_addition = growth > SMALL_EDIT || growth > 0 && own().any(|write| write.before.is_none());
-    if is_addition && root.stored_bytes(tailnet.id).saturating_add_signed(growth) > u64::from(quotas.storage_mib) << 20
-    {
+    if is_addition && used.saturating_add_signed(growth) > u64::from(quotas.storage_mib) << 20 {
         return Err(Limit::TailnetStorage { name, limit: quotas.storage_mib }.into());
     }
     Ok(())
@@ -222,4 +234,10 @@ pub(crate) fn move_login(root: &mut Transaction, id: &AuthId, to: TailnetId) -> 
         txn.put::<Logins>(id.clone(), PendingLogin { lock, ..PendingLogin::clone(&login) });
         Ok(Done::Nothing)
     })
+}
+
+/// Returns the refusal that [`InternalCommand::MoveLogin`] would get.
+pub fn check_move(root: &State, id: &AuthId, to: TailnetId, now: Time) -> Result<(), Refused> {
+    move_login(&mut Transaction::begin(&mut root.clone(), root.index() + 1, now, root.command_format()), id, to)
+        .map(drop)
 }

@@ -30,6 +30,7 @@ pub(crate) struct Directory {
 struct Hosted {
     state: Arc<State>,
     stored_bytes: u64,
+    counted_bytes: u64,
     deadline: Option<Time>,
 }
 
@@ -85,7 +86,8 @@ impl Directory {
             self.reindex_row(id, &old.state, &new, &write.key);
         }
         let stored_bytes = old.stored_bytes.saturating_add_signed(writes.iter().map(Write::growth).sum());
-        self.reindex(id, &old, &new, stored_bytes);
+        let counted = writes.iter().filter(|write| super::apply::is_counted(write)).map(Write::growth);
+        self.reindex(id, &old, &new, stored_bytes, old.counted_bytes.saturating_add_signed(counted.sum()));
         if !is_kept {
             self.tailnets.remove(&id);
         }
@@ -117,7 +119,7 @@ impl Directory {
         }
     }
 
-    fn reindex(&mut self, id: TailnetId, old: &Hosted, new: &Arc<State>, stored_bytes: u64) {
+    fn reindex(&mut self, id: TailnetId, old: &Hosted, new: &Arc<State>, stored_bytes: u64, counted_bytes: u64) {
         let deadline = new.next_due().into_iter().chain(new.purge_time()).min();
         if deadline != old.deadline {
             old.deadline.into_iter().for_each(|time| _ = self.deadlines.remove(&(time, id)));
@@ -132,7 +134,7 @@ impl Directory {
         for run in after.keys().filter(|run| !before.contains_key(*run)) {
             *self.runs.entry(*run).or_default() += 1;
         }
-        self.tailnets.insert(id, Hosted { state: new.clone(), stored_bytes, deadline });
+        self.tailnets.insert(id, Hosted { state: new.clone(), stored_bytes, counted_bytes, deadline });
     }
 
     /// Returns all records, sorted by stored key.
@@ -188,13 +190,16 @@ pub trait AcrossTailnets {
     /// Returns the size of a hosted tailnet's records.
     fn stored_bytes(&self, id: TailnetId) -> u64;
 
+    /// Returns the size of those that count toward its quota.
+    fn counted_bytes(&self, id: TailnetId) -> u64;
+
     /// Returns the tailnet that has a name or key.
     fn claimant(&self, claim: &Claim) -> Option<TailnetId>;
 
     /// Looks up a tailnet outside the trash by its ID, name or domain.
     fn find_tailnet(&self, text: &str) -> Option<TailnetId>;
 
-    /// Returns the hosted tailnet whose domain contains a lowercase name.
+    /// Returns the active hosted tailnet whose domain contains a lowercase name.
     fn hosted_zone(&self, name: &str) -> Option<&Arc<State>>;
 
     /// Looks up a node in any tailnet.
@@ -224,6 +229,10 @@ impl AcrossTailnets for State {
         if id == self.tailnet_id() { Some(self) } else { self.hosted(id).map(AsRef::as_ref) }
     }
 
+    fn counted_bytes(&self, id: TailnetId) -> u64 {
+        self.hosted.tailnets.get(&id).map_or(0, |hosted| hosted.counted_bytes)
+    }
+
     fn stored_bytes(&self, id: TailnetId) -> u64 {
         self.hosted.tailnets.get(&id).map_or(0, |hosted| hosted.stored_bytes)
     }
@@ -246,6 +255,7 @@ impl AcrossTailnets for State {
     fn hosted_zone(&self, name: &str) -> Option<&Arc<State>> {
         let mut suffixes = std::iter::successors(Some(name), |name| Some(name.split_once('.')?.1));
         self.hosted(*suffixes.find_map(|suffix| self.hosted.claims.get(&Claim::Domain(suffix.into())))?)
+            .filter(|state| state.is_active())
     }
 
     fn locate_node(&self, key: &NodeKey) -> Option<(&State, &Arc<Node>)> {

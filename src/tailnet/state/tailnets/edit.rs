@@ -302,6 +302,7 @@ pub(super) fn purge(root: &mut Transaction, id: TailnetId) {
     root.share_events.extend(events);
     if let Some(state) = root.hosted(id).filter(|_| root.has_join_rules()).cloned() {
         crate::joining::stale_maps::inherit(root, &state);
+        super::usage::forget(root, id);
     }
     remove(root, id);
 }

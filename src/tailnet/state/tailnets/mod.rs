@@ -10,6 +10,8 @@
 //! | `claim` | the names and keys that are unique across tailnets, by which requests are routed |
 //! | `apply` | runs a command in a hosted tailnet, and enforces its restrictions and quotas |
 //! | `edit`, `export` | the commands of cluster operators, and a tailnet's portable form |
+//! | [`transfer`] | keeps one cluster's terms out of another's |
+//! | [`usage`] | the resources that each tailnet has used |
 //!
 //! A hosted state has its own copy of the replicas' records, which commands about replicas update in every tailnet. Its
 //! index only advances when it changes. The leader's tick reaches it only when one of its own deadlines is due.
@@ -19,7 +21,10 @@ mod claim;
 mod directory;
 mod edit;
 mod export;
+pub mod transfer;
+pub mod usage;
 
+pub use apply::check_move;
 pub use claim::Claim;
 #[allow(clippy::disallowed_types, reason = "the definition")]
 pub use directory::AcrossTailnets;
@@ -28,7 +33,7 @@ pub use edit::{NewTailnet, TailnetEdit};
 pub(crate) use edit::{purge_deleted, restore_deleted};
 pub use export::PackedTailnet;
 
-use crate::refusal::TailnetConflict;
+use crate::refusal::{Limit, TailnetConflict};
 use crate::{Change, NodeId, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -133,6 +138,16 @@ impl Default for Quotas {
 }
 
 impl Tailnet {
+    /// Names the quota that caused a refusal, if one did.
+    pub fn exceeded_quota(&self, refused: &crate::Refused) -> Option<&'static str> {
+        let (name, quotas) = (&self.name, self.quotas);
+        let limits = [
+            ("tailnet nodes", Limit::TailnetNodes { name, limit: quotas.nodes }),
+            ("tailnet storage", Limit::TailnetStorage { name, limit: quotas.storage_mib }),
+        ];
+        limits.into_iter().find_map(|(quota, limit)| (*refused == limit.into()).then_some(quota))
+    }
+
     pub fn is_active(&self) -> bool {
         !self.is_suspended && self.deletion.is_none()
     }
@@ -239,9 +254,10 @@ impl State {
 
     /// Returns true if the leader has work in this tailnet that no further change would trigger.
     pub fn has_background_work(&self) -> bool {
-        self.webhooks_including_deleted().any(|webhook| self.webhook_queue(webhook.id).pending() > 0)
-            || self.pending_log_entries().next().is_some()
-            || self.is_active() && self.refresh_tokens().next().is_some()
+        self.is_active()
+            && (self.webhooks_including_deleted().any(|webhook| self.webhook_queue(webhook.id).pending() > 0)
+                || self.pending_log_entries().next().is_some()
+                || self.refresh_tokens().next().is_some())
     }
 
     /// Returns when this tailnet is purged, if it is in the trash.

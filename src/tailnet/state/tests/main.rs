@@ -52,6 +52,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A state, the rows that a replica would have stored for it, and a clock.
+#[derive(Clone)]
 struct World {
     pub state: State,
     pub rows: BTreeMap<Vec<u8>, Vec<u8>>,

@@ -2,27 +2,27 @@
 
 use crate::rest::body::Body;
 use axum::Json;
-use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::error::OperationError;
 use quorumscale_admin::error_text::has_private_key;
-use quorumscale_admin::task;
 use quorumscale_admin::wireguard::MAX_PEERS;
 use quorumscale_admin::wireguard::file::{self, FileError, MAX_FILE, PeerFile, Selection};
+use quorumscale_limits::workers::Workers;
 use quorumscale_util::text_file;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use tokio::sync::Semaphore;
 
 const ACTION: &str = "reading WireGuard peers";
 /// The maximum length of a name, which is one DNS label.
 const MAX_NAME: usize = 63;
 
 /// A parsed list takes several times the memory of its text, so a replica parses one at a time.
-static PARSING: Semaphore = Semaphore::const_new(1);
+static PARSING: Workers = Workers::new("WireGuard files", 1, 16);
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct FileToParse {
     /// A wg-quick file without the values of `PrivateKey` and `PresharedKey`, or a server list of Mullvad or gluetun.
+    #[schemars(length(max = MAX_FILE))]
     content: String,
     /// The name of the peer in a wg-quick file, or a prefix for the names in a server list.
     name: String,
@@ -57,12 +57,7 @@ enum ParseError {
 }
 
 pub(super) async fn parse(Body(body): Body<FileToParse, MAX_FILE>) -> Result<Json<PeerFile>, OperationError> {
-    let permit = PARSING.acquire().await;
-    let parsed = task::spawn_blocking(move || {
-        let _permit = permit;
-        body.read()
-    });
-    let parsed = parsed.await.map_err(|error| OperationError::new(ErrorKind::Internal, ACTION).because(error))?;
+    let parsed = PARSING.run(move || body.read()).await?;
     parsed.map(Json).map_err(|error| OperationError::conflict(ACTION).because(error))
 }
 

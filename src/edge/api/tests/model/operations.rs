@@ -17,7 +17,7 @@ const V1: &Rules = &[
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
     (Auditor, "", "listAccessRequests listUserAssets listScimConnections \
-        listTrash previewImpact listStrandedClients listTailnets listShares \
+        listTrash previewImpact listStrandedClients listTailnets getTailnetUsage listShares \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
         getDebugBundle \
         verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \

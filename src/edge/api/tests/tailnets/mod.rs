@@ -1,6 +1,7 @@
 //! Hosted tailnets: their management, their admins' limits, sharing, and isolation.
 
 mod isolation;
+mod quotas;
 mod sharing;
 
 use super::callers::{Secret, sign_in, text, token};
@@ -299,7 +300,8 @@ async fn export_restores_or_moves_a_tailnet() {
     other.root.ok("POST", "/import/tailnet", json!({"export": export, "name": "moved"})).await;
     assert_eq!(acme.admin.ok(&other.network, "GET", "/user", Value::Null).await["users"][0]["name"], "alice");
     let moved = options_of(&other.root.options, acme.world.cluster.tailnet());
-    assert_eq!(moved.settings.value(&moved.cluster.view(), "smtp.password").unwrap(), "a secret");
+    assert_eq!(moved.cluster.view().stored_setting("smtp.password"), None);
+    assert_eq!(export["leftOut"], json!(["smtp.password", "smtp.username"]));
     let view = other.root.cluster.view();
     let loaded = quorumscale_state::State::load(view.rows().map(|row| (row.key, row.value.unwrap()))).unwrap();
     assert_eq!(loaded.hash(), view.hash());

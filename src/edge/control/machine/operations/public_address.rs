@@ -25,7 +25,7 @@ pub struct Connected(Arc<PublicAddresses>, NodeId);
 impl PublicAddresses {
     pub fn spawn(cluster: &Cluster, policies: Arc<CompiledPolicies>) -> Arc<Self> {
         let this = Arc::new(Self { cluster: cluster.clone(), policies, connected: Mutex::default() });
-        tokio::spawn(follow_policy(Arc::downgrade(&this), cluster.changes()));
+        tokio::spawn(quorumscale_util::work::inherit(follow_policy(Arc::downgrade(&this), cluster.changes())));
         this
     }
 

@@ -56,7 +56,7 @@ impl FailureLog {
     pub async fn report(self: Arc<Self>, peer: &ClientMachine, failure: Failure) -> Result<(), ReportError> {
         let (origin, entry, values) = self.entry(peer, failure)?;
         self.reports.try_spend(peer.machine_key).map_err(|wait| {
-            metrics::counter!("quorumscale_limited_total", "what" => "recording failures").increment(1);
+            quorumscale_util::work::count_refusal("recording failures");
             ReportError::TooFrequent(wait.as_secs() + 1)
         })?;
         // Losing the quorum closes the connection, which must not cancel the task.

@@ -93,7 +93,7 @@ impl Registrar {
             return Ok(());
         }
         self.renewals.try_spend(peer.machine_key).map_err(|wait| {
-            metrics::counter!("quorumscale_limited_total", "what" => "renewals").increment(1);
+            quorumscale_util::work::count_refusal("renewals");
             let seconds = wait.as_secs() + 1;
             let text = format!("too many logins or expiry changes from this machine: try again in {seconds} seconds");
             RegisterError::Busy { text, seconds }
@@ -402,7 +402,7 @@ impl Registrar {
     /// Returns an error if the address has sent too many invalid keys recently.
     fn check_failure_limit(&self, source: SourceNetwork) -> Result<(), RegisterError> {
         let Some(wait) = self.failed_keys.wait(source) else { return Ok(()) };
-        metrics::counter!("quorumscale_limited_total", "what" => "auth keys").increment(1);
+        quorumscale_util::work::count_refusal("auth keys");
         let seconds = wait.as_secs() + 1;
         let text = format!("too many invalid auth keys from this address: try again in {seconds} seconds");
         Err(RegisterError::Busy { text, seconds })
@@ -536,7 +536,7 @@ impl Registrar {
         match view.wait_for_login(now.max(view.clock()), source, pending_logins_per_address, pending_logins) {
             None => Ok(()),
             Some(seconds) => {
-                metrics::counter!("quorumscale_limited_total", "what" => "logins").increment(1);
+                quorumscale_util::work::count_refusal("logins");
                 Err(RegisterError::Busy { text: Refused::TooManyLogins(seconds).to_string(), seconds })
             }
         }

@@ -1,6 +1,7 @@
 //! Authenticates and rate-limits tailnet lock requests.
 
 use super::error::{LockError, RateLimited};
+use super::workers;
 use super::{Endpoints, SIGN_PATH, spend};
 use crate::connection::ClientMachine;
 use crate::machine::node_lookup::now;
@@ -78,7 +79,7 @@ impl Caller {
         if let Some(wait) = limiter.wait(machine) {
             return Err(RateLimited::record(wait).into());
         }
-        let checked = self.endpoints.workers.run(move || -> Result<LockEdit, LockError> {
+        let checked = workers::run(&workers::NODES, move || -> Result<LockEdit, LockError> {
             let edit = verify()?;
             view.check_lock_edit(&edit, now(&view))?;
             Ok(edit)

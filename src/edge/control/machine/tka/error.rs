@@ -19,7 +19,7 @@ pub(super) struct RateLimited(pub u64);
 impl RateLimited {
     /// Creates the error and counts it in the metrics.
     pub fn record(wait: Duration) -> Self {
-        metrics::counter!("quorumscale_limited_total", "what" => METRICS_LABEL).increment(1);
+        quorumscale_util::work::count_refusal(METRICS_LABEL);
         Self(wait.as_secs() + 1)
     }
 }

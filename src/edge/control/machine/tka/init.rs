@@ -3,6 +3,7 @@
 use super::FINISH_PATH;
 use super::caller::Caller;
 use super::error::LockError;
+use super::workers;
 use crate::machine::node_lookup::now;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -52,7 +53,7 @@ pub(super) async fn begin(caller: Caller) -> Result<Response, LockError> {
     caller.charge()?;
     caller.write(edit).await?;
     let view = caller.endpoints.cluster.view();
-    Ok(caller.endpoints.workers.run(move || Json(nodes_to_sign(&view)).into_response()).await?)
+    Ok(workers::run(&workers::NODES, move || Json(nodes_to_sign(&view)).into_response()).await?)
 }
 
 fn nodes_to_sign(view: &State) -> InitBeginResponse {
@@ -70,7 +71,7 @@ pub(super) async fn finish(caller: Caller) -> Result<Json<EmptyResponse>, LockEr
     let (view, node, body) = (caller.view.clone(), caller.node.id, caller.body.clone());
     let genesis = pending_genesis(&view, node)?;
     caller.charge()?;
-    let edits = caller.endpoints.workers.run(move || finishing_edits(&view, node, genesis, &body)).await??;
+    let edits = workers::run(&workers::NODES, move || finishing_edits(&view, node, genesis, &body)).await??;
     for edit in edits {
         if started.elapsed() > FINISH_TIMEOUT {
             return Err(LockError::InitTimeout);

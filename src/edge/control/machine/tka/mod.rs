@@ -27,7 +27,6 @@ use quorumscale_limits::{FailureLimiter, Limits};
 use quorumscale_state::NodeId;
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use std::sync::Arc;
-use workers::Workers;
 
 const FINISH_PATH: &str = "/machine/tka/init/finish";
 const SIGN_PATH: &str = "/machine/tka/sign";
@@ -47,7 +46,6 @@ const REPLACEMENTS_PER_MINUTE: u32 = 5;
 /// The state of the endpoints.
 struct Endpoints {
     cluster: Cluster,
-    workers: Workers,
     lookups: LookupLimiter,
     requests: FailureLimiter<MachineKey>,
     signatures: FailureLimiter<MachineKey>,
@@ -59,7 +57,6 @@ struct Endpoints {
 pub(super) fn router(cluster: &Cluster, limits: Limits) -> Router {
     let endpoints = Endpoints {
         cluster: cluster.clone(),
-        workers: Workers::default(),
         lookups: LookupLimiter::new(cluster, limits, METRICS_LABEL),
         requests: FailureLimiter::new(REQUESTS_PER_MINUTE),
         signatures: FailureLimiter::new(SIGNATURES_PER_MINUTE),

@@ -2,7 +2,7 @@
 
 use super::error::RateLimited;
 use super::spend;
-use super::workers::Workers;
+use super::workers;
 use crate::connection::ClientMachine;
 use crate::machine::operations::lock;
 use crate::machine::register_error::RegisterError;
@@ -19,8 +19,6 @@ const ATTEMPTS_PER_MINUTE: u32 = 60;
 /// Verifies the signatures in registrations, and lets signed nodes rotate their keys.
 pub(in crate::machine) struct LockRegistrar {
     cluster: Cluster,
-    /// Separate from the endpoints' workers, because unauthenticated clients can send signatures here.
-    workers: Workers,
     attempts: FailureLimiter<MachineKey>,
     failures: FailureLimiter,
 }
@@ -35,7 +33,7 @@ impl LockRegistrar {
     pub fn new(cluster: &Cluster) -> Self {
         Self {
             cluster: cluster.clone(),
-            workers: Workers::default(),
+
             attempts: FailureLimiter::new(ATTEMPTS_PER_MINUTE),
             failures: FailureLimiter::new(ATTEMPTS_PER_MINUTE),
         }
@@ -62,12 +60,14 @@ impl LockRegistrar {
             return Err(RateLimited::record(wait).into());
         }
         spend(&self.attempts, peer.machine_key)?;
-        self.workers.run(move || NodeKeySignature::verify(&bytes)).await?.map(Some).map_err(|error| {
-            self.failures.spend(source);
-            RegisterError::Refused(format!(
-                "invalid tailnet lock signature: {error}. If you used a signed auth key, check that it is complete"
-            ))
-        })
+        workers::run(&workers::REGISTRATIONS, move || NodeKeySignature::verify(&bytes)).await?.map(Some).map_err(
+            |error| {
+                self.failures.spend(source);
+                RegisterError::Refused(format!(
+                    "invalid tailnet lock signature: {error}. If you used a signed auth key, check that it is complete"
+                ))
+            },
+        )
     }
 
     /// Returns the response that makes a client sign its new node key, if it is replacing a signed one. The client

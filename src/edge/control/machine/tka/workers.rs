@@ -1,30 +1,17 @@
 //! Runs cryptography off the async threads.
 
 use quorumscale_cluster::Unavailable;
-use std::sync::Arc;
-use tokio::sync::Semaphore;
+use quorumscale_limits::workers::Workers;
 
-/// Two threads keep a long job from delaying all others, and bound the memory that Argon2 uses to 32 MiB.
-const THREADS: usize = 2;
+/// Two threads keep a long job from delaying all others, and bound the memory that Argon2 uses.
+pub(super) static NODES: Workers = Workers::new("tailnet lock requests", 2, 4096);
+/// Anyone can send a registration, so those must not delay the requests of nodes.
+pub(super) static REGISTRATIONS: Workers = Workers::new("signed registrations", 2, 4096);
 
-/// Runs jobs on a few blocking threads, in FIFO order.
-pub(super) struct Workers(Arc<Semaphore>);
-
-impl Default for Workers {
-    fn default() -> Self {
-        Self(Arc::new(Semaphore::new(THREADS)))
-    }
-}
-
-impl Workers {
-    /// Waits for a thread and returns the result of `job`.
-    pub async fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Result<T, Unavailable> {
-        let permit = self.0.clone().acquire_owned().await;
-        let running = tokio::task::spawn_blocking(move || {
-            // The job keeps running if its request is canceled, so it has to own the permit.
-            let _permit = permit;
-            job()
-        });
-        running.await.map_err(|_| Unavailable::Stopping)
-    }
+/// Waits for a thread and returns the result of `job`.
+pub(super) async fn run<T: Send + 'static>(
+    workers: &'static Workers,
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Unavailable> {
+    workers.run(job).await.map_err(|error| Unavailable::Refused(error.to_string()))
 }

@@ -59,7 +59,7 @@ pub struct Person {
     pub former_record: Option<directory::DirectoryUser>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum PeopleEdit {
     Invite(invites::InviteEdit),
     Account(Box<accounts::AccountEdit>),

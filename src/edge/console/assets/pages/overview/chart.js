@@ -2,15 +2,15 @@
 
 import { h, show, svg } from "../../ui/dom.js";
 
-/** @typedef {import("./types").ActivityPoint} ActivityPoint */
-/** @typedef {import("./types").Metric} Metric */
+/** @typedef {import("./types").Point} Point */
+/** @typedef {import("./types").Metric<Point>} Metric */
 
 /** The height of the drawing in its own units, in which each interval is one unit wide. */
 const HEIGHT = 100;
 
 /** @param {Metric} metric */
 export function chart(metric) {
-  /** @type {ActivityPoint[]} */
+  /** @type {Point[]} */
   let points = [];
   const [figure, caption, peak, axis] = [
     h("strong"),
@@ -39,7 +39,7 @@ export function chart(metric) {
   });
   for (const type of ["pointermove", "input", "focus"]) slider.addEventListener(type, () => read(true));
   for (const type of ["pointerleave", "blur"]) slider.addEventListener(type, () => read(false));
-  /** @param {ActivityPoint[]} latest */
+  /** @param {Point[]} latest */
   const update = (latest) => {
     points = latest;
     const highest = Math.max(...points.map((point) => metric.value(point) ?? 0));
@@ -69,7 +69,7 @@ export function replicaNames(ids) {
 
 /**
  * @param {Metric} metric
- * @param {ActivityPoint[]} points
+ * @param {Point[]} points
  * @param {number} highest
  */
 function shapes(metric, points, highest) {
@@ -115,7 +115,7 @@ function lines(levels) {
 
 /**
  * @param {Metric} metric
- * @param {ActivityPoint} point
+ * @param {Point} point
  */
 function describe(metric, point) {
   const time = clock(point.time);

@@ -12,6 +12,7 @@ import { menu } from "../../ui/menu.js";
 import { notify } from "../../ui/toast.js";
 import { notifyDeleted } from "../trash/undo.js";
 import { QUOTAS } from "./quotas.js";
+import { showUsage } from "./usage.js";
 
 /** @typedef {import("./types").TailnetSummary} Tailnet */
 
@@ -63,6 +64,7 @@ export function tailnetMenu(tailnet, refresh) {
   });
   return menu(`Actions for ${tailnet.name}`, [
     { label: "Open", icon: "arrow-right", href: `${consolePath(tailnet.id)}#/` },
+    { label: "View usage", icon: "clock", action: () => showUsage(tailnet.name) },
     item("Rename", "edit", rename),
     item("Edit quotas", "settings", editQuotas),
     "separator",

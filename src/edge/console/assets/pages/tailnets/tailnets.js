@@ -4,7 +4,7 @@ import { follow } from "../../core/follow.js";
 import { DEFAULT_ID, consolePath } from "../../core/tailnet.js";
 import { query, setQuery, sortInQuery } from "../../core/url.js";
 import { badge } from "../../ui/badges.js";
-import { writeButton } from "../../ui/buttons.js";
+import { button, writeButton } from "../../ui/buttons.js";
 import { searchBox } from "../../ui/controls.js";
 import { h, show } from "../../ui/dom.js";
 import { breakable, date, number } from "../../ui/format.js";
@@ -13,6 +13,7 @@ import { cell, dataTable, keepFocus, pager } from "../../ui/table.js";
 import { createTailnet, tailnetMenu } from "./actions.js";
 import { machineUsage, storageUsage } from "./quotas.js";
 import { loadTailnets } from "./switcher.js";
+import { showUsage } from "./usage.js";
 
 /** @typedef {import("./types").TailnetSummary} Tailnet */
 
@@ -73,7 +74,10 @@ export default async function tailnetsPage(app) {
     title: "Tailnets",
     description: "Separate networks on this cluster. Admins of the default tailnet can manage all of them.",
     manual: "guides/tailnets",
-    actions: app.canWrite && writeButton("Create a tailnet", createTailnet, { class: "main", icon: "plus" }),
+    actions: [
+      button("Usage", () => showUsage()),
+      app.canWrite && writeButton("Create a tailnet", createTailnet, { class: "main", icon: "plus" }),
+    ],
   });
   const search = searchBox({ label: "Search tailnets", value: query().get("q") ?? "", onSearch: (q) => change({ q }) });
   return h("div", {}, header, toolbar(search), list.element, pages);

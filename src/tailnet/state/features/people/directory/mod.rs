@@ -197,6 +197,17 @@ impl DirectoryEdit {
 }
 
 impl Provision {
+    pub(crate) fn only_removes(&self, state: &State) -> bool {
+        match self {
+            Self::PutUser(revision, profile) => revision.replaces.is_some() && !profile.is_active,
+            Self::PutGroup(revision, members) => {
+                let old = revision.replaces.and_then(|(id, _)| state.tables.directory_groups.get(&id));
+                old.is_some_and(|old| members.len() < old.content.len() && members.is_subset(&old.content))
+            }
+            Self::DeleteUser(_) | Self::DeleteGroup(_) => true,
+        }
+    }
+
     fn apply(&self, txn: &mut Transaction, domain: &str) -> Result<Edited, Refused> {
         match self {
             Self::PutUser(revision, profile) => user_edits::put(txn, domain, revision, profile),

@@ -1,0 +1,151 @@
+//! Limits a hosted tailnet's writes by their number and by the work that they cause.
+//!
+//! Every replica applies every entry, so each one charges the work of writes that came through the others too.
+
+use crate::{Cluster, Unavailable, WriteError};
+use quorumscale_limits::Pacer;
+use quorumscale_state::{Envelope, Removal, Row, State, TailnetId};
+use std::time::Duration;
+use tokio::sync::SemaphorePermit;
+
+/// How long a write waits for its tailnet's quota before it is refused.
+const MAX_WAIT: Duration = Duration::from_secs(5);
+/// How long a write waits if it must not be refused.
+const MAX_DELAY: Duration = Duration::from_millis(500);
+/// For how long a tailnet can save up its quota.
+const WRITE_BURST: Duration = Duration::from_secs(10);
+const WORK_BURST: Duration = Duration::from_secs(30);
+/// The time for which earlier work can block a tailnet.
+const MAX_DEBT: Duration = Duration::from_secs(120);
+/// The records and bytes that count as one write.
+const ROWS_PER_WRITE: usize = 16;
+const BYTES_PER_WRITE: usize = 8 << 10;
+/// A reserve has room for two requests, and then for one at this interval.
+const RESERVE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The writes that share a limit on their work, so that a tailnet's admins and nodes cannot block each other.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Source {
+    Admins,
+    Nodes,
+}
+
+impl Source {
+    /// Returns `None` for a write that is not charged. An operator must be able to intervene in any tailnet.
+    pub fn of(envelope: &Envelope) -> Option<Self> {
+        let source = if envelope.caller.credential.is_some() { Self::Admins } else { Self::Nodes };
+        (!envelope.tailnet.is_default() && envelope.caller.operator.is_none()).then_some(source)
+    }
+}
+
+pub(crate) struct WriteQuotas {
+    writes: Pacer<TailnetId>,
+    removals: Pacer<TailnetId>,
+    work: Pacer<(TailnetId, Source)>,
+    reserves: Pacer<(TailnetId, &'static str)>,
+}
+
+fn rate(state: &State) -> f64 {
+    state.tailnet().map(|tailnet| tailnet.quotas).unwrap_or_default().writes_per_second.into()
+}
+
+impl WriteQuotas {
+    pub fn new() -> Self {
+        Self {
+            writes: Pacer::new(WRITE_BURST),
+            removals: Pacer::new(WRITE_BURST),
+            work: Pacer::new(WORK_BURST),
+            reserves: Pacer::new(RESERVE_INTERVAL),
+        }
+    }
+
+    /// Charges the records that an entry has written, or else one write for each millisecond. The replicas measure
+    /// different times, which is harmless, because this only affects the writes that they propose later.
+    pub fn charge(&self, state: &State, source: Source, rows: &[Row], time: Duration) {
+        let bytes: usize = rows.iter().filter_map(|row| row.value.as_ref()).map(Vec::len).sum();
+        let work = (rows.len() / ROWS_PER_WRITE + bytes / BYTES_PER_WRITE).max(time.as_millis() as usize) as f64;
+        let work = work.min(MAX_DEBT.as_secs_f64() * rate(state));
+        _ = self.work.reserve((state.tailnet_id(), source), work, rate(state), MAX_DEBT);
+    }
+}
+
+#[doc(hidden)]
+impl Cluster {
+    fn quotas(&self) -> &WriteQuotas {
+        &self.replica.node.feed().hosted().quotas
+    }
+
+    /// Admits a request that can take access away, although a quota is exhausted. Each kind has its own reserve.
+    pub fn use_reserve(&self, kind: &'static str) -> Result<(), Duration> {
+        self.quotas()
+            .reserves
+            .reserve((self.tailnet(), kind), RESERVE_INTERVAL.as_secs_f64(), 1.0, Duration::ZERO)
+            .map(drop)
+    }
+
+    /// Charges a write that is expensive to prepare and can take access away. Returns the handle to write it with.
+    pub async fn prepay(&self, kind: &'static str) -> Result<Self, Unavailable> {
+        if self.scope.is_some() && !self.is_operator() {
+            tokio::time::sleep(self.charge(Source::Admins, Removal::Possible, kind, 1)?).await;
+        }
+        Ok(Self { is_prepaid: true, ..self.clone() })
+    }
+
+    /// Charges a command to a hosted tailnet's quota, and waits for its turn.
+    pub(crate) async fn wait_for_quota(&self, envelope: &Envelope) -> Result<Option<SemaphorePermit<'_>>, Unavailable> {
+        let Some((scope, source)) = self.scope.as_ref().zip(Source::of(envelope)) else { return Ok(None) };
+        let rules = envelope.rules(&self.root_view());
+        let wait = if self.is_prepaid {
+            Duration::ZERO
+        } else {
+            self.charge(source, rules.removal, envelope.command.kind(), rules.cost)?
+        };
+        // Even an elapsed timer would take up to a millisecond.
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+        scope.account.count(|usage| usage.writes += 1);
+        Ok(scope.in_flight.acquire().await.ok())
+    }
+
+    /// Counts the refusals by the quotas that the state machine enforces.
+    pub(crate) fn count_if_full(&self, error: &WriteError) {
+        if let (Some(account), WriteError::Refused(refused)) = (self.account(), error)
+            && let Some(quota) = self.view().tailnet().and_then(|tailnet| tailnet.exceeded_quota(refused))
+        {
+            account.count_refusal(quota);
+        }
+    }
+
+    /// Returns how long a write has to wait.
+    fn charge(
+        &self,
+        source: Source,
+        removal: Removal,
+        kind: &'static str,
+        cost: usize,
+    ) -> Result<Duration, Unavailable> {
+        let (id, rate, quotas) = (self.tailnet(), rate(&self.view()), self.quotas());
+        if removal == Removal::Only {
+            return Ok(quotas.removals.reserve(id, 1.0, rate, MAX_DELAY).unwrap_or(MAX_DELAY));
+        }
+        let debt = match source {
+            // After a long wait, writes would all start together, before the first one's work is known.
+            Source::Admins => quotas.work.reserve((id, source), 0.0, rate, MAX_DELAY),
+            Source::Nodes => quotas.work.reserve((id, source), 0.0, rate, MAX_DELAY).or(Ok(MAX_DELAY)),
+        };
+        let wait = debt.and_then(|debt| Ok(debt.max(quotas.writes.reserve(id, cost as f64, rate, MAX_WAIT)?)));
+        let from_reserve = |wait| match removal {
+            Removal::Possible => self.use_reserve(kind).map(|()| Duration::ZERO),
+            Removal::Never | Removal::Only => Err(wait),
+        };
+        wait.or_else(from_reserve).map_err(|wait| {
+            self.account_of(id).count_refusal("tailnet writes");
+            Unavailable::Refused(format!(
+                "this tailnet is limited to {rate} writes per second, and a large change counts as many: try again in \
+                 {} s, or ask a cluster operator to raise its quota",
+                wait.as_secs() + 1
+            ))
+        })
+    }
+}

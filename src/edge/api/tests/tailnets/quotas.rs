@@ -1,0 +1,87 @@
+//! What a tailnet is charged for, what it can do over its quotas, and whose terms apply to it.
+
+use super::*;
+use futures::StreamExt;
+use quorumscale_state::tailnets::PackedTailnet;
+
+#[tokio::test]
+async fn access_can_be_taken_away_over_every_quota() {
+    let host = Host::new();
+    let acme = host.create("acme").await;
+    let user = acme.world.user("alice").await;
+    let node = acme.world.join("laptop", Owner::User(user)).await;
+    let key = acme.ok("POST", "/preauthkey", json!({"user": user.to_string()})).await;
+    acme.world.ok("PUT", "/policy", json!({"policy": format!("// {}\n{{}}", "x".repeat(1 << 20))})).await;
+    host.root
+        .ok("PATCH", "/tailnets/acme", json!({"quotas": {"nodes": 1, "storageMib": 1, "writesPerSecond": 1}}))
+        .await;
+    acme.refuses("POST", "/user", json!({"name": "bob"}), "limited to 1 MiB").await;
+    let mut writes: futures::stream::FuturesUnordered<_> =
+        (0..40).map(|_| acme.call("POST", "/user", json!({"name": "bob"}))).collect();
+    while !writes.next().await.unwrap().text.contains("writes per second") {}
+
+    acme.ok("POST", "/preauthkey/expire", json!({"id": key["preAuthKey"]["id"]})).await;
+    acme.ok("POST", &format!("/node/{node}/expire"), json!({})).await;
+    acme.ok("POST", &format!("/user/{user}/disable"), json!({})).await;
+    acme.ok("DELETE", &format!("/node/{node}"), Value::Null).await;
+    acme.ok("PUT", "/policy", json!({"policy": r#"{"grants": []}"#})).await;
+    // The history and the audit log are not the tailnet's to delete, so they don't count.
+    acme.world.user("carol").await;
+
+    let usage = async |query: &str| host.root.ok("GET", &format!("/usage{query}"), Value::Null).await["usage"].take();
+    let unwritten = usage("").await[0].take();
+    assert!(
+        unwritten["refusals"]["tailnet writes"].as_u64() > Some(0) && unwritten["cpuSeconds"].as_f64() > Some(0.0),
+        "{unwritten}"
+    );
+    assert!(unwritten["refusals"]["tailnet storage"].as_u64() > Some(0), "{unwritten}");
+    host.root.cluster.tailnets().unwrap().flush_usage().await;
+    let hours = usage("?name=acme&period=hour").await;
+    let requests = hours.as_array().unwrap().iter().map(|hour| hour["requests"].as_u64());
+    assert_eq!(requests.sum::<Option<u64>>(), unwritten["requests"].as_u64());
+    acme.refuses("GET", "/usage", Value::Null, "cluster operator").await;
+}
+
+#[tokio::test]
+async fn import_applies_this_clusters_terms() {
+    let (host, other) = (Host::new(), Host::new());
+    let acme = host.create("acme").await;
+    let values =
+        json!({"outbound.allowed_networks": ["10.0.0.0/8"], "trash.max_size_mib": 1000, "trash.retention": "7d"});
+    acme.world.ok("PATCH", "/settings", json!({ "values": values })).await;
+    let mut export = host.root.ok("GET", "/tailnets/acme/export", Value::Null).await;
+    // 0.4.0 exported all settings.
+    export["content"] = json!(PackedTailnet::of(&acme.world.cluster.view()));
+    other.root.ok("PATCH", "/settings", json!({"values": {"quotas.nodes": 7}})).await;
+    let imported =
+        other.root.ok("POST", "/import/tailnet", json!({"export": export, "domain": "acme.example.org"})).await;
+    assert_eq!(
+        imported["leftOut"],
+        json!(["outbound.allowed_networks", "trash.max_size_mib", "the domain acme.internal", "the quotas"])
+    );
+    assert_eq!(imported["quotas"], other.root.ok("POST", "/tailnets", json!({"name": "new"})).await["quotas"]);
+    let view = options_of(&other.root.options, acme.world.cluster.tailnet()).cluster.view();
+    assert_eq!((view.base_domain(), view.tailnet().unwrap().quotas.nodes), ("acme.example.org", 7));
+    assert_eq!(quorumscale_state::trash::limits(&view).max_bytes, 32 << 20);
+    assert!(
+        view.stored_setting("outbound.allowed_networks").is_none() && view.stored_setting("trash.retention").is_some()
+    );
+}
+
+#[tokio::test]
+async fn suspended_tailnet_has_no_sign_in() {
+    let host = Host::new();
+    let acme = host.create("acme").await;
+    host.root.ok("PATCH", "/tailnets/acme", json!({"isSuspended": true})).await;
+    assert_eq!(host.visit(&acme.admin, "acme", "GET", "/console/signin", Value::Null).await, 403);
+    assert!(host.root.cluster.view().hosted_zone("web.acme.internal").is_none());
+}
+
+#[tokio::test]
+async fn unknown_login_causes_no_write() {
+    let host = Host::new();
+    let (acme, id) = (host.create("acme").await, format!("hskey-authreq-{}", "a".repeat(24)).parse().unwrap());
+    let index = host.root.cluster.view().index();
+    assert!(quorumscale_operations::login::adopt(&acme.world.cluster, &id).await.is_err());
+    assert_eq!(host.root.cluster.view().index(), index);
+}

@@ -1,0 +1,70 @@
+//! Removes the decisions of cluster operators from a tailnet that moves. An export goes to the tailnet's owner, and
+//! whoever has the file can edit it.
+
+use super::{Quotas, SettingScope, Tailnet};
+use crate::table::{SettingsTable, StoredSettings, Table, TailnetTable, TrashLimitsTable};
+use crate::trash::{self, TrashLimits};
+use crate::{DnsName, Settings, State};
+use std::sync::Arc;
+
+/// Returns the stored settings that the tailnet's own admins cannot change.
+pub fn operator_settings(state: &State) -> impl Iterator<Item = &String> {
+    state.tables.stored_settings.keys().filter(|key| SettingScope::of(key) != SettingScope::Tailnet)
+}
+
+/// The result has outdated indexes, so it can only be packed.
+pub fn without_operator_settings(state: &State) -> State {
+    let mut result = state.clone();
+    operator_settings(state).for_each(|key| _ = StoredSettings::set(&mut result.tables, key.clone(), None));
+    set_trash_size(&mut result, TrashLimits::default().max_bytes);
+    result
+}
+
+fn set_trash_size(state: &mut State, max_bytes: u64) {
+    if trash::limits(state).max_bytes != max_bytes {
+        let limits = TrashLimits { max_bytes, ..trash::limits(state) };
+        TrashLimitsTable::set(&mut state.tables, (), Some(Arc::new(limits)));
+    }
+}
+
+/// What the operator who imports a tailnet has chosen.
+pub struct Terms {
+    pub name: Option<String>,
+    pub domain: Option<String>,
+    pub quotas: Quotas,
+}
+
+impl Terms {
+    /// Returns the state to pack, and what it leaves out. A tailnet that is `replaced` keeps its own terms.
+    pub fn apply(&self, exported: &State, replaced: Option<&State>) -> Result<(State, Vec<String>), String> {
+        let (tailnet, settings) = exported.tailnet().zip(exported.settings()).ok_or("the export has no tailnet")?;
+        let chosen = self
+            .domain
+            .as_ref()
+            .map(|text| text.parse::<DnsName>().map_err(|error| format!("invalid domain: {error}")))
+            .transpose()?;
+        let base_domain = match (replaced.map(State::base_domain), chosen) {
+            (Some(own), Some(other)) if own != other.as_str() => {
+                return Err(format!(
+                    "the tailnet already has the domain {own}: omit the domain, and set dns.base_domain afterward"
+                ));
+            }
+            (Some(own), _) => own.into(),
+            (None, Some(domain)) => domain.to_string(),
+            (None, None) => format!("{}.internal", self.name.as_ref().unwrap_or(&tailnet.name)),
+        };
+        let quotas = replaced.and_then(State::tailnet).map_or(self.quotas, |tailnet| tailnet.quotas);
+        let mut left_out: Vec<_> = operator_settings(exported).cloned().collect();
+        left_out.extend((base_domain != settings.base_domain).then(|| format!("the domain {}", settings.base_domain)));
+        left_out.extend((quotas != tailnet.quotas).then(|| "the quotas".into()));
+        let mut state = without_operator_settings(exported);
+        replaced.inspect(|replaced| set_trash_size(&mut state, trash::limits(replaced).max_bytes));
+        TailnetTable::set(&mut state.tables, (), Some(Arc::new(Tailnet { quotas, ..tailnet.clone() })));
+        SettingsTable::set(
+            &mut state.tables,
+            (),
+            Some(Arc::new(Settings { base_domain, ..Settings::clone(settings) })),
+        );
+        Ok((state, left_out))
+    }
+}

@@ -1,0 +1,39 @@
+//! Keeps slow work off the async workers, and charges it to the tailnet that caused it.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `account` | what a tailnet has used |
+//! | `lane` | runs each hosted tailnet's tasks apart from the workers that serve everyone |
+//! | `slow` | runs a computation that the caller cannot await |
+//! | [`steps`] | measures how long a task keeps its thread |
+
+mod account;
+mod lane;
+mod slow;
+pub mod steps;
+
+pub use account::{Account, Usage, count_refusal};
+pub use lane::inherit;
+pub use slow::{SlowLock, at_low_priority, blocking};
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Returns the CPU time of this thread. Unlike the elapsed time, it doesn't depend on the machine's load.
+pub fn cpu_time() -> Duration {
+    rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).try_into().unwrap_or_default()
+}
+
+/// Leaves this thread the CPU time that nothing else needs. This cannot be undone, and new threads inherit it.
+fn lower_priority() {
+    // Other systems would lower the priority of the whole process.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::setpriority_process(None, 19);
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests;
