@@ -1,6 +1,6 @@
 //! Sends heartbeats, starts elections, and protects a live leader from votes, all with the current [`Timing`].
 //!
-//! openraft 0.10.0-alpha.37 fixes its timeouts at startup, and also uses them as deadlines: a heartbeat must be
+//! openraft fixes its timeouts at startup, and also uses them as deadlines: a heartbeat must be
 //! acknowledged within the heartbeat interval, and a vote within the election timeout. Values for a LAN therefore
 //! fail between regions. So openraft gets values that are long enough for any distance, and this module acts before
 //! they expire. openraft still counts the votes.
@@ -132,16 +132,20 @@ impl Elections {
         if !self.may_grant(&request) {
             return Ok(self.voter_state().await?.response(false));
         }
-        if request.leadership_transfer {
+        let state = self.voter_state().await?;
+        // A delayed transfer must not unseat a later leader.
+        let is_ordered = |from: Vote| from == request.vote || from.leader_id() >= state.vote.leader_id();
+        if request.leadership_transfer_from.is_some_and(is_ordered) {
             self.history.record_transfer(request.vote.leader_id().term);
-        } else {
-            let state = self.voter_state().await?;
-            if state.has_live_leader(&self.node.timing()) {
-                return Ok(state.response(false));
-            }
+        } else if state.has_live_leader(&self.node.timing()) {
+            return Ok(state.response(false));
         }
-        // The flag's only effect is that openraft skips the check of its own lease.
-        self.node.raft().vote(VoteRequest { leadership_transfer: true, ..request }).await.map_err(|_| ReplicaStopped)
+        // This field's only effect is that openraft skips the check of its own lease.
+        self.node
+            .raft()
+            .vote(VoteRequest { leadership_transfer_from: Some(state.vote), ..request })
+            .await
+            .map_err(|_| ReplicaStopped)
     }
 
     fn may_grant(&self, request: &VoteRequest<TypeConfig>) -> bool {

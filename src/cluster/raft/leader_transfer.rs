@@ -1,6 +1,6 @@
 //! Transfers leadership to another replica.
 //!
-//! Once a transfer starts, the leader rejects writes even if the transfer fails (openraft 0.10.0-alpha.37). If the
+//! Once a transfer starts, the leader rejects writes until openraft's own, long timeout, even if the transfer fails. If the
 //! chosen replica doesn't take over, the others notice only after their election timeouts, which are longer for a
 //! replica that has seen a longer log. That takes seconds. The leader therefore probes the chosen replica first, and
 //! moves on to the next one if it hasn't taken over within an election timeout.

@@ -226,7 +226,7 @@ fn raft_config(options: &Options) -> Result<Config, StartError> {
         replication_lag_threshold: options.snapshot_every.saturating_mul(2),
         max_in_snapshot_log_to_keep: options.keep_log,
         purge_batch_size: options.keep_log.clamp(1, 1024),
-        backoff: "50ms 100ms 200ms ...2s".into(),
+        backoff: Some("50ms 100ms 200ms ...2s".into()),
         ..Config::default()
     };
     config.validate().map_err(|e| StartError::Config(format!("invalid heartbeat interval or election timeout: {e}")))

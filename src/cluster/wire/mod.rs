@@ -5,7 +5,7 @@ pub mod error_code;
 
 use crate::raft::types::{self, LoggedProposal};
 use openraft::EntryPayload;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderError, TransferLeaderRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderError, TransferLeaderRequest};
 use openraft::vote::RaftVote;
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
@@ -166,15 +166,15 @@ impl TryFrom<AppendRequest> for AppendEntriesRequest<types::TypeConfig> {
 }
 
 /// A follower's response to an append: how far its log matches, or why it rejected the request.
-pub type AppendResult = Result<Option<types::LogId>, StreamAppendError<types::TypeConfig>>;
+pub type AppendResult = Result<Option<types::LogId>, AppendError<types::TypeConfig>>;
 
 impl From<&AppendResult> for AppendResponse {
     fn from(appended: &AppendResult) -> Self {
         use append_response::{Matching, Result};
         let result = match appended {
             Ok(id) => Result::Matching(Matching { id: to_wire(id.as_ref()) }),
-            Err(StreamAppendError::Conflict(id)) => Result::Conflict(id.into()),
-            Err(StreamAppendError::HigherVote(vote)) => Result::HigherVote(vote.into()),
+            Err(AppendError::Conflict { log_id: id, .. }) => Result::Conflict(id.into()),
+            Err(AppendError::HigherVote(vote)) => Result::HigherVote(vote.into()),
         };
         Self { result: Some(result) }
     }
@@ -186,8 +186,8 @@ impl TryFrom<&AppendResponse> for AppendResult {
         use append_response::Result;
         Ok(match message.result.as_ref().ok_or(WireError::Missing("result"))? {
             Result::Matching(matching) => Ok(from_wire(matching.id.as_ref())),
-            Result::Conflict(id) => Err(StreamAppendError::Conflict(id.into())),
-            Result::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote.into())),
+            Result::Conflict(id) => Err(AppendError::Conflict { log_id: id.into(), hint: None }),
+            Result::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
         })
     }
 }
@@ -197,7 +197,8 @@ impl From<&openraft::raft::VoteRequest<types::TypeConfig>> for VoteRequest {
         Self {
             vote: Some(Vote::from(&request.vote)),
             last_log: to_wire(request.last_log_id.as_ref()),
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer: request.leadership_transfer_from.is_some(),
+            transfer_from: request.leadership_transfer_from.as_ref().map(Vote::from),
         }
     }
 }
@@ -206,7 +207,10 @@ impl TryFrom<&VoteRequest> for openraft::raft::VoteRequest<types::TypeConfig> {
     type Error = WireError;
     fn try_from(message: &VoteRequest) -> Result<Self, WireError> {
         let mut request = Self::new(vote(message.vote.as_ref())?, from_wire(message.last_log.as_ref()));
-        request.leadership_transfer = message.leadership_transfer;
+        if message.leadership_transfer {
+            // For an earlier release, the candidate's own vote stands for an unknown leader.
+            request.leadership_transfer_from = Some(vote(message.transfer_from.as_ref().or(message.vote.as_ref()))?);
+        }
         Ok(request)
     }
 }
