@@ -6,7 +6,7 @@ use super::s3::S3Args;
 use quorumscale_cluster::archive::{RecoveryError, Storage, recover};
 use quorumscale_cluster::backup::{Backup, EncryptionKey, RemoteBackup, S3Location};
 use quorumscale_state::Time;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// How often the progress of a download is printed.
@@ -17,6 +17,9 @@ pub(super) struct SourceArgs {
     /// Leave out the changes after this time, such as 2027-01-02T03:04:05Z, or 10m for ten minutes ago
     #[arg(long, value_name = "time")]
     until: Option<String>,
+    /// ID of the cluster to use, if the directory or prefix has backups of several
+    #[arg(long, value_name = "string")]
+    cluster: Option<String>,
     #[command(flatten)]
     s3: S3Args,
 }
@@ -25,6 +28,7 @@ pub(super) struct Source {
     name: String,
     location: Option<S3Location>,
     until: Option<Time>,
+    cluster: Option<String>,
 }
 
 impl SourceArgs {
@@ -38,9 +42,16 @@ impl SourceArgs {
         // Other schemes are reported as invalid S3 URLs rather than as missing files.
         let location = self.s3.location(context, argument, name.filter(|name| name.contains("://")))?;
         let until = self.until.as_deref().map(parse_time).transpose()?;
-        let source = name.map(|name| Source { name: name.into(), location: location.map(Into::into), until });
-        if until.is_some() && !source.as_ref().is_some_and(Source::may_have_history) {
-            return Err(Error::message(format!("--until needs a backup directory or an S3 prefix as {argument}")));
+        let source = name.map(|name| Source {
+            name: name.into(),
+            location: location.map(Into::into),
+            until,
+            cluster: self.cluster.clone(),
+        });
+        if let Some(flag) = until.map(|_| "--until").or(self.cluster.as_ref().map(|_| "--cluster"))
+            && !source.as_ref().is_some_and(Source::may_have_history)
+        {
+            return Err(Error::message(format!("{flag} needs a backup directory or an S3 prefix as {argument}")));
         }
         Ok(source)
     }
@@ -48,10 +59,14 @@ impl SourceArgs {
 
 fn parse_time(text: &str) -> Result<Time, Error> {
     let ago = quorumscale_config::duration::prometheus(text).ok().map(|age| Time::now() - age);
-    let problem = match ago.or_else(|| text.parse().ok().map(Time::from_jiff)) {
+    // Tables print times in this form, in UTC.
+    let listed = || jiff::Timestamp::strptime("%Y-%m-%d %H:%M:%S %z", format!("{text} +0000")).ok();
+    let problem = match ago.or_else(|| text.parse().ok().or_else(listed).map(Time::from_jiff)) {
         Some(time) if time <= Time::now() + Duration::from_secs(60) => return Ok(time),
         Some(_) => "is in the future: check its time zone, or omit the flag for the latest state",
-        None => "must be a time with its zone, such as 2027-01-02T03:04:05Z, or an age such as 10m",
+        None => {
+            "must be a time with its zone, such as 2027-01-02T03:04:05Z, a time from \"audit list\", or an age such as 10m"
+        }
     };
     Err(Error::message(format!("--until {text:?} {problem}")))
 }
@@ -63,15 +78,50 @@ impl Source {
 
     fn may_have_history(&self) -> bool {
         // Reading one object must not require the permission to list the bucket.
-        if self.location.is_some() { !self.name.ends_with(".snapshot") } else { Path::new(&self.name).is_dir() }
+        if self.location.is_some() {
+            !self.name.ends_with(".snapshot")
+        } else {
+            Path::new(&self.name).is_dir() || !self.moved().is_empty()
+        }
+    }
+
+    /// Returns the places to which restores on this machine have moved the directory, newest first.
+    fn moved(&self) -> Vec<PathBuf> {
+        let Some(path) = std::path::absolute(&self.name).ok().filter(|_| self.location.is_none()) else {
+            return Vec::new();
+        };
+        let beside = |data: &Path| {
+            let (prefix, rest) = (format!("{}.before-", data.file_name()?.display()), path.strip_prefix(data).ok()?);
+            let entries = std::fs::read_dir(data.parent()?).ok()?.flatten();
+            Some(
+                entries
+                    .filter(move |it| it.file_name().to_string_lossy().starts_with(&prefix))
+                    .map(move |it| it.path().join(rest)),
+            )
+        };
+        let mut moved: Vec<_> = path.ancestors().filter_map(beside).flatten().filter(|it| it.is_dir()).collect();
+        moved.sort_by(|a, b| b.cmp(a));
+        moved
     }
 
     pub(super) async fn read(&self, context: &mut Context<'_>, key: &EncryptionKey) -> Result<Backup, Error> {
         if self.may_have_history() {
             let storage = self.location.as_ref().map_or(Ok(Storage::Directory((&self.name).into())), Storage::bucket);
-            match recover(&storage.map_err(failed)?, key, self.until, &mut |line| context.eprintln(line)).await {
+            let (cluster, report) = (self.cluster.as_deref(), &mut |line: &str| context.eprintln(line));
+            let mut recovered = recover(&storage.map_err(failed)?, key, self.until, cluster, report).await;
+            for moved in self.moved() {
+                if let Err(
+                    RecoveryError::Empty(_) | RecoveryError::TooEarly { .. } | RecoveryError::UnknownCluster(..),
+                ) = recovered
+                {
+                    report(&format!("An earlier restore moved the older backups to {}.", moved.display()));
+                    recovered = recover(&Storage::Directory(moved), key, self.until, cluster, report).await;
+                }
+            }
+            match recovered {
                 // The URL may be an object's.
-                Err(RecoveryError::Empty(_)) if self.location.is_some() && self.until.is_none() => {}
+                Err(RecoveryError::Empty(_))
+                    if self.location.is_some() && self.until.is_none() && cluster.is_none() => {}
                 recovered => return recovered.map_err(failed),
             }
         }

@@ -33,6 +33,9 @@ pub(super) struct Setup {
     /// Indicate that --server-url points to a load balancer in front of all replicas
     #[arg(long)]
     load_balancer: bool,
+    /// Restore even if the old cluster still responds
+    #[arg(long, requires = "restore")]
+    ignore_old_cluster: bool,
     #[command(flatten)]
     restore: RestoreArgs,
 }
@@ -72,6 +75,12 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
         let old = OldCluster::of(opened.backup.state());
         let can_hold = |ip| quorumscale_client_access::check_virtual_ip(ip).is_ok();
         let entry = old.entry_point(url, route, address, can_hold)?;
+        // On a machine with a server, --force only confirms replacing it.
+        if !setup.ignore_old_cluster && !existing.is_empty() {
+            old.check_stopped(&entry, address)?;
+        } else if !setup.ignore_old_cluster && !context.globals.force {
+            entry.check_unused()?;
+        }
         restore(context, &paths, address, &entry, opened).await?;
         context.eprintln(&old.explain(&entry, address));
         entry
@@ -131,9 +140,6 @@ async fn restore(
     opened: OpenedBackup,
 ) -> Result<(), Error> {
     let new = new_replica(1, paths, address, entry);
-    if !context.globals.force {
-        entry.check_unused()?;
-    }
     if !paths.existing_files().is_empty() {
         machine::stop(paths)?;
     }

@@ -13,7 +13,7 @@ pub(super) const VIRTUAL_IP: &str = "cluster.virtual_ip";
 pub(super) const LOAD_BALANCER: &str = "cluster.load_balancer";
 
 /// How long another host on the subnet has to respond at the virtual IP.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(700);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(700);
 
 const MENU: &str = "\
 After a restart, a client knows only the URL that it logged in with. To survive the loss of a

@@ -1,5 +1,6 @@
 //! Decides which settings a restored cluster inherits from the backup.
 
+use super::entry_point::PROBE_TIMEOUT;
 use super::entry_point::{EntryPoint, LOAD_BALANCER, Route, SERVER_URL, VIRTUAL_IP};
 use super::source::OpenedBackup;
 use crate::cli::error::Error;
@@ -7,13 +8,16 @@ use crate::cli::machine::InitialSettings;
 use quorumscale_cluster::backup::EncryptionKey;
 use quorumscale_config::ServerUrl;
 use quorumscale_state::State;
-use std::net::IpAddr;
+use std::net::{IpAddr, TcpStream, UdpSocket};
 
 const APPROVAL: &str = "devices.approval";
 const BACKUP_KEY: &str = "cluster.backup.key";
 const BACKUP_ENABLED: &str = "cluster.backup.enabled";
 /// The settings that turn on scheduled backups.
 const BACKUP_SWITCHES: [&str; 3] = [BACKUP_ENABLED, "cluster.backup.directory", "cluster.backup.s3.url"];
+
+const NAME_CACHE: &str =
+    " If that address is new, allow ten minutes: clients cache the name for that long, whatever its TTL.";
 
 /// How clients reached the cluster in the backup. Releases before 0.3.0 stored only `replicas`.
 #[derive(Debug, Default)]
@@ -79,16 +83,30 @@ impl OldCluster {
             true => format!("Existing clients will reconnect at {url} without logging in."),
             false => format!(
                 "Existing clients will look for the cluster at {url}. They reconnect without logging in once that URL leads \
-                 to {target}."
+                 to {target}.{}",
+                if url.ip().is_none() { NAME_CACHE } else { "" }
             ),
         }
+    }
+
+    /// Fails if a server of the old cluster is running on another machine, where it would keep serving the old data.
+    pub(super) fn check_stopped(&self, new: &EntryPoint, own: IpAddr) -> Result<(), Error> {
+        // Every loopback address is local, but a replica there is still another one.
+        let is_local = |ip: &IpAddr| !ip.is_loopback() && UdpSocket::bind((*ip, 0)).is_ok();
+        let responds =
+            |ip: &&IpAddr| TcpStream::connect_timeout(&(**ip, super::PEER_PORT).into(), PROBE_TIMEOUT).is_ok();
+        let replica = self.replicas.iter().filter(|ip| **ip != own && !is_local(ip)).find(responds).copied();
+        let holder = || new.virtual_ip().filter(|ip| UdpSocket::bind((*ip, 0)).is_err() && new.check_unused().is_err());
+        replica.or_else(holder).map_or(Ok(()), |ip| Err(Error::message(format!(
+"the old cluster still responds at {ip}: stop its servers on the other machines first, or add --ignore-old-cluster"
+))))
     }
 
     fn explain_unknown_url(&self, new: &EntryPoint, address: IpAddr) -> String {
         let (url, unknown) = (&new.url, "The backup does not record the URL that clients logged in with");
         if url.ip().is_none() {
             return format!(
-                "{unknown}. If it was {url}, they reconnect without logging in once it leads to {address}."
+                "{unknown}. If it was {url}, they reconnect without logging in once it leads to {address}.{NAME_CACHE}"
             );
         }
         let others = self.replicas.iter().filter(|ip| **ip != address && Some(**ip) != url.ip());

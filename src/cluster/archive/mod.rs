@@ -18,6 +18,7 @@
 //! `cluster status` shows the latest recoverable time and the last verification.
 
 mod chain;
+mod lineage;
 mod progress;
 mod recovery;
 mod segment;

@@ -1,10 +1,11 @@
 //! Finds the backup or the chain that comes closest to a point in time.
 
 use super::chain::{Chain, Position, Replay, ReplayError};
+use super::lineage::{self, Copies, FullCopy, History};
 use super::storage::Storage;
 use crate::backup::{Backup, BackupError, EncryptionKey, names};
 use quorumscale_state::Time;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -24,6 +25,12 @@ pub enum RecoveryError {
     Broken { problem: String, intact_until: Time },
     #[error("{0}\nThere is no older data here: specify a backup file, or another copy of the backups")]
     OldestLost(String),
+    #[error(
+        "there are backups of several clusters, and none has clearly replaced the others:{0}\nRun this again with --cluster and the ID of the one to use"
+    )]
+    Ambiguous(String),
+    #[error("there is no backup of cluster {0:?} here: use one of {1}")]
+    UnknownCluster(String, String),
     #[error(transparent)]
     Backup(#[from] BackupError),
 }
@@ -46,22 +53,29 @@ pub async fn recover(
     storage: &Storage,
     key: &EncryptionKey,
     until: Option<Time>,
+    chosen: Option<&str>,
     report: &mut dyn FnMut(&str),
 ) -> Result<Backup, RecoveryError> {
     let (mut backups, mut chains) = (scheduled(storage).await?, chains(&storage.changes(), report).await?);
-    let of_chains = chains.iter().map(|chain| (chain.start.time, chain.cluster.clone()));
-    let starts: BTreeSet<_> =
-        backups.iter().map(|backup| (backup.time, backup.cluster.clone())).chain(of_chains).collect();
-    let &(oldest, _) = starts.first().ok_or_else(|| RecoveryError::Empty(storage.location()))?;
+    let mut clusters = BTreeMap::<String, Copies>::new();
+    let of_chains = chains.iter().map(|it| (&it.cluster, it.start.time, FullCopy::Base(it.clone())));
+    for (cluster, time, copy) in
+        backups.iter().map(|it| (&it.cluster, it.time, FullCopy::Backup(it.name.clone()))).chain(of_chains)
+    {
+        clusters.entry(cluster.clone()).or_default().insert(time, copy);
+    }
+    let known = Vec::from_iter(clusters.keys().cloned()).join(", ");
+    clusters.retain(|id, _| chosen.is_none_or(|chosen| chosen.starts_with(id)));
+    let oldest = *clusters.values().flat_map(Copies::keys).min().ok_or_else(|| match chosen {
+        Some(chosen) if !known.is_empty() => RecoveryError::UnknownCluster(chosen.into(), known),
+        _ => RecoveryError::Empty(storage.location()),
+    })?;
     let now = Some(Time::cluster_now() + CLOCK_MARGIN).filter(|now| *now >= oldest);
     let limit = until.or(now).unwrap_or(Time(i64::MAX));
     let too_early = || RecoveryError::TooEarly { until: limit, oldest };
-    let (_, cluster) = starts.iter().rfind(|(time, _)| *time <= limit).ok_or_else(too_early)?;
-    if starts.iter().any(|(_, other)| other != cluster) {
-        report(&format!(
-            "There are backups of several clusters, which is normal after an earlier restore. Using cluster {cluster}."
-        ));
-    }
+    clusters.values_mut().for_each(|copies| copies.retain(|time, _| *time <= limit));
+    clusters.retain(|_, copies| !copies.is_empty());
+    let cluster = &choose(storage, key, &clusters, limit, report).await?.ok_or_else(too_early)?;
     backups.retain(|backup| backup.cluster == *cluster && backup.time <= limit);
     // Chains are ordered by log index, so a wrong clock doesn't affect which one is the latest.
     chains.retain(|chain| chain.cluster == *cluster && until.is_none_or(|until| chain.start.time <= until));
@@ -99,6 +113,26 @@ pub async fn recover(
         }
     }
     Err(error)
+}
+
+async fn choose(
+    storage: &Storage,
+    key: &EncryptionKey,
+    clusters: &BTreeMap<String, Copies>,
+    limit: Time,
+    report: &mut dyn FnMut(&str),
+) -> Result<Option<String>, RecoveryError> {
+    if clusters.len() < 2 {
+        return Ok(clusters.keys().next().cloned());
+    }
+    report("There are backups of several clusters. Checking which one has replaced the others ...");
+    let mut histories = Vec::new();
+    for (id, copies) in clusters {
+        histories.push(History::read(storage, key, id, copies, limit).await?);
+    }
+    let id = lineage::successor(&histories)?;
+    report(&format!("Using cluster {id}, which was restored from the others. To use another, add --cluster."));
+    Ok(Some(id.into()))
 }
 
 impl Candidate {

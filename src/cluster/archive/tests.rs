@@ -30,3 +30,26 @@ async fn retention_covers_the_window_and_is_bounded() {
     assert_eq!(after_rotation(&[(1, 1), (1, 2), (1, 9000)]).await, [9000, 2]);
     assert_eq!(after_rotation(&[(1, 1); 25]).await.len(), 20);
 }
+
+#[test]
+fn restore_follows_the_succession_of_clusters() {
+    use super::lineage::{History, successor};
+    let cluster = |id: &str, from: &str, minutes: &[i64]| History {
+        id: id.into(),
+        times: minutes.iter().map(|minute| Time(minute * 60_000)).collect(),
+        predecessors: from.chars().map(Into::into).collect(),
+        summary: String::new(),
+    };
+    for (case, old, third, expected) in [
+        ("an old server boots", &[1, 5, 30, 31][..], None, Some("b")),
+        ("two restores", &[1, 50], Some("ab"), Some("c")),
+        ("a rehearsal", &[1, 15, 60], None, None),
+        ("two restores of one backup", &[1], Some("a"), None),
+        ("an unrelated cluster", &[1], Some(""), None),
+    ] {
+        let all = [cluster("a", "", old), cluster("b", "a", &[10, 20])]
+            .into_iter()
+            .chain(third.map(|from| cluster("c", from, &[40])));
+        assert_eq!(successor(&Vec::from_iter(all)).ok(), expected, "{case}");
+    }
+}

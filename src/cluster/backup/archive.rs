@@ -21,6 +21,9 @@ const COMPRESSION: i32 = 3;
 #[derive(Clone, Deserialize, Serialize)]
 pub struct Manifest {
     pub format: u32,
+    /// The format of the records. Releases before 0.5.0 omit it.
+    #[serde(default)]
+    pub command_format: u32,
     pub release: String,
     pub cluster_id: String,
     pub replica: u64,
@@ -67,6 +70,8 @@ pub enum ArchiveError {
     Io(#[from] io::Error),
     #[error("its format is {0}")]
     TooNew(u32),
+    #[error("they are from the newer release {0}: use that release or a later one")]
+    NewerRelease(String),
     #[error("{0}")]
     Damaged(String),
 }
@@ -101,6 +106,9 @@ pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<
         return Err(ArchiveError::TooNew(format.format));
     }
     let manifest: Manifest = serde_json::from_slice(&manifest).map_err(|_| damaged("its manifest is malformed"))?;
+    if manifest.command_format > quorumscale_state::COMMAND_FORMAT {
+        return Err(ArchiveError::NewerRelease(manifest.release));
+    }
     let mut sums = Sums::default();
     while let Some(bytes) = next(&mut input)? {
         let row = wire::SnapshotRow::decode(bytes.as_slice()).map_err(|_| damaged("a record is malformed"))?;

@@ -131,6 +131,9 @@ pub fn decode(
         Err(ArchiveError::TooNew(found)) => {
             return Err(BackupError::TooNew { path: path.to_owned(), found, known: Manifest::FORMAT });
         }
+        Err(error @ ArchiveError::NewerRelease(_)) => {
+            return Err(BackupError::Unreadable { path: path.to_owned(), reason: error.to_string() });
+        }
         Err(ArchiveError::Damaged(reason)) => return Err(damaged(reason)),
         // The decoder passes the decryption error's message through.
         Err(ArchiveError::Io(error)) => return Err(damaged(error.to_string())),

@@ -28,17 +28,36 @@ enum Fault {
 struct Storage {
     objects: BTreeMap<String, Bytes>,
     fault: Fault,
+    requests: usize,
+    /// The number of the one request that fails, and its status. With 200, it succeeds, but its response is lost.
+    hiccup: Option<(usize, u16)>,
 }
 
 async fn respond(State(storage): State<Arc<Mutex<Storage>>>, method: Method, uri: Uri, body: Bytes) -> Response {
     let mut storage = storage.lock().unwrap();
+    storage.requests += 1;
+    let is_overwrite = method == Method::PUT && storage.objects.contains_key(uri.path().trim_start_matches("/bucket/"));
+    match storage.hiccup {
+        Some((number, 200)) if number == storage.requests => {
+            serve(&mut storage, method, uri, body);
+            drop(storage);
+            // This closes the connection.
+            std::panic::resume_unwind(Box::new(()))
+        }
+        Some((number, status)) if number == storage.requests => StatusCode::from_u16(status).unwrap().into_response(),
+        Some(_) if is_overwrite => (StatusCode::FORBIDDEN, "<Code>AccessDenied</Code>").into_response(),
+        _ => serve(&mut storage, method, uri, body),
+    }
+}
+
+fn serve(storage: &mut Storage, method: Method, uri: Uri, body: Bytes) -> Response {
     let name = uri.path().trim_start_matches("/bucket/").to_owned();
     match (storage.fault, method) {
         (Fault::Redirects, _) => {
             return (StatusCode::TEMPORARY_REDIRECT, [("location", uri.to_string())]).into_response();
         }
         (Fault::ServesHtml, _) => return "<html></html>".into_response(),
-        (_, Method::GET) if name.is_empty() => return list(&storage, &uri).into_response(),
+        (_, Method::GET) if name.is_empty() => return list(storage, &uri).into_response(),
         (Fault::FailsDownloads, Method::GET) => return StatusCode::SERVICE_UNAVAILABLE.into_response(),
         (_, Method::GET) => {
             let object = storage.objects.get(&name).cloned();
@@ -169,4 +188,33 @@ async fn storage_failure_is_not_corruption() {
     s3.set_fault(Fault::None);
     assert!(bucket.newest(&key(1)).await.unwrap().is_some());
     assert_eq!(bucket.newest(&key(2)).await.unwrap(), None, "a backup under another key does not count");
+}
+
+#[tokio::test]
+async fn any_one_request_may_fail_on_a_bucket_that_forbids_overwrites() {
+    let fixture = Fixture::start().await;
+    let storage = crate::archive::Storage::bucket(&fixture.location).unwrap();
+    let run = async |hiccup| {
+        *fixture.storage.lock().unwrap() = Storage { hiccup: Some(hiccup), ..Storage::default() };
+        for hour in [1, 2] {
+            // The archive repeats an upload under the same name.
+            if fixture.store("a", hour).await.is_err() {
+                fixture.store("a", hour).await.unwrap();
+            }
+        }
+        fixture.bucket("a").rotate(1, &name("a", 2)).await.unwrap();
+        assert_eq!(fixture.names(), [name("a", 2)], "{hiccup:?}");
+        assert!(fixture.bucket("a").newest(&key(1)).await.unwrap().is_some(), "{hiccup:?}");
+        let restored = crate::archive::recover(&storage, &key(1), None, None, &mut |_| ()).await.unwrap();
+        assert_eq!(restored.contents().count("users"), 3, "{hiccup:?}");
+        fixture.storage.lock().unwrap().requests
+    };
+    for request in 1..=run((0, 500)).await {
+        for status in [200, 429, 500] {
+            run((request, status)).await;
+        }
+    }
+    let other =
+        S3Client::new(&fixture.location).unwrap().put(&fixture.location.url, &name("a", 2), "other".into()).await;
+    assert!(other.is_err(), "an object with other content is not a successful upload");
 }

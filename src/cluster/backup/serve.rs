@@ -43,6 +43,7 @@ fn stream(
 pub fn manifest(view: &State, keyring: &Keyring, replica: ReplicaId, term: u64) -> Option<Manifest> {
     Some(Manifest {
         format: Manifest::FORMAT,
+        command_format: view.command_format(),
         release: env!("CARGO_PKG_VERSION").into(),
         cluster_id: view.server_keys()?.cluster_id.clone(),
         replica: replica.0,

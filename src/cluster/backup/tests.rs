@@ -137,3 +137,16 @@ async fn restore_rejects_nonempty_directory() {
     let again = Restore::read(&path, &key(1), target()).err().unwrap().to_string();
     assert!(again.contains("already contains a replica's data"), "{again}");
 }
+
+#[test]
+fn backup_of_a_newer_release_is_not_called_damaged() {
+    let manifest = serde_json::json!({
+        "format": 1, "command_format": quorumscale_state::COMMAND_FORMAT + 1, "release": "9.0.0", "cluster_id": "a",
+        "replica": 1, "index": 1, "term": 1, "time": "", "data_key": "00".repeat(32),
+    });
+    let mut file = super::envelope::EncryptingWriter::new(Vec::new(), &key(1)).unwrap();
+    super::archive::write(&mut file, &serde_json::from_value(manifest).unwrap(), &Default::default()).unwrap();
+    let error =
+        super::Backup::read_from(&mut file.finish().unwrap().as_slice(), "file", &key(1)).err().unwrap().to_string();
+    assert!(error.contains("newer release 9.0.0") && !error.contains("damaged"), "{error}");
+}

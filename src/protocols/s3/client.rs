@@ -5,8 +5,11 @@ use super::error::Cause;
 use super::payload::Payload;
 use super::role::Role;
 use super::{S3Error, S3Identity, S3Target, S3Url};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use http::{Method, Request, header};
+use md5::{Digest, Md5};
 use quorumscale_util::http_client::{HttpClient, RequestLimits, StreamingResponse};
 use rusty_s3::actions::{ListObjectsV2, ListObjectsV2Response};
 use rusty_s3::{Bucket, Credentials, S3Action};
@@ -24,6 +27,8 @@ const MAX_OBJECT: u64 = 5 << 30;
 /// The number of pages after which a listing fails, each with up to `PAGE` keys.
 const MAX_PAGES: usize = 100;
 const PAGE: usize = 1000;
+const FIRST_RETRY: Duration = Duration::from_millis(100);
+const RETRY_TIME: Duration = Duration::from_secs(2);
 /// How long a signature is valid. It is checked when the request arrives.
 const VALIDITY: Duration = Duration::from_secs(15 * 60);
 const CONTENT_MD5: &str = "content-md5";
@@ -85,7 +90,7 @@ impl S3Client {
                 if let Some(token) = token.take() {
                     action.with_continuation_token(token);
                 }
-                let response = self.send(Method::GET, action.sign(VALIDITY).as_str(), None).await?;
+                let response = self.send_repeatedly(Method::GET, action.sign(VALIDITY).as_str()).await?;
                 let page = parse_listing(&text(response).await?).ok_or(Cause::NotS3)?;
                 let found = page.contents.iter().filter_map(|object| object.key.strip_prefix(directory.key()));
                 names.extend(found.take(PAGE).map(str::to_owned));
@@ -127,7 +132,7 @@ impl S3Client {
         let downloaded = async {
             let credentials = self.credentials().await?;
             let url = self.bucket.get_object(Some(&credentials), object.key()).sign(VALIDITY);
-            let mut response = self.send(Method::GET, url.as_str(), None).await?;
+            let mut response = self.send_repeatedly(Method::GET, url.as_str()).await?;
             let (mut received, mut waited) = (0, Duration::ZERO);
             loop {
                 let start = tokio::time::Instant::now();
@@ -154,7 +159,7 @@ impl S3Client {
         let sent = async {
             let credentials = self.credentials().await?;
             let url = self.bucket.delete_object(Some(&credentials), prefix.join(name).key()).sign(VALIDITY);
-            self.send(Method::DELETE, url.as_str(), None).await
+            self.send_repeatedly(Method::DELETE, url.as_str()).await
         };
         match sent.await.map_err(|cause| self.error("delete old backups from", prefix, cause)) {
             Err(error) if !error.is_missing_object() => Err(error),
@@ -173,7 +178,40 @@ impl S3Client {
         let credentials = self.credentials().await?;
         let mut action = self.bucket.put_object(Some(&credentials), object.key());
         action.headers_mut().insert(CONTENT_MD5, payload.md5.clone());
-        self.send(Method::PUT, action.sign(VALIDITY).as_str(), Some(payload)).await.map(drop)
+        let (size, md5) = (payload.size, payload.md5.clone());
+        match self.send(Method::PUT, action.sign(VALIDITY).as_str(), Some(payload)).await {
+            // If the response to an earlier attempt was lost, a bucket that forbids overwrites refuses every retry.
+            Err(cause)
+                if cause.may_be_locked()
+                    && timeout(time_allowed(size), self.checksum(object)).await == Ok(Some(md5)) =>
+            {
+                Ok(())
+            }
+            sent => sent.map(drop),
+        }
+    }
+
+    async fn checksum(&self, object: &S3Url) -> Option<String> {
+        let url = self.bucket.get_object(Some(&self.credentials().await.ok()?), object.key()).sign(VALIDITY);
+        let (mut response, mut md5) = (self.send(Method::GET, url.as_str(), None).await.ok()?, Md5::new());
+        while let Some(part) = response.next_part().await.ok()? {
+            md5.update(part);
+        }
+        Some(BASE64.encode(md5.finalize()))
+    }
+
+    /// Retries a request that failed quickly. A restore makes thousands, and storage is allowed to fail a few.
+    async fn send_repeatedly(&self, method: Method, url: &str) -> Result<StreamingResponse, Cause> {
+        let (started, mut delay) = (tokio::time::Instant::now(), FIRST_RETRY);
+        loop {
+            match self.send(method.clone(), url, None).await {
+                Err(cause) if cause.is_transient() && started.elapsed() + delay < RETRY_TIME => {
+                    tokio::time::sleep(delay).await
+                }
+                result => return result,
+            }
+            delay *= 3;
+        }
     }
 
     /// Sends a request, and returns the response if it reports success.

@@ -32,6 +32,16 @@ pub(super) enum Cause {
 }
 
 impl Cause {
+    pub(super) fn is_transient(&self) -> bool {
+        matches!(self, Self::Unreachable(_))
+            || matches!(self, Self::Refused { status, .. } if matches!(status.as_u16(), 408 | 429 | 500..))
+    }
+
+    /// Returns true for the statuses with which services refuse to overwrite an object.
+    pub(super) fn may_be_locked(&self) -> bool {
+        matches!(self, Self::Refused { status, .. } if matches!(status.as_u16(), 400 | 403 | 409 | 412))
+    }
+
     /// Extracts the error code from a response.
     pub(super) fn refused(status: StatusCode, body: &str) -> Self {
         let code = element(body, "Code");

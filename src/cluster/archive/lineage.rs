@@ -1,0 +1,98 @@
+//! Chooses among the clusters that have written to one destination. Times cannot decide this, because a server of a
+//! replaced cluster can start again and write newer files.
+
+use super::chain::Chain;
+use super::recovery::RecoveryError;
+use super::storage::{Storage, is_outage};
+use crate::backup::{Backup, BackupError, EncryptionKey};
+use quorumscale_state::Time;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A replaced server steps aside within seconds. If a cluster kept writing for longer, its successor may be a rehearsal.
+const STILL_IN_USE: Duration = Duration::from_secs(120);
+/// The number of a cluster's files that are tried if they are damaged.
+const ATTEMPTS: usize = 3;
+
+/// A cluster's full copies, by their times.
+pub(super) type Copies = BTreeMap<Time, FullCopy>;
+
+pub(super) enum FullCopy {
+    Backup(String),
+    Base(Chain),
+}
+
+pub(super) struct History {
+    pub id: String,
+    /// The times of its files, oldest first.
+    pub times: Vec<Time>,
+    /// The full IDs of the clusters that it was restored from.
+    pub predecessors: Vec<String>,
+    pub summary: String,
+}
+
+impl History {
+    pub async fn read(
+        storage: &Storage,
+        key: &EncryptionKey,
+        id: &str,
+        copies: &Copies,
+        limit: Time,
+    ) -> Result<Self, BackupError> {
+        let mut history = Self {
+            id: id.into(),
+            times: copies.keys().copied().collect(),
+            predecessors: Vec::new(),
+            summary: String::new(),
+        };
+        if let Some(FullCopy::Base(chain)) = copies.values().rfind(|copy| matches!(copy, FullCopy::Base(_))) {
+            history.times.extend(
+                chain.segments(&storage.changes()).await?.values().map(|end| end.time).filter(|it| *it <= limit),
+            );
+            history.times.sort();
+        }
+        for copy in copies.values().rev().take(ATTEMPTS) {
+            let content = match copy {
+                FullCopy::Backup(name) => storage.read(name).await,
+                FullCopy::Base(chain) => storage.changes().read(&chain.base_name()).await,
+            };
+            match content.and_then(|content| Backup::read_from(&mut content.as_slice(), "its backup", key)) {
+                Ok(backup) => {
+                    history.predecessors =
+                        backup.state().server_keys().map(|keys| keys.previous_cluster_ids.clone()).unwrap_or_default();
+                    let source =
+                        history.predecessors.last().map(|id| format!(", restored from {id:.8}")).unwrap_or_default();
+                    history.summary = format!(
+                        "users: {}, nodes: {}{source}",
+                        backup.contents().count("users"),
+                        backup.contents().count("nodes")
+                    );
+                    break;
+                }
+                Err(error) if is_outage(&error) => return Err(error),
+                Err(error) => history.summary = error.to_string(),
+            }
+        }
+        Ok(history)
+    }
+
+    fn replaces(&self, old: &Self) -> bool {
+        let since = old.times.iter().find(|time| Some(*time) > self.times.first());
+        let last = old.times.last().filter(|last| Some(*last) > self.times.last());
+        let has_outlasted = since.zip(last).is_some_and(|(since, last)| last.since(*since) > STILL_IN_USE);
+        self.predecessors.iter().any(|id| id.starts_with(&old.id)) && !has_outlasted
+    }
+
+    fn line(&self) -> String {
+        let [first, last] = [self.times.first(), self.times.last()].map(|time| time.copied().unwrap_or_default());
+        format!("\n  {}  {first} to {last}  ({})", self.id, self.summary)
+    }
+}
+
+/// Returns the cluster that has replaced all others.
+pub(super) fn successor(all: &[History]) -> Result<&str, RecoveryError> {
+    match &all.iter().filter(|old| !all.iter().any(|new| new.replaces(old))).collect::<Vec<_>>()[..] {
+        [only] => Ok(&only.id),
+        several => Err(RecoveryError::Ambiguous(several.iter().map(|it| it.line()).collect())),
+    }
+}
