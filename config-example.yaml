@@ -577,6 +577,10 @@ tuning:
 #   # The size of the trash in MiB, at most 1024. Beyond it, the oldest items are purged early.
 #   max_size_mib: 32
 
+# upgrade:
+#   # Keeps the current data format during an upgrade, so that all replicas can go back to the previous release.
+#   hold_format: false
+
 # quotas:
 #   # The number of nodes that a new hosted tailnet may have.
 #   nodes: 1000

@@ -262,7 +262,7 @@ groups:
       - alert: QuorumscaleProcedureUnfinished
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",
-          kind=~"mixed-releases|two-secrets|invitation|snapshot-transfer|stateful-set-membership"}) == 1
+          kind=~"mixed-releases|format-held|two-secrets|invitation|snapshot-transfer|stateful-set-membership"}) == 1
         for: 1h
         labels: { severity: warning }
         annotations:

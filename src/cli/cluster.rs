@@ -10,6 +10,7 @@ mod recover;
 mod show;
 mod snapshot;
 mod stateful_set;
+mod upgrade;
 
 use super::client::Client;
 use super::context::Context;
@@ -30,6 +31,8 @@ pub(super) const EXAMPLES: &[&str] = &[
     "cluster promote 4",
     "cluster remove 3",
     "cluster transfer-leader 2",
+    "cluster upgrade hold",
+    "cluster upgrade finish",
     "cluster snapshot save backup.snapshot --passphrase-file passphrase",
     "cluster snapshot inspect backup.snapshot --passphrase-file passphrase",
     "cluster snapshot restore backup.snapshot --passphrase-file passphrase",
@@ -110,6 +113,8 @@ enum Command {
     Remove(Selector),
     /// Transfer leadership to another replica, by default the most up-to-date one
     TransferLeader(Selector),
+    /// Keep an upgrade reversible, or finish it
+    Upgrade(upgrade::Group),
     /// Switch the cluster to a new secret
     ///
     /// First restart every replica with the new secret in cluster.secret_path and the old one in
@@ -169,6 +174,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Recover => recover::run(context).await,
         Command::Resize(args) => stateful_set::resize(context, &args).await,
         Command::Bootstrap => stateful_set::bootstrap(context),
+        Command::Upgrade(group) => upgrade::run(context, group).await,
         Command::TransferLeader(selector) => {
             let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
             let body = json!({ "id": selector.id });

@@ -126,7 +126,7 @@ fn is_own(path: &str) -> bool {
         || ["oidc.roles.", "oidc.refresh_", "oidc.providers"].iter().any(|start| path.starts_with(start))
         || path.starts_with("funnel.")
         || path.starts_with("limits.")
-        || ["access_requests.", "outbound.", "quotas.", "recordings.", "smtp.", "trash.", "users."]
+        || ["access_requests.", "outbound.", "quotas.", "recordings.", "smtp.", "trash.", "upgrade.", "users."]
             .iter()
             .any(|start| path.starts_with(start))
 }

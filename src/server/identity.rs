@@ -1,6 +1,7 @@
 //! Writes this replica's record and the names of its extra DNS records to the state.
 
 mod dns_names;
+mod format_hold;
 
 use super::{region, relay};
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
@@ -55,6 +56,7 @@ async fn announce_record(cluster: Cluster, mut replica: Replica, settings: Tailn
     loop {
         if cluster.view().settings().is_some() {
             replica.config_differs = settings.ignored_file_values(&cluster.view());
+            replica.command_format = format_hold::announced_format(&cluster, &settings).await;
             // Writing a new record would re-add a replica that is leaving or has been removed.
             let serves = cluster.view().replica(replica.id).is_some_and(|known| known.standing == Standing::Serving);
             if written.as_ref().is_none_or(|written| serves && *written != replica) {

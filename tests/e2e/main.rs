@@ -28,6 +28,7 @@ mod dns;
 mod documented;
 mod failover;
 mod federation;
+mod format_hold;
 mod frames;
 mod funnel;
 mod funnel_control;

@@ -207,6 +207,14 @@ impl Cluster {
         self.healthy().await;
     }
 
+    /// Restarts a replica with an earlier release.
+    pub async fn downgrade(&mut self, id: u64, release: &std::path::Path) {
+        self.stop(id).await;
+        self.replica_mut(id).release = Some(release.into());
+        self.start_replica(id);
+        self.healthy().await;
+    }
+
     /// Kills a replica with SIGKILL.
     pub fn kill(&mut self, id: u64) {
         self.replica_mut(id).kill();

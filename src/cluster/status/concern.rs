@@ -22,6 +22,7 @@ pub enum Concern {
     Differs,
     DiskLow,
     DiskSlow,
+    FormatHeld,
     FormerUrl,
     IdentityProviders,
     InitialSettings,
@@ -89,6 +90,7 @@ impl Concern {
         match self {
             Self::ClientPort | Self::SnapshotTransfer => Placement::ReplicaProblem,
             Self::Delegation
+            | Self::FormatHeld
             | Self::JoinsDegraded
             | Self::JoinsFail
             | Self::JoinsUnverified

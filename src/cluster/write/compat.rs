@@ -30,6 +30,10 @@ impl ReleaseGate {
     /// block the command.
     pub fn check_known(&self, command: &Envelope) -> Result<(), Unavailable> {
         match self.too_old_for(command.format()) {
+            _ if self.is_held_back(command.format()) => Err(Unavailable::Refused(
+                "this needs the new data format, which is held back: run \"quorumscale cluster upgrade finish\" first"
+                    .into(),
+            )),
             Some(replica) => {
                 let (replica, release) = (replica.id, replica.version.clone());
                 Err(Unavailable::Mixed { replica, release, command: command.command.kind().into() })
@@ -64,7 +68,16 @@ impl ReleaseGate {
         }
         let knows =
             |id: &ReplicaId| *id == self.node.id() || view.replica(*id).is_some_and(|it| it.command_format >= format);
-        self.node.members().keys().all(knows)
+        self.node.members().keys().all(knows) && !self.is_held_back(format)
+    }
+
+    /// Returns true while an admin keeps the cluster in an earlier format. A hold in this replica's file only shows in
+    /// its record, so an outdated record counts as one.
+    fn is_held_back(&self, format: u32) -> bool {
+        let view = self.node.feed().view();
+        (FEATURE_FORMAT..format).contains(&view.command_format())
+            && (view.setting_text("upgrade.hold_format").is_some_and(|it| it == "true")
+                || view.replica(self.node.id()).is_some_and(|own| own.command_format < format))
     }
 
     /// Returns a member that doesn't support this format, if any.

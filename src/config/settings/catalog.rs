@@ -264,6 +264,10 @@ catalog! {
             "The size of the trash in MiB, at most 1024. Beyond it, the oldest items are purged early.",
             accepts Range(1, 1024);
     }
+    "Upgrades" for Admin {
+        UPGRADE_HOLD_FORMAT: Boolean = "upgrade.hold_format", Value("false"),
+            "Keeps the current data format during an upgrade, so that all replicas can go back to the previous release.";
+    }
     "Default quotas" for Admin {
         QUOTAS_NODES: Number = "quotas.nodes", Value("1000"),
             "The number of nodes that a new hosted tailnet may have.",

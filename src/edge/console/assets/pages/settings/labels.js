@@ -315,6 +315,7 @@ export const LABELS = {
   "quotas.writes_per_second": { label: "Writes per second", manual: "guides/tailnets#set-quotas" },
   "quotas.policy_seconds_per_minute": { label: "Policy seconds per minute", manual: "guides/tailnets#set-quotas" },
   "quotas.relay_mbit_per_second": { label: "Relayed traffic (Mbit/s)", manual: "guides/tailnets#set-quotas" },
+  "upgrade.hold_format": { label: "Hold the data format", manual: "guides/upgrading#downgrade" },
   "trash.retention": { label: "Keep deleted items for", manual: "guides/backups#undo-a-deletion" },
   "trash.max_size_mib": { label: "Size limit (MiB)", manual: "guides/backups#undo-a-deletion" },
   "cluster.backup.continuous": { label: "Continuous archive", manual: "guides/backups#the-continuous-archive" },

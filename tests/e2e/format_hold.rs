@@ -1,0 +1,117 @@
+//! Upgrades all replicas with the data format held, and goes back.
+
+use crate::support::{Cluster, Settings, Tailscaled, eventually, request};
+use serde_json::json;
+use std::path::PathBuf;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+async fn start(replicas: u64, environment: Vec<(String, String)>) -> (Cluster, PathBuf) {
+    let old = PathBuf::from(std::env::var_os("QUORUMSCALE_0_4").expect("QUORUMSCALE_0_4 is set"));
+    (
+        Cluster::start_with(replicas, Settings { release: Some(old.clone()), environment, ..Settings::default() })
+            .await,
+        old,
+    )
+}
+
+async fn shows_hold(cluster: &Cluster, is_held: bool) {
+    eventually("the status", TIMEOUT, || {
+        cluster.status(1).is_some_and(|it| it.to_string().contains("go back to 0.4.0") == is_held)
+    })
+    .await;
+}
+
+/// Returns the users whose creation was acknowledged.
+async fn create_users(urls: [String; 3], authorization: String, stop: CancellationToken) -> Vec<String> {
+    let mut created = Vec::new();
+    for (number, url) in urls.iter().cycle().enumerate().take_while(|_| !stop.is_cancelled()) {
+        let name = format!("load{number}");
+        let response = request(
+            "POST",
+            &format!("{url}/api/v1/user"),
+            &[("authorization", &authorization)],
+            json!({ "name": name }).to_string().as_bytes(),
+        )
+        .await;
+        created.extend(response.is_ok_and(|it| it.status == 200).then_some(name));
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    created
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs release 0.4.0: make check-all"]
+async fn rolling_upgrade_with_a_hold_can_be_undone() {
+    let ((mut cluster, old), stop) = (start(3, Vec::new()).await, CancellationToken::new());
+    let load = tokio::spawn(create_users(
+        [1, 2, 3].map(|id| cluster.url(id)),
+        format!("Bearer {}", cluster.cli(1, "apikeys create")),
+        stop.clone(),
+    ));
+    cluster.upgrade(1).await;
+    cluster.cli(1, "cluster upgrade hold");
+    cluster.upgrade(2).await;
+    cluster.upgrade(3).await;
+    shows_hold(&cluster, true).await;
+    let (client, key) = (Tailscaled::start().await, cluster.key_of_new_user("alice"));
+    client.join(&cluster.url(2), "laptop", &key, &[]);
+    for line in [
+        "settings set quotas.nodes 5",
+        "tailnets create lab",
+        "--tailnet lab users create bob",
+        "scim connect example.com",
+        "users invite carol",
+        "apikeys create --owner alice",
+    ] {
+        cluster.cli(3, line);
+    }
+    cluster.refuses(2, "apikeys expire --id 2 --cascade --force", "cluster upgrade finish");
+    let backup = format!(
+        "{} --passphrase-file {}",
+        cluster.dir().join("held").display(),
+        cluster.file("passphrase", "plinth gazebo walrus")
+    );
+    cluster.cli(1, &format!("cluster snapshot save {backup}"));
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    for id in 1..=3 {
+        cluster.downgrade(id, &old).await;
+        cluster.cli(id, "cluster verify");
+    }
+    stop.cancel();
+    let (created, users) = (load.await.unwrap(), cluster.json(2, &["users", "list"]).to_string());
+    assert!(created.len() > 50 && created.iter().all(|name| users.contains(&format!("\"{name}\""))));
+    assert!(cluster.cli(1, "--tailnet lab users list").contains("bob"));
+    cluster.cli(1, "settings set devices.approval true");
+    cluster.shows_online(1, "laptop", true, 3 * TIMEOUT).await;
+    let inspected = std::process::Command::new(&old)
+        .args(format!("cluster snapshot inspect {backup}").split(' '))
+        .output()
+        .unwrap();
+    assert!(inspected.status.success(), "{inspected:?}");
+
+    for id in 1..=3 {
+        cluster.upgrade(id).await;
+    }
+    shows_hold(&cluster, true).await;
+    cluster.cli(2, "cluster upgrade finish --force");
+    shows_hold(&cluster, false).await;
+    eventually("the new format", TIMEOUT, || {
+        cluster.run(2, &["apikeys", "expire", "--id", "2", "--cascade", "--force"]).status.success()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs release 0.4.0: make check-all"]
+async fn rolling_upgrade_of_one_server_is_held_by_its_configuration() {
+    let (mut cluster, old) = start(1, vec![("QUORUMSCALE_UPGRADE_HOLD_FORMAT".into(), "true".into())]).await;
+    cluster.create_user(1, "alice");
+    cluster.upgrade(1).await;
+    shows_hold(&cluster, true).await;
+    cluster.create_user(1, "bob");
+    cluster.downgrade(1, &old).await;
+    assert!(cluster.cli(1, "users list").contains("bob"));
+}
