@@ -269,6 +269,14 @@ groups:
           summary: "An upgrade, a secret rotation or a membership change has not finished ({{ $labels.kind }})."
           action: "\"cluster status\" shows the next step."
 
+      - alert: QuorumscaleCrashing
+        expr: max by (kind) (quorumscale_status_problem{job="quorumscale", kind=~"stalled|crashed"}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A bug crashes a write, a task or a node's map ({{ $labels.kind }})."
+          action: "\"cluster status\" names it. See docs/guides/outages.md."
+
       - alert: QuorumscaleNodesNeedAttention
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",

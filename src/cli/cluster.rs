@@ -113,6 +113,16 @@ enum Command {
     Remove(Selector),
     /// Transfer leadership to another replica, by default the most up-to-date one
     TransferLeader(Selector),
+    /// Skip a write that crashes all replicas
+    ///
+    /// "cluster status" names the entry. The write is refused on every replica, and the audit log records it.
+    SkipEntry {
+        #[arg(value_name = "INDEX")]
+        index: u64,
+        /// Also skip later writes of the same kind if they crash, until this replica restarts
+        #[arg(long)]
+        same_kind: bool,
+    },
     /// Keep an upgrade reversible, or finish it
     Upgrade(upgrade::Group),
     /// Switch the cluster to a new secret
@@ -174,6 +184,21 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Recover => recover::run(context).await,
         Command::Resize(args) => stateful_set::resize(context, &args).await,
         Command::Bootstrap => stateful_set::bootstrap(context),
+        Command::SkipEntry { index, same_kind } => {
+            context.require_confirmation(&format!("Discard the write in log entry {index} on all replicas?"))?;
+            let (client, body) = (
+                context.client()?.with_min_timeout(CHANGE_TIMEOUT),
+                json!({"index": index.to_string(), "sameKind": same_kind}),
+            );
+            let _: serde_json::Value = client.send("skipping the entry", V1::skipLogEntry, &body).await?;
+            context.show(
+                format!(
+                    "Skipped log entry {index}. Check \"{} cluster status\" for further ones.",
+                    context.invocation()
+                ),
+                &body,
+            )
+        }
         Command::Upgrade(group) => upgrade::run(context, group).await,
         Command::TransferLeader(selector) => {
             let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);

@@ -31,6 +31,7 @@ pub mod backup;
 mod blocking;
 mod c2n;
 pub mod calls;
+pub mod crashes;
 mod errors;
 mod fatal;
 mod feed;

@@ -1,6 +1,7 @@
 //! Propagates settings changes to the components that serve clients.
 
 use quorumscale_cluster::Cluster;
+use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_config::{Config, Dns, LiveConfig};
 use quorumscale_controllers::{policy_monitor, regional_routing, route_approver, router_prober, services};
 use quorumscale_dns::{DnsSettings, watch_extra_records};
@@ -8,7 +9,7 @@ use quorumscale_netmap::{ClientSettings, Environment, Hub};
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_settings::{TailnetSettings, restart_on_change};
 use quorumscale_tailcfg::DerpMap;
-use quorumscale_util::supervisor::{spawn_cancellable, spawn_until};
+use quorumscale_util::supervisor::spawn_cancellable;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -52,9 +53,14 @@ pub(super) fn start_hub(sources: MapSources, of: fn(&Config) -> ClientSettings, 
         offline_grace,
     });
     follow(config, of, cluster, &hub, stop);
-    spawn_cancellable(stop, regional_routing::run(cluster.clone(), settings.clone(), hub.clone()));
-    spawn_until(stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
-    spawn_cancellable(stop, policy_monitor::run(cluster.clone()));
+    let (settings, routes, rules, stopped) = (settings.clone(), hub.clone(), policies.clone(), stop.clone());
+    spawn_restarting(stop, cluster, "regional routing", move |it| {
+        regional_routing::run(it, settings.clone(), routes.clone())
+    });
+    spawn_restarting(stop, cluster, "route approval", move |it| {
+        route_approver::run(it, rules.clone(), stopped.clone())
+    });
+    spawn_restarting(stop, cluster, "the policy monitor", policy_monitor::run);
     services::start(cluster, &hub, policies, stop);
     hub
 }

@@ -2,6 +2,7 @@
 
 use super::StartError;
 use futures::future::try_join_all;
+use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{LiveConfig, WhenUnavailable};
 use quorumscale_oidc::{DiscoveredProvider, Environment, Oidc};
@@ -30,7 +31,8 @@ pub(super) async fn start(
     let first = launch(&rules, &environment, guard.as_ref(), &running).await;
     let (sender, receiver) =
         watch::channel(first.map_err(|error| StartError::new("login with OpenID Connect", error))?);
-    spawn_cancellable(stop, review_roles(cluster.clone(), config.clone()));
+    let roles = config.clone();
+    spawn_restarting(stop, &cluster, "the role review", move |it| review_roles(it, roles.clone()));
     let parent = stop.clone();
     spawn_cancellable(stop, async move {
         while changes.wait_for(|config| config.oidc != rules).await.is_ok() {

@@ -35,6 +35,7 @@ mod watchdog;
 use futures::future::LocalBoxFuture;
 use quorumscale_certificates::acme;
 use quorumscale_cluster::Cluster;
+use quorumscale_cluster::crashes::{self, spawn_restarting};
 use quorumscale_cluster::journal::Journal;
 #[allow(clippy::disallowed_types, reason = "starts the hosted tailnets")]
 use quorumscale_cluster::tailnets::OpenTailnets;
@@ -154,6 +155,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     };
     let default = tailnets::Site::start_default(&common, settings.clone(), journal.clone(), certificate_end).await?;
     let (policies, sites) = (default.control.policies.clone(), tailnets::Sites::new(common, default));
+    spawn_cancellable(&stop, crashes::watch(cluster.clone()));
     spawn_cancellable(&stop, sites.clone().run());
     let routers = Components { sites: &sites, config: &config, relay: relay.as_ref(), acme: acme.as_ref() }
         .routers(recorder)
@@ -206,8 +208,9 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         identity::announce(cluster.clone(), identity, settings.clone(), live.clone(), names_reserved, stop.clone()),
     );
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone()));
-    spawn_cancellable(&stop, traffic_sampler::run(cluster.clone()));
-    spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
+    spawn_restarting(&stop, &cluster, "traffic sampling", traffic_sampler::run);
+    let (grace, stopped) = (config.offline_grace, stop.clone());
+    spawn_restarting(&stop, &cluster, "the leader's timers", move |it| leader_tasks::run(it, grace, stopped.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), settings, live.clone()));
     spawn_cancellable(&stop, event_recorder::run(cluster.clone(), journal));

@@ -27,7 +27,7 @@ pub fn spawn_cancellable(stop: &CancellationToken, task: impl Future<Output = ()
 pub async fn supervised(task: impl Future<Output = ()>) {
     let name = task_name(&task);
     if let Err(panic) = AssertUnwindSafe(task).catch_unwind().await {
-        end_process(&format!("the background task {name} panicked: {}", message(&*panic)), REMEDY);
+        end_process(&format!("the background task {name} panicked: {}", panic_message(&*panic)), REMEDY);
     }
 }
 
@@ -45,7 +45,7 @@ pub fn supervised_thread(work: impl FnOnce()) {
     let Err(panic) = catch_unwind(AssertUnwindSafe(work)) else { return };
     let thread = std::thread::current();
     let name = thread.name().unwrap_or("<unnamed>");
-    end_process(&format!("the thread {name} panicked: {}", message(&*panic)), REMEDY);
+    end_process(&format!("the thread {name} panicked: {}", panic_message(&*panic)), REMEDY);
 }
 
 /// Returns the path of the async function that created this future.
@@ -56,7 +56,7 @@ fn task_name<T>(_: &T) -> &'static str {
         .trim_end_matches("::{{closure}}")
 }
 
-fn message(panic: &(dyn Any + Send)) -> &str {
+pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<&str>().copied();
     text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message")
 }

@@ -76,6 +76,7 @@ impl Reader {
         if self.quorum.is_removed() {
             return Err(Unavailable::Removed(self.node.id()));
         }
+        self.node.feed().stall.check()?;
         let this = self.clone();
         let task = async move {
             tokio::select! {

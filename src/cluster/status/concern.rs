@@ -17,6 +17,8 @@ pub enum Concern {
     /// This replica's own listener fails the join check.
     ClientPort,
     ClockOff,
+    /// A task or a map stream has panicked.
+    Crashed,
     CutOff,
     Delegation,
     Differs,
@@ -59,6 +61,8 @@ pub enum Concern {
     Sharing,
     SinglePointOfFailure,
     SnapshotTransfer,
+    /// A log entry panics.
+    Stalled,
     StatefulSetMembership,
     StatefulSetQuorum,
     StatefulSetSize,
@@ -88,7 +92,7 @@ impl Concern {
 
     pub(crate) fn placement(self) -> Placement {
         match self {
-            Self::ClientPort | Self::SnapshotTransfer => Placement::ReplicaProblem,
+            Self::ClientPort | Self::SnapshotTransfer | Self::Stalled => Placement::ReplicaProblem,
             Self::Delegation
             | Self::FormatHeld
             | Self::JoinsDegraded

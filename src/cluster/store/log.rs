@@ -89,6 +89,10 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        // openraft would apply the entry that panics before the replica can serve anything.
+        if self.disk().get(ColumnFamily::LogMeta, super::state_machine::STALLED)?.is_some() {
+            return Ok(None);
+        }
         self.reader.log_id(COMMITTED)
     }
 

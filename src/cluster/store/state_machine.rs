@@ -6,6 +6,7 @@ use super::record_check::RecordChecker;
 use super::snapshot::{SnapshotFile, Snapshots};
 use super::{checksum, install};
 use crate::blocking::blocking;
+use crate::crashes::{self, FailedEntry};
 use crate::feed::Feed;
 use crate::meters::METERS;
 use crate::raft::types::{ApplyResponse, Entry, LogId, LoggedProposal, SnapshotMeta, StoredMembership, TypeConfig};
@@ -19,8 +20,10 @@ use quorumscale_state::{
     AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash, TailnetId, Time,
 };
 use quorumscale_util::work::steps::{Kind, Step};
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -30,6 +33,8 @@ const MAX_BATCH_ENTRIES: usize = 1024;
 const MAX_BATCH_BYTES: usize = 4 << 20;
 
 pub const APPLIED: &[u8] = b"applied";
+/// Present while the next entry is known to panic.
+pub const STALLED: &[u8] = b"stalled";
 
 /// The applied position: which log entry, membership and removed replicas belong to the state.
 #[derive(Clone, Debug, Default)]
@@ -49,6 +54,7 @@ pub struct StateMachine {
     snapshots: Snapshots,
     record_checker: RecordChecker,
     recent: Arc<LogCache>,
+    is_stalled: bool,
 }
 
 /// Entries that are applied, but not yet written to disk and published.
@@ -61,6 +67,8 @@ struct ApplyBatch {
     /// The size of all changed records, including versions that later entries replaced.
     bytes: usize,
     entries: usize,
+    /// The commands, by index.
+    commands: Vec<(u64, LoggedProposal)>,
     changes: Vec<Change>,
     hosted_changes: BTreeMap<TailnetId, Vec<Change>>,
     responses: Vec<(ApplyResponder<TypeConfig>, ApplyResponse)>,
@@ -84,7 +92,8 @@ impl StateMachine {
         }
         let feed = Arc::new(Feed::new(state.clone(), applied.index(), applied.removed.clone()));
         let record_checker = RecordChecker::new(&disk, &feed);
-        Ok((Self { disk, state, applied, feed: feed.clone(), snapshots, record_checker, recent }, feed))
+        let is_stalled = disk.get(ColumnFamily::LogMeta, STALLED)?.is_some();
+        Ok((Self { is_stalled, disk, state, applied, feed: feed.clone(), snapshots, record_checker, recent }, feed))
     }
 
     /// Returns the checker that compares disk and memory.
@@ -106,6 +115,49 @@ impl StateMachine {
     /// Replaces all records on disk. Raft must not be running.
     pub fn reset(&self, state: &State, applied: &AppliedPosition) -> io::Result<()> {
         install::write_records(&self.disk, &self.snapshots.write(state, applied)?).map(drop)
+    }
+
+    /// Undoes the command at the end of `batch`, which has panicked, and waits for the decision to skip it.
+    async fn stall(
+        &mut self,
+        batch: &mut ApplyBatch,
+        log_id: LogId,
+        panic: Box<dyn Any + Send>,
+    ) -> io::Result<ApplyResponse> {
+        let Some((index, logged)) = batch.commands.pop().filter(|(index, _)| *index == log_id.index) else {
+            resume_unwind(panic)
+        };
+        // Keeping a copy of the state before each command would make every write slower.
+        self.state = State::clone(&self.feed.view());
+        for (index, earlier) in &batch.commands {
+            self.state.apply_any(*index, decode(*index, earlier)?);
+        }
+        std::mem::take(batch).finish(self);
+        let can_wait = self.is_stalled || self.feed.stall.is_watched();
+        self.set_stalled(true);
+        if !can_wait {
+            tracing::error!(
+                "a bug crashes log entry {index}: start this replica again, and it will wait before that entry"
+            );
+            resume_unwind(panic);
+        }
+        let proposal = decode(index, &logged)?;
+        self.feed.stall.wait(FailedEntry { index, kind: proposal.command.command.kind() }).await;
+        tracing::warn!("skipping log entry {index}");
+        (self.applied.last, batch.entries) = (Some(log_id), 1);
+        Ok(batch.add(self.state.skip(index, &proposal)))
+    }
+
+    fn set_stalled(&mut self, is_stalled: bool) {
+        if std::mem::replace(&mut self.is_stalled, is_stalled) != is_stalled {
+            let mut batch = self.disk.batch();
+            match is_stalled {
+                true => batch.put(ColumnFamily::LogMeta, STALLED, &[]),
+                false => batch.delete(ColumnFamily::LogMeta, STALLED),
+            }
+            batch.write();
+            self.disk.sync();
+        }
     }
 
     fn builder(&self) -> SnapshotBuilder {
@@ -135,12 +187,21 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             #[cfg(test)]
             let entry = super::tests::inject_fault(&self.feed, &mut self.state, entry);
             let started_at = Instant::now();
-            let response = batch.take(&mut self.state, &mut self.applied, entry, Some(&self.feed))?;
+            let (last, log_id) = (self.applied.last, entry.log_id);
+            let take = || batch.take(&mut self.state, &mut self.applied, entry, Some(&self.feed));
+            let response = match catch_unwind(AssertUnwindSafe(take)) {
+                Ok(response) => response?,
+                Err(panic) => {
+                    self.applied.last = last;
+                    Box::pin(self.stall(&mut batch, log_id, panic)).await?
+                }
+            };
             batch.took += started_at.elapsed();
             self.feed.reached(self.applied.index(), &self.state);
             batch.responses.extend(responder.map(|responder| (responder, response)));
-            if batch.is_full() {
+            if batch.is_full() || self.is_stalled {
                 std::mem::take(&mut batch).finish(self);
+                self.set_stalled(false);
             }
         }
         batch.finish(self);
@@ -221,26 +282,34 @@ impl ApplyBatch {
             EntryPayload::Normal(logged) => {
                 let (index, step) = (entry.log_id.index, Step::start());
                 let proposal = decode(index, &logged)?;
-                if let Some(&Command::ReplicaRemoved(id)) = proposal.command.at_root() {
-                    applied.removed.insert(id);
-                }
+                self.commands.push((index, logged.clone()));
+                let removed =
+                    if let Some(&Command::ReplicaRemoved(id)) = proposal.command.at_root() { Some(id) } else { None };
                 let (tailnet, name) = (proposal.command.tailnet, proposal.command.command.kind());
                 // A replica that is catching up must not charge hours of work at once.
                 let source = Source::of(&proposal.command).filter(|_| Time::cluster_now() <= proposal.deadline);
                 let (result, hosted) = state.apply_with_hosted(index, proposal);
+                crashes::inject("apply", |text| {
+                    result.outcome.is_ok() && String::from_utf8_lossy(&logged.0).contains(text)
+                });
+                applied.removed.extend(removed);
                 let time = step.finish(Kind::Apply, name);
                 if let Some((feed, source)) = feed.zip(source) {
                     feed.hosted().charge(state, tailnet, source, &result.rows, time);
                 }
                 hosted.into_iter().for_each(|(id, changes)| self.hosted_changes.entry(id).or_default().extend(changes));
-                for Row { key, value } in result.rows {
-                    self.bytes += key.len() + value.as_ref().map_or(0, Vec::len);
-                    self.rows.insert(key, value);
-                }
-                self.changes.extend(result.changes);
-                Ok(ApplyResponse(Some(result.outcome)))
+                Ok(self.add(result))
             }
         }
+    }
+
+    fn add(&mut self, result: quorumscale_state::Applied) -> ApplyResponse {
+        for Row { key, value } in result.rows {
+            self.bytes += key.len() + value.as_ref().map_or(0, Vec::len);
+            self.rows.insert(key, value);
+        }
+        self.changes.extend(result.changes);
+        ApplyResponse(Some(result.outcome))
     }
 
     /// Writes the records and the applied index in one batch, publishes them, and only then responds to the callers, so

@@ -163,6 +163,7 @@ impl Writer {
         if self.quorum.is_removed() {
             return Err(Unavailable::Removed(self.node.id()).into());
         }
+        self.node.feed().stall.check()?;
         self.release_gate.check_known(&command)?;
         let request = self.requests.begin();
         // The leader sets the time, the deadline and the final format.
@@ -331,7 +332,7 @@ impl Writer {
 async fn write_raft(raft: Raft, batch: Vec<LoggedProposal>) -> Vec<Result<WriteResult<TypeConfig>, ReplicaStopped>> {
     let count = batch.len();
     let responses = async {
-        match raft.client_write_many(batch).await {
+        match raft.client_write_many(batch, Default::default()).await {
             Ok(responses) => responses.map(|response| response.map_err(|_| ReplicaStopped)).collect().await,
             Err(_) => (0..count).map(|_| Err(ReplicaStopped)).collect(),
         }

@@ -54,6 +54,28 @@ pub async fn transfer_leadership(
     Ok(leader)
 }
 
+/// Nothing can be written before the entry is skipped, so the caller is audited afterward.
+pub async fn skip_entry(
+    options: &Options,
+    ctx: WriteContext,
+    index: u64,
+    same_kind: bool,
+) -> Result<(), OperationError> {
+    let skipped = quorumscale_cluster::crashes::skip_entry(&options.cluster, index, same_kind).await;
+    skipped.map_err(|error| OperationError::conflict(error.to_string()))?;
+    let action = admin_action(
+        "cluster.skip",
+        format!("log entry {index}"),
+        if same_kind { "and others of its kind that crash" } else { "" },
+    );
+    // The replicas may already be waiting at another entry.
+    options
+        .journal
+        .audit(ctx.0.origin.unwrap_or_else(|| quorumscale_state::Origin::new("unknown", "unknown")), action)
+        .await;
+    Ok(())
+}
+
 pub async fn rotate_secret(options: &Options, ctx: WriteContext) -> Result<Rotation, OperationError> {
     let recorder = AdminActions::begin(options, ctx, "secret.rotate", "cluster secret".into(), "").await?;
     let rotated = options.cluster.rotate_secret().await;

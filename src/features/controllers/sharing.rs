@@ -52,7 +52,16 @@ impl Sharing {
             }
             hosted = hosted.resubscribe();
             let task = tokio::task::spawn_blocking(move || (evaluation.update(&view), evaluation));
-            let Ok((changed, updated)) = task.await else { return };
+            let (changed, updated) = match task.await.map_err(tokio::task::JoinError::try_into_panic) {
+                Ok(result) => result,
+                Err(Err(_)) => return,
+                Err(Ok(panic)) => {
+                    quorumscale_cluster::crashes::report(root, "sharing", &*panic);
+                    // Shares could no longer be revoked, so they end until the next change.
+                    let ids: Vec<_> = self.0.read().unwrap_or_else(PoisonError::into_inner).keys().copied().collect();
+                    (ids.into_iter().map(|id| (id, Guests::default())).collect(), Evaluation::default())
+                }
+            };
             evaluation = updated;
             for (id, guests) in changed {
                 self.store(id, guests);

@@ -36,8 +36,11 @@ impl Distributed {
 }
 
 /// Distributes changes until the cluster stops.
-pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription) {
-    let mut last = Distributed::of(&inner.policies, inner.cluster.view());
+pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription, has_missed_changes: bool) {
+    let mut last = match has_missed_changes {
+        true => resend_everything(&inner).await,
+        false => Distributed::of(&inner.policies, inner.cluster.view()),
+    };
     loop {
         match batches.recv().await {
             Some(FeedEvent::Batch(first)) => match collect(&inner, first, &mut batches).await {
@@ -113,6 +116,7 @@ async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
 async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distributed) -> Distributed {
     let (batch, timer) = (changes.batch.clone(), PropagationTimer::start());
     let after = Distributed::of(&inner.policies, batch.view.clone());
+    quorumscale_cluster::crashes::inject("task", |name| batch.view.user_by_name(name).is_some());
     changes.nodes.iter().filter(|(_, (what, _))| what.disco_key).for_each(|(node, _)| inner.watch_displaced(*node));
     let priority = if changes.skips_states { Priority::Urgent } else { Priority::of(&batch.changes, &before, &after) };
     if let Some(fan_out) = FanOut::new(&mut changes, before, &after) {

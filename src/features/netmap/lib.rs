@@ -304,7 +304,10 @@ impl Hub {
         policy_delivery::serve(&inner);
         let mut tasks = JoinSet::new();
         tasks.spawn(inherit(supervised(async move { updates.run().await })));
-        tasks.spawn(inherit(supervised(distribute::follow(inner.clone(), cluster.changes()))));
+        let (hub, mut is_restart) = (inner.clone(), false);
+        let distribute =
+            move |it: Cluster| distribute::follow(hub.clone(), it.changes(), std::mem::replace(&mut is_restart, true));
+        tasks.spawn(inherit(quorumscale_cluster::crashes::restarting(&cluster, "the delivery of maps", distribute)));
         tasks
             .spawn(inherit(supervised(follow(inner.clone(), environment.derp_map, |changes| changes.derp_map = true))));
         tasks.spawn(inherit(supervised(follow(inner.clone(), environment.dns, |changes| {

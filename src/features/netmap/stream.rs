@@ -11,9 +11,12 @@ use super::session::StreamSession;
 use super::tailnet_lock::LockAnnouncer;
 use super::{Inner, MapStream, StreamOptions, frame, ping};
 use bytes::{Bytes, BytesMut};
+use futures::FutureExt;
+use quorumscale_cluster::crashes;
 use quorumscale_state::{Refused, State, Time};
 use quorumscale_util::timer_coalescing::coalesce;
 use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -88,8 +91,16 @@ pub(super) fn stream(
     let permit = if is_sparse { None } else { stream.inner.full_maps.try_acquire() };
     if !is_sparse && permit.is_none() {
         stream.wait_for_permit();
-    } else if !stream.render_full_map(permit) {
-        return Err(Refused::NodeNotFound);
+    } else {
+        match catch_unwind(AssertUnwindSafe(|| stream.render_full_map(permit))) {
+            Ok(true) => {}
+            Ok(false) => return Err(Refused::NodeNotFound),
+            Err(panic) => {
+                stream.report(&*panic);
+                // The client keeps its last map, and retries.
+                return Ok(Box::pin(futures::stream::empty()));
+            }
+        }
     }
     Ok(match stream.inner.cluster.account().cloned() {
         Some(account) => {
@@ -103,13 +114,18 @@ impl Stream {
     #[allow(clippy::manual_async_fn, reason = "an async function would hold a second copy of the stream")]
     fn advance(mut self) -> impl Future<Output = Option<(Bytes, Self)>> {
         async move {
-            let message = self.next().await?;
+            let next = AssertUnwindSafe(self.next()).catch_unwind().await;
+            let message = next.map_err(|panic| self.report(&*panic)).ok()??;
             METERS.sent_bytes.increment(message.len() as u64);
             let share = 1.0 + KEEP_ALIVE_JITTER * rand::random::<f64>();
             let due = Instant::now() + self.inner.keep_alive.mul_f64(share);
             self.keep_alive_at = coalesce(due.into_std(), self.inner.keep_alive).into();
             Some((message, self))
         }
+    }
+
+    fn report(&self, panic: &(dyn std::any::Any + Send)) {
+        crashes::report(&self.inner.cluster, &format!("the map of node {}", self.session.stream.node), panic);
     }
 
     /// Queues the client for its full map.
@@ -139,6 +155,7 @@ impl Stream {
         // Changes added after this point are kept for the next message, unless the view already includes them.
         self.session.mailbox.take();
         let view = self.inner.cluster.view();
+        crashes::inject("map", |name| view.node(self.session.stream.node).is_some_and(|node| node.given_name == name));
         let renderer = &self.inner.renderer;
         let Some((map, mut sent)) = renderer.full_map(&view, self.session.stream.node, self.options) else {
             return false;

@@ -279,6 +279,9 @@ fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop:
         let (api, local, mut applied) = (api.clone(), local.clone(), api.cluster.applied());
         spawn_cancellable(stop, async move {
             let cluster = api.cluster.clone();
+            let start = move |_| task(api.clone(), local.clone());
+            let task =
+                || quorumscale_cluster::crashes::restarting(&cluster, "a webhook or the log stream", start.clone());
             while !cluster.tailnet().is_default() {
                 while !(cluster.view().is_active() && is_needed(&cluster.view())) {
                     _ = applied.changed().await;
@@ -289,11 +292,11 @@ fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop:
                     }
                 };
                 tokio::select! {
-                    () = task(api.clone(), local.clone()) => return,
+                    () = task() => return,
                     () = suspension => {}
                 }
             }
-            task(api, local).await;
+            task().await;
         });
     };
     let has_webhooks = |view: &State| view.webhooks_including_deleted().next().is_some();

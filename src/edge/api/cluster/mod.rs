@@ -83,6 +83,8 @@ pub fn operations() -> Vec<Operation> {
         )
         .audits(&["leader.transfer"])
         .description("If `id` is omitted, the most up-to-date voter becomes the leader."),
+        operation!(V1::skipLogEntry, post, "/cluster/skip", "Skips a log entry that crashes the replicas", skip_entry)
+            .audits(&["cluster.skip"]),
         operation!(V1::rotateSecret, post, "/cluster/secret", "Switches to the new cluster secret", rotate)
             .audits(&["secret.rotate"])
             .description("All replicas must already be configured to accept the new secret."),
@@ -258,6 +260,27 @@ async fn transfer_leadership(
 ) -> Result<Json<LeaderAnswer>, OperationError> {
     let to = body.id.as_deref().filter(|id| !id.is_empty()).map(replica).transpose()?;
     Ok(Json(LeaderAnswer { leader: cluster::transfer_leadership(&options, ctx, to).await?.0 }))
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct SkipEntry {
+    /// The entry that the status names.
+    #[schemars(with = "formats::Id")]
+    index: String,
+    /// Also skips later commands of the same kind if they crash, until this replica restarts.
+    #[serde(default)]
+    same_kind: bool,
+}
+
+async fn skip_entry(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Body(body): Body<SkipEntry>,
+) -> Result<Json<crate::types::Empty>, OperationError> {
+    cluster::skip_entry(&options, ctx, id("invalid log entry", &body.index)?, body.same_kind)
+        .await
+        .map(|()| Json(crate::types::Empty {}))
 }
 
 async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Rotation>, OperationError> {

@@ -14,14 +14,15 @@ mod collector;
 mod testing;
 
 use quorumscale_cluster::Cluster;
+use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_netmap::Hub;
 use quorumscale_policy::CompiledPolicies;
-use quorumscale_util::supervisor::spawn_cancellable;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 /// Starts the tasks, which run until `stop` is canceled.
 pub fn start(cluster: &Cluster, hub: &Hub, policies: &Arc<CompiledPolicies>, stop: &CancellationToken) {
-    spawn_cancellable(stop, collector::run(cluster.clone(), collector::through(hub.clone())));
-    spawn_cancellable(stop, approver::run(cluster.clone(), policies.clone()));
+    let (hub, policies) = (hub.clone(), policies.clone());
+    spawn_restarting(stop, cluster, "service discovery", move |it| collector::run(it, collector::through(hub.clone())));
+    spawn_restarting(stop, cluster, "service approval", move |it| approver::run(it, policies.clone()));
 }

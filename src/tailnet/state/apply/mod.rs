@@ -88,6 +88,30 @@ pub(super) fn apply(state: &mut State, index: u64, proposal: &AnyProposal) -> (A
     txn.finish(outcome)
 }
 
+#[doc(hidden)]
+impl State {
+    /// Refuses a command without running it, because it panics. Its retries get the same refusal.
+    pub fn skip(&mut self, index: u64, proposal: &AnyProposal) -> Applied {
+        // The step to a new format may be the part that panics.
+        let mut txn = Transaction::begin(self, index, proposal.time, 0);
+        let (kind, tailnet) = (proposal.command.command.kind(), proposal.command.tailnet);
+        let by = proposal.origin.as_ref().map_or("the cluster", |origin| &origin.by);
+        let event = audit::event(SKIPPED, format!("log entry {index}"), format!("{kind} by {by} in tailnet {tailnet}"));
+        audit::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
+        let refusal = Refused::Conflict(format!(
+            "this change (log entry {index}) hit a bug and was skipped: report it, and don't repeat it"
+        ));
+        let outcome = dedupe::apply_once(&mut txn, proposal, |_| Err(refusal));
+        txn.finish(outcome).0
+    }
+
+    pub fn has_skipped(&self, index: u64) -> bool {
+        self.audit().any(|entry| entry.id == index && entry.action == SKIPPED)
+    }
+}
+
+const SKIPPED: &str = "cluster.skipped";
+
 /// The reason for a transaction's writes.
 #[derive(Clone, Copy)]
 pub(crate) struct Cause<'a> {

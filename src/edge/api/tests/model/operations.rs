@@ -33,7 +33,7 @@ const V1: &Rules = &[
         mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \
         restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \
         createTailnet updateTailnet deleteTailnet exportTailnet importTailnet \
-        createInvitation revokeInvitation addMember promoteMember removeMember transferLeader rotateSecret \
+        createInvitation revokeInvitation addMember promoteMember removeMember transferLeader skipLogEntry rotateSecret \
         listRecordings getRecording \
         getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
         expireApiKey deleteApiKey deleteApiKeyById rotateIdTokenKey allowLockInit revokeLockInit setNodeAttribute \

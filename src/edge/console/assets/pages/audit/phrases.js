@@ -40,6 +40,8 @@ export const PHRASES = {
   "invitation.accept": "A server accepted {subject}",
   "invitation.create": "{actor} created {subject} for a new replica",
   "invitation.revoke": "{actor} revoked {subject}",
+  "cluster.skip": "{actor} told the replicas to skip {subject}",
+  "cluster.skipped": "The replicas skipped {subject}, which caused a crash",
   "leader.transfer": "{actor} transferred leadership to {subject}",
   "lock.allow": "{actor} allowed enabling {subject}",
   "lock.disable": "{actor} disabled {subject}",

@@ -1,0 +1,182 @@
+//! Gets the replicas past a log entry whose application panics.
+//!
+//! The state machine waits before that entry, and the rest of the replica keeps running. The decision to skip it cannot
+//! go through the log. Instead, skipping leaves a record in the state, and a waiting replica follows any other that has
+//! that record. An operator only has to start the first one.
+
+use crate::calls::{Call, CallError};
+use crate::{Cluster, Concern, Unavailable};
+use futures::future::{BoxFuture, join_all};
+use quorumscale_state::ReplicaId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+#[derive(Clone)]
+pub(crate) struct FailedEntry {
+    pub index: u64,
+    pub kind: &'static str,
+}
+
+#[derive(Default)]
+pub(crate) struct Stall {
+    state: watch::Sender<Waiting>,
+    pub(super) wake: Notify,
+}
+
+#[derive(Default)]
+struct Waiting {
+    entry: Option<FailedEntry>,
+    /// The kinds of commands that are skipped whenever they panic.
+    kinds: BTreeSet<&'static str>,
+    is_watched: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum SkipError {
+    #[error(
+        "this replica is not waiting at log entry {0}: \"quorumscale cluster status\" names the entry, if there is one"
+    )]
+    NotWaiting(u64),
+    #[error(
+        "replica {0} has applied this entry, so skipping it would lose a write: run that replica's release everywhere"
+    )]
+    Applied(ReplicaId),
+    #[error("replica {0} runs a release that cannot skip entries: upgrade it first")]
+    OldRelease(ReplicaId),
+    #[error("only {0} of {1} replicas are waiting at this entry: start the others, and try again")]
+    TooFew(usize, usize),
+}
+
+#[derive(Serialize, Deserialize)]
+struct FateOf(u64);
+
+#[derive(PartialEq, Serialize, Deserialize)]
+enum Fate {
+    NotReached,
+    Waiting,
+    Skipped,
+    Applied,
+}
+
+impl Call for FateOf {
+    const NAME: &str = "fate of an entry";
+    type Response = Fate;
+}
+
+impl FailedEntry {
+    fn explain(&self) -> String {
+        let Self { index, kind } = self;
+        format!(
+            "a bug crashes log entry {index} ({kind}), so nothing can change: to go on without it, run \"quorumscale cluster skip-entry {index}\" on a server"
+        )
+    }
+}
+
+impl Stall {
+    /// Returns true once an operator could get this replica past an entry.
+    pub fn is_watched(&self) -> bool {
+        self.state.borrow().is_watched
+    }
+
+    /// Returns when the entry is to be skipped.
+    pub async fn wait(&self, entry: FailedEntry) {
+        tracing::error!("{}", entry.explain());
+        self.state.send_modify(|state| state.entry = Some(entry));
+        self.wake.notify_one();
+        _ = self.state.subscribe().wait_for(|state| state.entry.is_none()).await;
+    }
+
+    /// Fails while reads and writes could only time out.
+    pub fn check(&self) -> Result<(), Unavailable> {
+        self.entry()
+            .filter(|entry| !self.skips(entry))
+            .map_or(Ok(()), |entry| Err(Unavailable::Refused(entry.explain())))
+    }
+
+    fn entry(&self) -> Option<FailedEntry> {
+        self.state.borrow().entry.clone()
+    }
+
+    fn skips(&self, entry: &FailedEntry) -> bool {
+        self.state.borrow().kinds.contains(entry.kind)
+    }
+
+    fn release(&self, index: u64) {
+        self.state.send_modify(|state| _ = state.entry.take_if(|entry| entry.index == index));
+    }
+}
+
+/// Asks all replicas about an entry. Returns true if one has skipped it, and false if this one could be the first.
+async fn survey(cluster: &Cluster, index: u64) -> Result<bool, SkipError> {
+    let members: Vec<_> = cluster.replica.node.members().keys().copied().collect();
+    let fates = join_all(members.iter().map(async |id| cluster.call(*id, &FateOf(index)).await)).await;
+    let with = |fate| members.iter().zip(&fates).filter(move |(_, it)| **it == fate).map(|(id, _)| *id);
+    if with(Ok(Fate::Skipped)).next().is_some() {
+        return Ok(true);
+    }
+    let waiting = with(Ok(Fate::Waiting)).count();
+    let obstacle = with(Ok(Fate::Applied))
+        .map(SkipError::Applied)
+        .chain(with(Err(CallError::NotServed)).map(SkipError::OldRelease))
+        .next();
+    obstacle
+        .or((2 * waiting <= members.len()).then_some(SkipError::TooFew(waiting, members.len())))
+        .map_or(Ok(false), Err)
+}
+
+/// Skips the entry that the replicas are waiting at. With `same_kind`, this replica also decides that for later commands of
+/// its kind that panic, until it restarts.
+pub fn skip_entry(cluster: &Cluster, index: u64, same_kind: bool) -> BoxFuture<'_, Result<(), SkipError>> {
+    Box::pin(async move {
+        let stall = &cluster.replica.node.feed().stall;
+        let entry = stall.entry().filter(|entry| entry.index == index).ok_or(SkipError::NotWaiting(index))?;
+        survey(cluster, index).await?;
+        stall.state.send_modify(|state| state.kinds.extend(same_kind.then_some(entry.kind)));
+        stall.release(index);
+        _ = cluster.applied().wait_for(|applied| *applied >= index).await;
+        cluster.applied_everywhere(8 * POLL_INTERVAL).await;
+        Ok(())
+    })
+}
+
+/// Reports crashes, and follows the other replicas past an entry. Runs until the future is dropped.
+pub fn watch(cluster: Cluster) -> BoxFuture<'static, ()> {
+    let feed = Arc::downgrade(cluster.replica.node.feed());
+    cluster.serve_call(move |FateOf(index)| {
+        let feed = feed.upgrade()?;
+        Some(match feed.view() {
+            view if view.has_skipped(index) => Fate::Skipped,
+            view if view.index() >= index => Fate::Applied,
+            _ if feed.stall.entry().is_some_and(|entry| entry.index == index) => Fate::Waiting,
+            _ => Fate::NotReached,
+        })
+    });
+    Box::pin(async move {
+        let stall = &cluster.replica.node.feed().stall;
+        stall.state.send_modify(|state| state.is_watched = true);
+        loop {
+            if let Some(entry) = stall.entry() {
+                match survey(&cluster, entry.index).await {
+                    Ok(is_skipped) if is_skipped || stall.skips(&entry) => stall.release(entry.index),
+                    // The others can continue, but not with this replica as their leader.
+                    Err(SkipError::Applied(id)) => crate::fatal::die(
+                        &format!("cannot apply log entry {}", entry.index),
+                        format!("replica {id} has applied it"),
+                        "install that replica's release here, or replace this replica",
+                    ),
+                    _ => {}
+                }
+            }
+            cluster.report(Concern::Stalled, stall.entry().map(|entry| entry.explain()));
+            match super::show_recent(&cluster) || stall.entry().is_some() {
+                true => _ = tokio::time::timeout(POLL_INTERVAL, stall.wake.notified()).await,
+                false => stall.wake.notified().await,
+            }
+        }
+    })
+}
