@@ -17,7 +17,7 @@ use crate::write::Writer;
 use crate::write::compat::ReleaseGate;
 use crate::{MembershipError, RequestContext, Unavailable};
 use futures::future::BoxFuture;
-use openraft::errors::{ClientWriteError, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{BasicNode, ChangeMembers, ServerState};
 use quorumscale_state::{Command, ReplicaId};
 use quorumscale_util::request_id::TraceId;
@@ -394,6 +394,10 @@ async fn committed<T>(change: impl Future<Output = Written<T>>) -> Result<Result
     match tokio::time::timeout(COMMIT_TIMEOUT, change).await {
         Ok(Ok(response)) => Ok(Ok(response)),
         Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to)))) => Ok(Err(to.leader_id.map(ReplicaId))),
+        // A new leader is not ready until its first entry is committed, so the caller retries as it does in an election.
+        Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(
+            ChangeMembershipError::UncommittedLeaderLog(_),
+        )))) => Ok(Err(None)),
         Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error)))) => {
             Err(Refusal::Busy(Box::new(error)))
         }
