@@ -45,7 +45,6 @@ pub async fn connect(
     let (issuer, mut write) = (new.issuer(options, current)?, SecretWrite::new(options, ctx.0));
     let token = |write: &SecretWrite| format!("hskey-scim-{}-{}", &write.secret("prefix")[..12], write.secret("token"));
     let is_confined = new.issuer.is_none()
-        && link_by == LinkBy::Email
         && current
             .filter(|it| !it.issuer.is_empty())
             .map_or_else(|| new.is_confined(options, &view, &issuer), |it| it.is_confined);
@@ -95,15 +94,23 @@ pub async fn provision(
 
 impl NewConnection {
     /// Returns true if the directory may be a partner's: the issuer is only a default, and it already has a directory or
-    /// its users are in other domains.
+    /// most of its users are in other domains.
     fn is_confined(&self, options: &Options, view: &State, issuer: &str) -> bool {
         let config = options.settings.config(view);
         let provider = config.oidc.iter().find(|it| it.issuer == issuer);
-        let listed = provider.iter().flat_map(|it| it.allowed_domains.iter().chain(&it.allowed_users));
+        let is_own = |domain: &str| domain.eq_ignore_ascii_case(&self.domain);
+        let listed = provider.iter().flat_map(|it| {
+            it.allowed_domains
+                .iter()
+                .chain(&it.allowed_users)
+                .chain(it.roles.iter().map(|(_, entry)| entry).filter(|entry| entry.contains('@')))
+        });
         let used = moving::users(view, issuer).map(|(user, _)| &user.email);
-        let known: Vec<_> =
-            listed.chain(used).filter_map(|it| it.rsplit('@').next()).filter(|it| !it.is_empty()).collect();
-        let is_foreign = !known.is_empty() && !known.iter().any(|domain| domain.eq_ignore_ascii_case(&self.domain));
+        let known = listed.chain(used).filter_map(|it| it.rsplit('@').next()).filter(|it| !it.is_empty());
+        let (own, other): (Vec<&str>, Vec<_>) = known.partition(|domain| is_own(domain));
+        // A few guests from a partner don't make its domain the provider's.
+        let is_allowed = provider.is_some_and(|it| it.allowed_domains.iter().any(|domain| is_own(domain)));
+        let is_foreign = !is_allowed && !other.is_empty() && own.len() <= other.len();
         let is_second = directory::all(view).any(|(_, other)| other.issuer == issuer && !other.is_confined);
         !issuer.is_empty() && (is_foreign || is_second) && options.cluster.supports(JOIN_RULES_FORMAT)
     }

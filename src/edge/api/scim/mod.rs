@@ -122,8 +122,8 @@ async fn connect(
 }
 
 fn warning(options: &Options, connection: &directory::Directory) -> Option<String> {
-    const CONFINED: &str = "this directory may be a partner's, so it can only provision addresses in its own domain, and is \
-        linked only to logins with a verified address there: connect it again with its provider's issuer to change that";
+    const CONFINED: &str = "this directory may be a partner's, so it can only provision addresses in its own domain, and may \
+        miss logins without a verified address there: connect it again with its provider's issuer to change that";
     issuer_warning(options, &connection.issuer).or(connection.is_confined.then(|| CONFINED.into()))
 }
 

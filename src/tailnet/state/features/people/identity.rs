@@ -142,7 +142,15 @@ fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String])
     let subject = provider_id::subject(id, issuer)?;
     // A small number can be one person's subject and another's employee number.
     let is_coincidence = *link_by == LinkBy::Email && subject.parse::<u32>().is_ok() || record.content.has_stale_id;
-    if provider_id::provider_id(issuer, &record.external_id) == id && !is_coincidence && !is_confined {
+    // A confined directory may be the provider's own after all, whose logins often have no verified address.
+    let is_unclaimed = || {
+        vouched.iter().all(|address| address.is_empty() || directory::may_name(state, &record.domain, address))
+            && directory::all(state).all(|(_, other)| other.issuer != *issuer || other.is_confined)
+    };
+    if provider_id::provider_id(issuer, &record.external_id) == id
+        && !is_coincidence
+        && (!is_confined || is_unclaimed())
+    {
         return Some(Evidence::ExternalId);
     }
     (has_address && *link_by == LinkBy::Email).then_some(Evidence::Address)
