@@ -48,6 +48,7 @@ async fn operator_skips_a_write_that_crashes_every_replica() {
     cluster.stop(3).await;
     cluster.fails(1, &["users", "create", "poison"]);
     let entry = status_names(&cluster, "skip-entry ").await;
+    assert_eq!(status_names(&cluster, "NO ").await, "WRITES");
     cluster.refuses(2, "users create bob", &format!("skip-entry {entry}"));
     assert!(!cluster.cli(1, "users list --stale").contains("poison"));
     for id in [1, 2] {
@@ -62,7 +63,10 @@ async fn operator_skips_a_write_that_crashes_every_replica() {
     })
     .await;
     cluster.create_user(1, "bob");
-    cluster.refuses(2, "users create poison2", "was skipped");
+    for id in [1, 2] {
+        cluster.refuses(id, "users create poison2", "was skipped");
+    }
+    cluster.create_user(1, "carol");
     cluster.start_replica(3);
     cluster.healthy().await;
     eventually("the audit entries", TIMEOUT, || cluster.cli(2, "audit list -o json").contains("\"cluster.skip\""))

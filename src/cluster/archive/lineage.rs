@@ -63,7 +63,7 @@ impl History {
                     let source =
                         history.predecessors.last().map(|id| format!(", restored from {id:.8}")).unwrap_or_default();
                     history.summary = format!(
-                        "users: {}, nodes: {}{source}",
+                        "last full copy has users: {}, nodes: {}{source}",
                         backup.contents().count("users"),
                         backup.contents().count("nodes")
                     );
@@ -78,8 +78,7 @@ impl History {
 
     fn replaces(&self, old: &Self) -> bool {
         let since = old.times.iter().find(|time| Some(*time) > self.times.first());
-        let last = old.times.last().filter(|last| Some(*last) > self.times.last());
-        let has_outlasted = since.zip(last).is_some_and(|(since, last)| last.since(*since) > STILL_IN_USE);
+        let has_outlasted = since.zip(old.times.last()).is_some_and(|(since, last)| last.since(*since) > STILL_IN_USE);
         self.predecessors.iter().any(|id| id.starts_with(&old.id)) && !has_outlasted
     }
 

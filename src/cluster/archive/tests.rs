@@ -44,6 +44,7 @@ fn restore_follows_the_succession_of_clusters() {
         ("an old server boots", &[1, 5, 30, 31][..], None, Some("b")),
         ("two restores", &[1, 50], Some("ab"), Some("c")),
         ("a rehearsal", &[1, 15, 60], None, None),
+        ("a rehearsal that outlives the real cluster", &[1, 11, 19], None, None),
         ("two restores of one backup", &[1], Some("a"), None),
         ("an unrelated cluster", &[1], Some(""), None),
     ] {

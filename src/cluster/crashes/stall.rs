@@ -13,13 +13,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The time in which a replica follows another that skips an entry without waiting for an operator.
+const GRACE: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub(crate) struct FailedEntry {
     pub index: u64,
     pub kind: &'static str,
+    pub since: Instant,
 }
 
 #[derive(Default)]
@@ -43,9 +47,9 @@ pub enum SkipError {
     )]
     NotWaiting(u64),
     #[error(
-        "replica {0} has applied this entry, so skipping it would lose a write: run that replica's release everywhere"
+        "replica {by} has applied this entry, so skipping it would lose a write: run that replica's release everywhere"
     )]
-    Applied(ReplicaId),
+    Applied { by: ReplicaId, is_majority: bool },
     #[error("replica {0} runs a release that cannot skip entries: upgrade it first")]
     OldRelease(ReplicaId),
     #[error("only {0} of {1} replicas are waiting at this entry: start the others, and try again")]
@@ -70,7 +74,7 @@ impl Call for FateOf {
 
 impl FailedEntry {
     fn explain(&self) -> String {
-        let Self { index, kind } = self;
+        let Self { index, kind, .. } = self;
         format!(
             "a bug crashes log entry {index} ({kind}), so nothing can change: to go on without it, run \"quorumscale cluster skip-entry {index}\" on a server"
         )
@@ -93,9 +97,11 @@ impl Stall {
 
     /// Fails while reads and writes could only time out.
     pub fn check(&self) -> Result<(), Unavailable> {
-        self.entry()
-            .filter(|entry| !self.skips(entry))
-            .map_or(Ok(()), |entry| Err(Unavailable::Refused(entry.explain())))
+        self.problem().map_or(Ok(()), |text| Err(Unavailable::Refused(text)))
+    }
+
+    fn problem(&self) -> Option<String> {
+        self.entry().filter(|entry| entry.since.elapsed() > GRACE).map(|entry| entry.explain())
     }
 
     fn entry(&self) -> Option<FailedEntry> {
@@ -113,20 +119,22 @@ impl Stall {
 
 /// Asks all replicas about an entry. Returns true if one has skipped it, and false if this one could be the first.
 async fn survey(cluster: &Cluster, index: u64) -> Result<bool, SkipError> {
-    let members: Vec<_> = cluster.replica.node.members().keys().copied().collect();
+    let known = cluster.replica.node.members();
+    let members: Vec<_> = known.keys().copied().collect();
+    let votes = |id: &ReplicaId| matches!(known[id], (_, true));
+    let voters = members.iter().copied().filter(votes).count();
     let fates = join_all(members.iter().map(async |id| cluster.call(*id, &FateOf(index)).await)).await;
     let with = |fate| members.iter().zip(&fates).filter(move |(_, it)| **it == fate).map(|(id, _)| *id);
     if with(Ok(Fate::Skipped)).next().is_some() {
         return Ok(true);
     }
-    let waiting = with(Ok(Fate::Waiting)).count();
+    let waiting = with(Ok(Fate::Waiting)).filter(votes).count();
+    let is_majority = 2 * with(Ok(Fate::Applied)).filter(votes).count() > voters;
     let obstacle = with(Ok(Fate::Applied))
-        .map(SkipError::Applied)
+        .map(|by| SkipError::Applied { by, is_majority })
         .chain(with(Err(CallError::NotServed)).map(SkipError::OldRelease))
         .next();
-    obstacle
-        .or((2 * waiting <= members.len()).then_some(SkipError::TooFew(waiting, members.len())))
-        .map_or(Ok(false), Err)
+    obstacle.or((2 * waiting <= voters).then_some(SkipError::TooFew(waiting, voters))).map_or(Ok(false), Err)
 }
 
 /// Skips the entry that the replicas are waiting at. With `same_kind`, this replica also decides that for later commands of
@@ -164,15 +172,15 @@ pub fn watch(cluster: Cluster) -> BoxFuture<'static, ()> {
                 match survey(&cluster, entry.index).await {
                     Ok(is_skipped) if is_skipped || stall.skips(&entry) => stall.release(entry.index),
                     // The others can continue, but not with this replica as their leader.
-                    Err(SkipError::Applied(id)) => crate::fatal::die(
+                    Err(SkipError::Applied { by, is_majority: true }) => crate::fatal::die(
                         &format!("cannot apply log entry {}", entry.index),
-                        format!("replica {id} has applied it"),
+                        format!("replica {by} has applied it"),
                         "install that replica's release here, or replace this replica",
                     ),
                     _ => {}
                 }
             }
-            cluster.report(Concern::Stalled, stall.entry().map(|entry| entry.explain()));
+            cluster.report(Concern::Stalled, stall.problem());
             match super::show_recent(&cluster) || stall.entry().is_some() {
                 true => _ = tokio::time::timeout(POLL_INTERVAL, stall.wake.notified()).await,
                 false => stall.wake.notified().await,

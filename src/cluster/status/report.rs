@@ -94,9 +94,12 @@ impl StatusReporter {
                 member.problems.extend(withdrawn(self.node.feed().view().withdrawal(*id)));
             }
             let stalled = member.applied.and_then(|applied| self.prober.progress.problem(*id, applied, Instant::now()));
+            // Such a replica still votes and stores the log, and it reports the cause itself.
+            let mut reported = responses.get(id).into_iter().flatten().flat_map(|response| &response.problems);
+            let waits_at_entry = reported.any(|problem| problem.kind == Concern::Stalled.name());
             if responses.get(id).is_some_and(is_receiving_snapshot) {
                 member.healthy = false;
-            } else if let Some(problem) = stalled.filter(|_| has_quorum) {
+            } else if let Some(problem) = stalled.filter(|_| has_quorum && !waits_at_entry) {
                 member.healthy = false;
                 member.problems.push(problem);
             }
@@ -239,7 +242,11 @@ fn withdrawn(withdrawal: &Withdrawal) -> impl Iterator<Item = Problem> {
 /// Returns why the leader is rejecting writes, if it is.
 fn refusal(leader: &wire::StatusResponse) -> Option<String> {
     let refuses = |kind: &str| matches!(ProblemKind::named(kind), ProblemKind::NoMajority | ProblemKind::DiskLow);
-    leader.problems.iter().find(|problem| refuses(&problem.kind)).map(|problem| problem.text.clone())
+    leader
+        .problems
+        .iter()
+        .find(|problem| refuses(&problem.kind) || problem.kind == Concern::Stalled.name())
+        .map(|problem| problem.text.clone())
 }
 
 /// Returns a warning if the preferred leader cannot be elected.

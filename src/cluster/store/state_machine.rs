@@ -106,10 +106,21 @@ impl StateMachine {
         (self.state.clone(), self.applied.clone())
     }
 
-    /// Applies entries only in memory.
+    /// Applies entries only in memory, and skips those that panic.
     pub fn replay(&self, state: &mut State, applied: &mut AppliedPosition, entries: Vec<Entry>) -> io::Result<()> {
-        let mut batch = ApplyBatch::default();
-        entries.into_iter().try_for_each(|entry| batch.take(state, applied, entry, None).map(drop))
+        for entry in entries {
+            let (before, mut batch) = (state.clone(), ApplyBatch::default());
+            match catch_unwind(AssertUnwindSafe(|| batch.take(state, applied, entry, None))) {
+                Ok(response) => _ = response?,
+                Err(panic) => {
+                    let Some((index, logged)) = batch.commands.pop() else { resume_unwind(panic) };
+                    tracing::warn!("skipping log entry {index}, which a bug crashes");
+                    *state = before;
+                    state.skip(index, &decode(index, &logged)?);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Replaces all records on disk. Raft must not be running.
@@ -142,7 +153,10 @@ impl StateMachine {
             resume_unwind(panic);
         }
         let proposal = decode(index, &logged)?;
-        self.feed.stall.wait(FailedEntry { index, kind: proposal.command.command.kind() }).await;
+        self.feed
+            .stall
+            .wait(FailedEntry { index, kind: proposal.command.command.kind(), since: tokio::time::Instant::now() })
+            .await;
         tracing::warn!("skipping log entry {index}");
         (self.applied.last, batch.entries) = (Some(log_id), 1);
         Ok(batch.add(self.state.skip(index, &proposal)))

@@ -266,7 +266,8 @@ catalog! {
     }
     "Upgrades" for Admin {
         UPGRADE_HOLD_FORMAT: Boolean = "upgrade.hold_format", Value("false"),
-            "Keeps the current data format during an upgrade, so that all replicas can go back to the previous release.";
+            "Keeps the current data format during an upgrade, so that all replicas can go back to the previous release.",
+            accepts Any;
     }
     "Default quotas" for Admin {
         QUOTAS_NODES: Number = "quotas.nodes", Value("1000"),

@@ -27,6 +27,11 @@ pub(super) async fn announced_format(cluster: &Cluster, settings: &TailnetSettin
          \"quorumscale cluster upgrade finish\" to get them"
         )
     });
-    cluster.report(Concern::FormatHeld, note);
+    let version = view.replica(cluster.id()).map(|own| &own.version);
+    let holder = view.replicas().find(|it| Some(&it.version) == version && it.command_format < COMMAND_FORMAT);
+    let unfinished = changes.zip(holder).filter(|_| is_announced).map(|((_, changes), holder)| {
+        format!("replica {} still holds the data format, and with it {changes}: start or remove it", holder.id)
+    });
+    cluster.report(Concern::FormatHeld, note.or(unfinished));
     if held.is_some() || is_unknown { cluster.view().command_format() } else { COMMAND_FORMAT }
 }
