@@ -297,7 +297,7 @@ async fn import(
         tailnet.name, tailnet.users, tailnet.nodes
     );
     let advice = format!(
-        "To set them, run \"{0} --tailnet {1} settings set\" or \"{0} tailnets quota {1}\".",
+        "This cluster's values apply. To change them, run \"{0} --tailnet {1} settings set\" or \"{0} tailnets quota {1}\".",
         context.invocation(),
         tailnet.name
     );

@@ -98,7 +98,7 @@ impl Cluster {
         let wait = if self.is_prepaid {
             Duration::ZERO
         } else {
-            self.charge(source, rules.removal, envelope.command.kind(), rules.cost)?
+            self.charge(source, rules.removal, rules.reserve.unwrap_or(envelope.command.kind()), rules.cost)?
         };
         // Even an elapsed timer would take up to a millisecond.
         if !wait.is_zero() {

@@ -156,8 +156,7 @@ mod tests {
         let _tenant = Account::hosted(1).run(WORKERS.enter().boxed()).await.unwrap();
         assert_eq!(Account::hosted(2).run(WORKERS.run(|| 7).boxed()).await, Ok(7));
         drop(running);
-        drop(second.await);
-        assert!(poll!(&mut third).is_pending() && poll!(&mut other).is_ready());
+        assert!(poll!(&mut second).is_pending() && poll!(&mut other).is_ready());
     }
 
     #[tokio::test]

@@ -18,14 +18,14 @@ const MEMBER: RequestLimits = RequestLimits { per_minute: 6_000, concurrent: 16 
 /// See [`Operation::expensive`](crate::rest::operation::Operation::expensive).
 pub const EXPENSIVE: RequestLimits = RequestLimits { per_minute: 600, concurrent: 4 };
 
-/// All callers in one hosted tailnet together. Its admins can create any number of principals.
+/// All members of one hosted tailnet together, or all its other callers. Its admins can create any number of principals.
 const HOSTED: RequestLimits = RequestLimits { per_minute: 12_000, concurrent: 16 };
 
 /// The requests with a large body, each of which is held in memory several times.
 const LARGE: RequestLimits = RequestLimits { concurrent: 4, ..OPERATOR };
 
 /// Returns true if an operation takes access away. These have limits of their own, which other requests cannot use up.
-fn is_removal(operation: &(String, Method)) -> bool {
+pub(crate) fn is_removal(operation: &(String, Method)) -> bool {
     const VERBS: [&str; 10] = [
         ".delete",
         ".disable",
@@ -84,7 +84,8 @@ impl PrincipalLimiter {
         path: &str,
         is_large: bool,
     ) -> Result<Vec<RequestPermit>, OperationError> {
-        let shared = if matches!(actor, Actor::Member(_)) { &self.members } else { &self.operators };
+        let is_member = matches!(actor, Actor::Member(_));
+        let shared = if is_member { &self.members } else { &self.operators };
         let operation = (path.to_owned(), crate::routing::declared_method(method));
         let (is_removal, mut permits) = (is_removal(&operation), Vec::new());
         let (account, tailnet) = self.tailnet.as_ref().map(|(account, limiter)| (account, limiter)).unzip();
@@ -98,7 +99,7 @@ impl PrincipalLimiter {
         for (limiter, is_shared) in limiters {
             let Some(limiter) = limiter else { continue };
             let refuse = |limit| refusal(if is_shared { "this tailnet has" } else { "you have" }, limit);
-            let permit = limiter.admit(((!is_shared).then(|| actor.to_string()), is_removal)).await;
+            let permit = limiter.admit(((!is_shared).then(|| actor.to_string()), is_member, is_removal)).await;
             permits.push(permit.map_err(|limit| match account {
                 Some(account) => account.charging(|| refuse(limit)),
                 None => refuse(limit),
@@ -109,15 +110,19 @@ impl PrincipalLimiter {
     }
 }
 
-/// Rate-limits a hosted tailnet's large bodies, because parsing them uses shared CPU time.
-pub(crate) async fn admit_body(tailnet: Option<TailnetId>, bytes: usize) -> Result<(), OperationError> {
+/// Rate-limits a hosted tailnet's large bodies, because parsing them uses shared CPU time. Removals have their own budget.
+pub(crate) async fn admit_body(
+    tailnet: Option<TailnetId>,
+    bytes: usize,
+    is_removal: bool,
+) -> Result<(), OperationError> {
     /// Only the limit on requests covers smaller bodies, so a tailnet can always revoke access, and unauthenticated
     /// callers cannot use up its budget.
     const SMALL: usize = 32 << 10;
     const MAX_WAIT: Duration = Duration::from_secs(5);
-    static PARSED: LazyLock<Pacer<TailnetId>> = LazyLock::new(|| Pacer::new(Duration::from_secs(30)));
+    static PARSED: LazyLock<Pacer<(TailnetId, bool)>> = LazyLock::new(|| Pacer::new(Duration::from_secs(30)));
     let Some(tailnet) = tailnet.filter(|id| !id.is_default() && bytes > SMALL) else { return Ok(()) };
-    let wait = PARSED.reserve(tailnet, bytes as f64, f64::from(1 << 20), MAX_WAIT).map_err(|wait| {
+    let wait = PARSED.reserve((tailnet, is_removal), bytes as f64, f64::from(1 << 20), MAX_WAIT).map_err(|wait| {
         quorumscale_util::work::count_refusal("API requests");
         OperationError::too_many_requests("this tailnet is limited to 1 MiB of large requests per second", wait)
     })?;
@@ -138,10 +143,11 @@ mod tests {
     #[tokio::test]
     async fn large_bodies_use_up_only_their_own_tailnets_budget() {
         let [busy, other] = [1, 2].map(|n| Some(TailnetId(TailnetId::HOSTED.end - n)));
-        assert!(admit_body(busy, 60 << 20).await.is_ok());
-        assert!(admit_body(busy, 1 << 20).await.is_err());
+        assert!(admit_body(busy, 60 << 20, false).await.is_ok());
+        assert!(admit_body(busy, 1 << 20, false).await.is_err());
+        assert!(admit_body(busy, 1 << 20, true).await.is_ok());
         for (tailnet, bytes) in [(busy, 100), (other, 1 << 20), (Some(TailnetId::DEFAULT), 60 << 20)] {
-            assert!(admit_body(tailnet, bytes).await.is_ok());
+            assert!(admit_body(tailnet, bytes, false).await.is_ok());
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::policy::workers::READS;
+use quorumscale_admin::policy::workers::{HISTORY, READS};
 use quorumscale_admin::policy::{self, find};
 use quorumscale_admin::{RequestAuthor, WriteContext, formats};
 use quorumscale_state::{PolicyText, State as View};
@@ -50,7 +50,7 @@ async fn history(
     ReadState(view): ReadState,
 ) -> Result<Json<types::PolicyHistory>, OperationError> {
     // Use a worker, because computing the summaries reads every stored version.
-    READS.run(&options, view, |view, _| versions(view)).await.map(Json)
+    HISTORY.run(&options, view, |view, _| versions(view)).await.map(Json)
 }
 
 fn versions(view: &View) -> types::PolicyHistory {

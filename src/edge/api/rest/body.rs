@@ -62,11 +62,14 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
 pub(crate) async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, OperationError> {
     let cluster = request.extensions().get::<Arc<Options>>().map(|options| &options.cluster);
     let tailnet = cluster.filter(|cluster| !cluster.is_operator()).map(|cluster| cluster.tailnet());
+    let path = request.extensions().get::<axum::extract::MatchedPath>().filter(|_| tailnet.is_some());
+    let is_removal =
+        path.is_some_and(|path| request_limits::is_removal(&(path.as_str().into(), request.method().clone())));
     let mut body = request.into_body();
     match Limited::new(&mut body, limit).collect().await {
         Ok(body) => {
             let bytes = body.to_bytes();
-            request_limits::admit_body(tailnet, bytes.len()).await.map(|()| bytes)
+            request_limits::admit_body(tailnet, bytes.len(), is_removal).await.map(|()| bytes)
         }
         Err(error) if error.is::<LengthLimitError>() => {
             // A timeout is harmless: the client sees a closed connection instead of the error.

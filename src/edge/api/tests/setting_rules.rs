@@ -86,7 +86,7 @@ async fn limits_apply_to_the_expanded_value() {
         assert_eq!(set(&world, json!({"dns.nameservers.split": text})).await.status, 409);
     }
     let invalid: Vec<_> = (0..36_000).map(|n| format!("{n:x}")).collect();
-    assert_eq!(set(&world, json!({"dns.nameservers.global": invalid})).await.status, 409);
+    assert_eq!(set(&world, json!({"dns.nameservers.global": invalid})).await.status, 422);
     assert_eq!(world.cluster.view().settings_version(), 0);
     assert_eq!(set(&world, json!({"dns.nameservers.split": aliased("1.1.1.1", 1, 9)})).await.status, 200);
 }

@@ -16,6 +16,9 @@ pub static READS: Workers = Workers { queue: workers::Workers::new("policy reque
 /// Workers that validate policy writes. They are separate from `READS` so that reads cannot delay a policy change.
 pub static WRITES: Workers =
     Workers { queue: workers::Workers::new("policy requests", 1, 32), reserve: Some("policy validation") };
+/// The worker that lists policy versions, which an admin needs in order to restore one.
+pub static HISTORY: Workers =
+    Workers { queue: workers::Workers::new("policy requests", 1, 32), reserve: Some("policy history") };
 
 pub struct Workers {
     queue: workers::Workers,

@@ -25,6 +25,8 @@ pub struct Rules {
     pub(crate) members: Members,
     pub urgency: Urgency,
     pub removal: Removal,
+    /// Names a separate reserve, if callers with fewer rights could use up the one for the command's kind.
+    pub reserve: Option<&'static str>,
     /// The number of writes that the tailnet's quota is charged.
     pub cost: usize,
 }
@@ -100,7 +102,12 @@ fn cluster(urgency: Urgency) -> Rules {
 
 fn self_service(urgency: Urgency, members: Members) -> Rules {
     let removal = if urgency == Revocation { Removal::Possible } else { Removal::Never };
-    Rules { reach: Reach::Tailnet, members, urgency, removal, cost: 1 }
+    Rules { reach: Reach::Tailnet, members, urgency, removal, reserve: None, cost: 1 }
+}
+
+fn session_reserve(state: &State, session: &ConsoleSession) -> Option<&'static str> {
+    let is_member = matches!(session.kind, ConsoleSessionKind::Member(id) if state.user(id).is_none_or(|user| user.access.role == Role::Member));
+    (!is_member).then_some("admin sign-in")
 }
 
 impl Envelope {
@@ -194,7 +201,10 @@ fn of_core(command: &Command, state: &State) -> Rules {
         | UseApiKeys(_) => tailnet(Upkeep),
 
         // An admin needs these to repair the cluster. A backup is not handed out without its audit entry, which is a note.
-        EditDns { .. } | Note(_) | StartConsoleSession { .. } | AdoptKey { .. } => tailnet(Revocation),
+        EditDns { .. } | Note(_) | AdoptKey { .. } => tailnet(Revocation),
+        StartConsoleSession { session, .. } => {
+            Rules { reserve: session_reserve(state, session), ..tailnet(Revocation) }
+        }
 
         SetUserDisabled { disabled, .. } => tailnet(Revocation).removing(*disabled),
         SetNodeApproval { approved: grants, .. }
@@ -211,6 +221,10 @@ fn of_core(command: &Command, state: &State) -> Rules {
         | RejectNode { .. }
         | SetUserAccess { access: UserAccess { disabled: true, .. }, .. }
         | SetNodeExpiry { expiry: Expiry::Now, .. }
+        | EditServices {
+            edit: ServiceEdit::Delete { .. } | ServiceEdit::DecideHost { decision: HostDecision::Reject, .. },
+        }
+        | EditWebhooks { edit: WebhookEdit::Delete { .. } }
         | EditFederatedIdentity { edit: FederationEdit::Delete, .. } => tailnet(Revocation).removing(true),
 
         SetUserAccess { .. }
@@ -268,12 +282,21 @@ fn of_people(edit: &PeopleEdit, state: &State) -> Rules {
     match edit {
         Account(edit) => match **edit {
             AccountEdit::Create { .. } => tailnet(Deferrable),
-            AccountEdit::SignIn { .. } => tailnet(Revocation),
+            AccountEdit::SignIn { ref session, .. } => {
+                Rules { reserve: session_reserve(state, session), ..tailnet(Revocation) }
+            }
             AccountEdit::Link { from, into, .. } => self_service(Deferrable, Members::Only(vec![from, into])),
             AccountEdit::Change { user, .. } => self_service(Revocation, Members::Only(vec![user])),
         },
         // An admin has to sign in before they can take access away.
-        CountAttempt(_) => Rules { removal: Removal::Possible, ..self_service(Upkeep, Members::All) },
+        CountAttempt(buckets) => Rules {
+            removal: Removal::Possible,
+            reserve: buckets
+                .iter()
+                .any(|it| it.kind() == people::throttle::BucketKind::KnownBrowser)
+                .then_some("known browser"),
+            ..self_service(Upkeep, Members::All)
+        },
         Access(AccessEdit::Request { user, .. }) => self_service(Deferrable, Members::Only(vec![*user])),
         Access(AccessEdit::Close { id, .. }) => {
             let request = people::access::request(state, *id);

@@ -19,6 +19,8 @@ async fn access_can_be_taken_away_over_every_quota() {
     let mut writes: futures::stream::FuturesUnordered<_> =
         (0..40).map(|_| acme.call("POST", "/user", json!({"name": "bob"}))).collect();
     while !writes.next().await.unwrap().text.contains("writes per second") {}
+    // Requests that are no longer polled would keep their slots.
+    drop(writes);
 
     acme.ok("POST", "/preauthkey/expire", json!({"id": key["preAuthKey"]["id"]})).await;
     acme.ok("POST", &format!("/node/{node}/expire"), json!({})).await;

@@ -17,7 +17,7 @@ import { PolicyEditor } from "./editor.js";
 import { pickExample } from "./example-picker.js";
 import { loadSuggestions } from "./names.js";
 import { rulePreview } from "./preview.js";
-import { review, showChanges } from "./review.js";
+import { review, showChanges, skipIfLimited } from "./review.js";
 import { addRule } from "./rule-form.js";
 import { createTextArea } from "./textarea.js";
 import { liveValidation } from "./validation.js";
@@ -143,7 +143,7 @@ async function save(workspace) {
   const { draft, editor, validation } = workspace;
   await refresh(workspace);
   const { active: before, text: after, hasConflict } = draft;
-  const error = (await validation.run()).find(({ severity }) => severity === "error");
+  const error = (await validation.run().catch(skipIfLimited))?.find(({ severity }) => severity === "error");
   if (error) {
     if (error.line) editor.goTo(error.line, error.column);
     notify("Fix the errors in the policy before you save it.", true);

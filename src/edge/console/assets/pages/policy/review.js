@@ -1,6 +1,6 @@
 // Shows what a change to the policy does: the changed lines, and who gains or loses access.
 
-import { request } from "../../core/api.js";
+import { ApiError, request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
 import { markAsWrite } from "../../ui/buttons.js";
 import { dialog } from "../../ui/dialog.js";
@@ -18,21 +18,37 @@ import { lineDiff } from "./diff.js";
 const MAX_LINES = 5000;
 
 /**
+ * Continues without a preview that a rate limit has refused, so that an admin can always take access away.
+ * @param {unknown} error
+ * @returns {null}
+ */
+export function skipIfLimited(error) {
+  if (error instanceof ApiError && error.status === 429) return null;
+  throw error;
+}
+
+/**
  * Previews the effects of a policy. Returns true if the user confirms them and `before` is still the active policy.
  * @param {{ title: string, action: string, before: string, after: string, hasConflict?: boolean }} change
  */
 export async function review({ title, action, before, after, hasConflict }) {
-  /** @type {[import("./types").PolicyTests, import("./types").PolicyComparison]} */
+  /** @type {[import("./types").PolicyTests | null, import("./types").PolicyComparison | null]} */
   const [results, comparison] = await Promise.all([
-    request("POST", "/policy/test", { policy: after }),
-    request("POST", "/policy/compare", { policy: after }),
+    request("POST", "/policy/test", { policy: after }).catch(skipIfLimited),
+    request("POST", "/policy/compare", { policy: after }).catch(skipIfLimited),
   ]);
   const isConfirmed = await dialog(
     title,
     (close) => [
       hasConflict && callout("warn", "", "This replaces a version that someone else saved while you were editing."),
-      accessChanges(comparison),
-      heading("Changed lines", testSummary(results)),
+      comparison
+        ? accessChanges(comparison)
+        : callout(
+            "warn",
+            "",
+            "A rate limit prevents the preview of access changes. The policy is still checked when you save it.",
+          ),
+      heading("Changed lines", results && testSummary(results)),
       diffView(lineDiff(before, after)),
       h("p", { class: "soft" }, "The new rules take effect within a second. You can roll back from the History tab."),
       h(
