@@ -216,8 +216,10 @@ async fn next_backup(machines: &Machines, machine: u64, previous: &Value) -> Val
 async fn fails_with(machines: &Machines, machine: u64, text: &str) {
     let is_reported = || machines.status(machine)["backup"]["failures"].to_string().contains(text);
     eventually(&format!("a failure with {text:?}"), TIMEOUT, is_reported).await;
-    let shown = machines.ok(machine, "cluster status");
-    assert!(shown.contains("scheduled backups: cannot ") && !shown.contains(SECRET_ACCESS_KEY), "{shown}");
+    // The archive may report the same failure first.
+    let status = || Some(machines.ok(machine, "cluster status")).filter(|it| it.contains("scheduled backups: cannot "));
+    let shown = eventually_some("a failed scheduled backup", TIMEOUT, status).await;
+    assert!(!shown.contains(SECRET_ACCESS_KEY), "{shown}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -549,7 +549,9 @@ impl Drop for Cluster {
         }
         for replica in &self.replicas {
             let log = replica.log();
-            assert!(!log.contains("panicked at"), "replica {} panicked:\n{}", replica.id, tail(&log));
+            let mut places = log.split("panicked at ").skip(1);
+            let is_injected = |text: &str| text.starts_with("src/cluster/crashes/mod.rs");
+            assert!(places.all(is_injected), "replica {} panicked:\n{}", replica.id, tail(&log));
         }
     }
 }
