@@ -89,3 +89,19 @@ async fn data_that_crashes_a_map_or_a_task_affects_nothing_else() {
     cluster.cli(1, "nodes rename -i 2 cured");
     reaches(&desk, "cured").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn last_survivor_recovers_past_a_write_that_crashes() {
+    let environment = vec![("INJECTED_PANICS".into(), "apply:poison".into())];
+    let mut cluster = Cluster::start_with(3, Settings { environment, ..Settings::default() }).await;
+    cluster.create_user(1, "alice");
+    cluster.fails(1, &["users", "create", "poison"]);
+    status_names(&cluster, "skip-entry ").await;
+    (1..=3).for_each(|id| cluster.kill(id));
+    cluster.cli(1, "cluster recover --force");
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    cluster.create_user(1, "bob");
+    let users = cluster.cli(1, "users list");
+    assert!(users.contains("alice") && !users.contains("poison"), "{users}");
+}

@@ -163,3 +163,15 @@ async fn external_conformance_tools_pass() {
         assert!(output.status.success() && !report.contains("ERROR"), "{tool} failed");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn partner_with_a_guest_cannot_provision_the_main_domain() {
+    let (cluster, provider) = with_provider().await;
+    single_sign_on(&cluster, &provider, "login", "alice").await;
+    cluster.cli(1, "settings set oidc.roles.auditor guest@other.org");
+    for domain in ["other.org", "third.org --link-by external-id"] {
+        let reply =
+            Client::connect(&cluster, domain).call("POST", "Users", json!({"userName": "boss@example.com"})).await;
+        refused(reply, 409, "is outside");
+    }
+}
