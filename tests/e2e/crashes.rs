@@ -98,7 +98,10 @@ async fn last_survivor_recovers_past_a_write_that_crashes() {
     cluster.fails(1, &["users", "create", "poison"]);
     status_names(&cluster, "skip-entry ").await;
     (1..=3).for_each(|id| cluster.kill(id));
-    cluster.cli(1, "cluster recover --force");
+    let config = cluster.dir().join("node1/config.yaml");
+    let recover = ["-c", config.to_str().unwrap(), "cluster", "recover", "--force"];
+    let output = cluster.run_without_config(&[("INJECTED_PANICS", "apply:poison")], &recover);
+    assert!(output.status.success(), "{output:?}");
     cluster.start_replica(1);
     cluster.healthy().await;
     cluster.create_user(1, "bob");

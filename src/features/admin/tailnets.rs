@@ -4,6 +4,7 @@ use crate::audit::{AdminActions, admin_action};
 use crate::auth::CLIENT_PREFIX;
 use crate::error::{ErrorKind, OperationError, Reason, unexpected};
 use crate::{Options, WriteContext, revoked_everywhere};
+#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_config::key;
 use quorumscale_limits::workers::Workers;
@@ -13,7 +14,6 @@ use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit, transfer};
 use quorumscale_state::{Done, FeatureEdit, State as View, TailnetId};
 use quorumscale_util::sensitive::Sensitive;
-#[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_util::work::Usage;
 use std::collections::BTreeMap;
 

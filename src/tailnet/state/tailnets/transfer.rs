@@ -15,7 +15,7 @@ pub fn operator_settings(state: &State) -> impl Iterator<Item = &String> {
 /// The result has outdated indexes, so it can only be packed.
 pub fn without_operator_settings(state: &State) -> State {
     let mut result = state.clone();
-    operator_settings(state).for_each(|key| _ = StoredSettings::set(&mut result.tables, key.clone(), None));
+    operator_settings(state).for_each(|key| StoredSettings::set(&mut result.tables, key.clone(), None));
     set_trash_size(&mut result, TrashLimits::default().max_bytes);
     result
 }
