@@ -93,7 +93,7 @@ async fn secrets_never_leak() {
         let reused = json!({"user": alice, "reusable": true}).to_string();
         outputs.push(request("POST", &url, &headers, reused.as_bytes()).await.expect("a response").body);
     }
-    cluster.cli(1, "settings set derp.urls https://user:nonsense-sesame@127.0.0.1:1/map");
+    cluster.cli(1, "settings set derp.urls https://user:swordfish@127.0.0.1:1/map");
     let wrong = format!("{}{}", &auth_key[..auth_key.len() - 64], hex::encode([0xabu8; 32]));
     let wrong_api = format!("{}{}", &admin[..admin.len() - 64], hex::encode([0xcdu8; 32]));
     let server = server_key(&cluster.url(1)).await;
@@ -167,6 +167,9 @@ async fn secrets_never_leak() {
         Secret::of("a passphrase", PASSPHRASE),
         Secret::of("a malformed key", "sesame"),
     ];
+    // The store has this URL as it was set, because the setting is not encrypted.
+    let logs = [1, 2, 3].map(|id| cluster.log(id));
+    assert!(!outputs.iter().chain(&logs).any(|text| text.contains("swordfish")), "the password in derp.urls is shown");
     let mut found = Vec::new();
     let mut search = |location: String, bytes: &[u8]| {
         found.extend(
