@@ -1,7 +1,7 @@
 //! Remembers where each voter's log ended when it voted for this replica.
 //!
-//! A new leader in openraft finds the end of a follower's log by binary search, with one round trip per step: a dozen
-//! for a long log. It cannot commit until then. The vote already contained the result, so those steps are answered here.
+//! A new leader in openraft probes for the end of a follower's log, with one round trip per step: one if the logs are equal,
+//! and a dozen if a long one is behind. Writes wait for that. The vote already contained the result, so it is answered here.
 
 use crate::raft::types::{LogId, TypeConfig, Vote};
 use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};
@@ -28,11 +28,17 @@ impl VoterLogs {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&voter);
     }
 
-    /// Returns the ID of the request's last entry if the voter is known to have all of its entries.
+    /// Returns the ID of the request's last entry if the voter is known to have all of its entries. For the first request that
+    /// starts at the end of the voter's log, returns that end, which completes the search.
     pub fn already_has(&self, voter: u64, request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
-        let (vote, shared) = *self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&voter)?;
+        let mut logs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (_, shared) = *logs.get(&voter).filter(|(vote, _)| vote.leader_id() == request.vote.leader_id())?;
         let last = request.entries.last()?.log_id;
-        (vote.leader_id() == request.vote.leader_id() && last.index <= shared.index).then_some(last)
+        if request.prev_log_id == Some(shared) {
+            logs.remove(&voter);
+            return Some(shared);
+        }
+        (last.index <= shared.index).then_some(last)
     }
 }
 
