@@ -145,7 +145,7 @@ fn evidence(state: &State, record: &DirectoryUser, id: &str, vouched: &[String])
     // A confined directory may be the provider's own after all, whose logins often have no verified address.
     let is_unclaimed = || {
         vouched.iter().all(|address| address.is_empty() || directory::may_name(state, &record.domain, address))
-            && directory::all(state).all(|(_, other)| other.issuer != *issuer || other.is_confined)
+            && directory::all(state).all(|(_, other)| other.is_confined)
     };
     if provider_id::provider_id(issuer, &record.external_id) == id
         && !is_coincidence
