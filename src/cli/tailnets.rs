@@ -67,7 +67,7 @@ enum Command {
         #[command(flatten)]
         quotas: QuotaArgs,
     },
-    /// Show what each tailnet has used, or one tailnet's history
+    /// Show each tailnet's resource usage, or one tailnet's history
     Usage(usage::UsageArgs),
     /// Disconnect a tailnet's nodes and lock out its admins, but keep its data
     Suspend {

@@ -216,7 +216,7 @@ impl Writer<'_> {
         let Archiver { source, node, .. } = self.archiver;
         let (started, mut latest, mut number, mut bytes) = (Instant::now(), chain.start.time, 0, 0);
         let (mut stopping, mut is_last) = (self.archiver.backups.archive.is_stopping.subscribe(), false);
-        // Only a base says which release can read its chain.
+        // Only a chain's base records the release that can read it.
         let format = node.feed().view().command_format();
         while !is_last
             && node.feed().view().command_format() == format

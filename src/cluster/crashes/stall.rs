@@ -76,7 +76,7 @@ impl FailedEntry {
     fn explain(&self) -> String {
         let Self { index, kind, .. } = self;
         format!(
-            "a bug crashes log entry {index} ({kind}), so nothing can change: to go on without it, run \"quorumscale cluster skip-entry {index}\" on a server"
+            "a bug crashes log entry {index} ({kind}), so writes are blocked: to skip it, run \"quorumscale cluster skip-entry {index}\" on a server"
         )
     }
 }

@@ -1,4 +1,4 @@
-//! Collects what hosted tailnets use on this replica, and adds it to the cluster's history.
+//! Collects hosted tailnets' resource usage on this replica, and adds it to the cluster's history.
 
 use super::Tailnets;
 use crate::calls::{Call, FORMAT};

@@ -107,7 +107,7 @@ impl AnyCommand {
         }
     }
 
-    /// Like [`Self::name`], which stored refusals depend on, but tells the features' edits apart.
+    /// Like [`Self::name`], which stored refusals depend on, but distinguishes the features' edits.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Edit(FeatureEdit::People(edit) | FeatureEdit::Salted { edit, .. }) => edit.into(),

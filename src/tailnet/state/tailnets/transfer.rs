@@ -27,7 +27,7 @@ fn set_trash_size(state: &mut State, max_bytes: u64) {
     }
 }
 
-/// What the operator who imports a tailnet has chosen.
+/// The operator's options for an import.
 pub struct Terms {
     pub name: Option<String>,
     pub domain: Option<String>,
@@ -35,7 +35,7 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// Returns the state to pack, and what it leaves out. A tailnet that is `replaced` keeps its own terms.
+    /// Returns the state to pack, and the omitted parts. A tailnet that is `replaced` keeps its own terms.
     pub fn apply(&self, exported: &State, replaced: Option<&State>) -> Result<(State, Vec<String>), String> {
         let (tailnet, settings) = exported.tailnet().zip(exported.settings()).ok_or("the export has no tailnet")?;
         let chosen = self

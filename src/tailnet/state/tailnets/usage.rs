@@ -1,4 +1,4 @@
-//! The history of what each hosted tailnet has used on all replicas. The default tailnet stores it, so it is not part of
+//! Each hosted tailnet's usage history across all replicas. The default tailnet stores it, so it is not part of
 //! an export, and an import doesn't roll it back.
 
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]

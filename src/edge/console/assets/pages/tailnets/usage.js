@@ -1,4 +1,4 @@
-// Shows what hosted tailnets have used: all of them in a table, or one over time.
+// Shows resource usage, as a table of all hosted tailnets or as one tailnet's history.
 
 import { get } from "../../core/api.js";
 import { button } from "../../ui/buttons.js";
