@@ -4,6 +4,7 @@ pub mod batcher;
 mod built;
 pub mod certificate_verifier;
 pub mod clock;
+pub mod connect;
 pub mod duration;
 pub mod http_client;
 pub mod id_map;

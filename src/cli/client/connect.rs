@@ -3,7 +3,7 @@
 use super::error::RequestError;
 use super::url::Url;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
-use quorumscale_util::http_client::{Stream, connect_directly};
+use quorumscale_util::http_client::Stream;
 use quorumscale_util::tls::TrustStore;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -24,7 +24,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) type AnyStream = Box<dyn Stream>;
 
 /// Creates connections.
-pub(super) struct Connector {
+pub(in crate::cli) struct Connector {
+    /// Whether a file or the environment names the socket.
+    pub is_configured: bool,
     program: String,
     insecure: bool,
     roots: Option<PathBuf>,
@@ -32,7 +34,7 @@ pub(super) struct Connector {
 
 impl Connector {
     pub(super) fn new(program: &str, insecure: bool, roots: Option<&Path>) -> Self {
-        Self { program: program.into(), insecure, roots: roots.map(Path::to_owned) }
+        Self { is_configured: true, program: program.into(), insecure, roots: roots.map(Path::to_owned) }
     }
 
     /// Connects to the socket. Retries until the timeout, because the server may just be starting.
@@ -58,7 +60,7 @@ impl Connector {
 
     /// Connects to a server. Uses a short timeout if `has_fallback` is set.
     pub(super) async fn server(&self, url: &Url, has_fallback: bool) -> Result<AnyStream, RequestError> {
-        let connecting = connect_directly(&url.host, url.port);
+        let connecting = quorumscale_util::connect::to((url.host.as_str(), url.port));
         let connected = match has_fallback {
             false => connecting.await,
             true => tokio::time::timeout(CONNECT_TIMEOUT, connecting)

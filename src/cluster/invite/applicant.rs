@@ -15,7 +15,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio_rustls::TlsConnector;
 
 /// The timeout for connecting to a member.
@@ -146,7 +146,7 @@ impl Applicant {
     /// Returns a member's response, or why there is none. The caller prefixes the reason with the member's address.
     async fn send_request(&self, member: &str, accept: bool) -> Result<JoinResponse, RequestError> {
         let port = || super::port_of(member).to_owned();
-        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(member)).await;
+        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, quorumscale_util::connect::to(member)).await;
         let stream = match connecting {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {

@@ -16,7 +16,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 /// The timeout for receiving an applicant's request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -171,7 +170,7 @@ impl Reception {
     /// Checks that the applicant is reachable at its address, without which it couldn't work as a replica.
     async fn check_address(&self, address: &str, proof: &str) -> Result<(), Rejection> {
         let deadline = tokio::time::Instant::now() + PROOF_TIMEOUT;
-        let problem = match tokio::time::timeout_at(deadline, TcpStream::connect(address)).await {
+        let problem = match tokio::time::timeout_at(deadline, quorumscale_util::connect::to(address)).await {
             Ok(Ok(stream)) => {
                 let mut received = Vec::new();
                 let mut stream = stream.take(proof.len() as u64);

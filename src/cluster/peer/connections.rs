@@ -250,7 +250,7 @@ pub(super) async fn dial(
     (target, address): &Peer,
 ) -> io::Result<TlsStream<TcpStream>> {
     let connect = async {
-        let stream = TcpStream::connect(address.as_str()).await?;
+        let stream = quorumscale_util::connect::to(address.as_str()).await?;
         stream.set_nodelay(true)?;
         tls.connect(tls::server_name(*target), stream).await
     };

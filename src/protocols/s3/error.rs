@@ -44,8 +44,7 @@ impl Cause {
 
     /// Extracts the error code from a response.
     pub(super) fn refused(status: StatusCode, body: &str) -> Self {
-        let code = element(body, "Code");
-        let code = code.filter(|code| code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric()));
+        let code = error_code(body);
         Self::Refused { status, code: code.or(status.canonical_reason()).unwrap_or("error").to_owned() }
     }
 
@@ -60,6 +59,10 @@ impl S3Error {
     pub fn is_missing_object(&self) -> bool {
         matches!(&self.cause, Cause::Refused { code, .. } if code == "NoSuchKey")
     }
+}
+
+pub(super) fn error_code(xml: &str) -> Option<&str> {
+    element(xml, "Code").filter(|code| code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric()))
 }
 
 /// Returns the text of the first XML element with this name.

@@ -1,6 +1,6 @@
 //! Gets temporary credentials for the role of a pod, container or instance, from the same sources as Amazon's SDKs.
 
-use super::error::{Cause, element};
+use super::error::{Cause, element, error_code};
 use bytes::Bytes;
 use http::request::Builder;
 use http::{Request, header};
@@ -82,7 +82,7 @@ impl Role {
 
     async fn of_instance(&self, http: &HttpClient) -> Result<String, Cause> {
         let base = self.get("AWS_EC2_METADATA_SERVICE_ENDPOINT").unwrap_or(INSTANCE_METADATA).trim_end_matches('/');
-        let request = Request::put(format!("{base}/latest/api/token")).header(header::CONTENT_LENGTH, 0);
+        let request = Request::put(format!("{base}/latest/api/token"));
         let token = send(http, request.header("x-aws-ec2-metadata-token-ttl-seconds", 60), "").await?;
         let get = |role: &str| {
             let url = format!("{base}/latest/meta-data/iam/security-credentials/{role}");
@@ -111,10 +111,13 @@ fn credentials([id, secret, token]: [Option<&str>; 3]) -> Option<Credentials> {
 async fn send(http: &HttpClient, request: Builder, body: &str) -> Result<String, Cause> {
     let request = request.body(Bytes::from(body.to_owned())).map_err(failed)?;
     let host = request.uri().host().unwrap_or_default().to_owned();
-    let response = http.send(request).await.map_err(failed)?;
+    let response = http.send_with_retries(request).await.map_err(failed)?;
     match response.status() {
         status if status.is_success() => Ok(String::from_utf8_lossy(response.body()).trim().into()),
-        status => Err(failed(format!("{host} returned {status}"))),
+        status => {
+            let code = error_code(&String::from_utf8_lossy(response.body())).map(|code| format!(" ({code})"));
+            Err(failed(format!("{host} returned {status}{}", code.unwrap_or_default())))
+        }
     }
 }
 

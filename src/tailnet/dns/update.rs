@@ -5,11 +5,11 @@ use hickory_proto::rr::rdata::TXT;
 use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
 use hickory_proto::rr::{Name, RData, Record, RecordType, TSigner};
 use quorumscale_state::Time;
+use quorumscale_util::outbound::Outbound;
 use quorumscale_util::sensitive::Sensitive;
 use std::error::Error;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The TTL of challenges. They must not be cached, because a wildcard certificate needs two in quick succession.
@@ -64,7 +64,8 @@ impl UpdateServer {
         let verifier = request.finalize(&signer, Time::cluster_now().since(Time(0)).as_secs())?;
         let request = request.to_vec()?;
 
-        let mut stream = TcpStream::connect(&self.server).await?;
+        let (host, port) = self.server.rsplit_once(':').ok_or("the address has no port")?;
+        let mut stream = Outbound::for_operators().connect(host.trim_matches(['[', ']']), port.parse()?).await?;
         stream.write_all(&[&u16::try_from(request.len())?.to_be_bytes(), &request[..]].concat()).await?;
         let mut response = vec![0; stream.read_u16().await?.into()];
         stream.read_exact(&mut response).await?;

@@ -10,8 +10,7 @@ use crate::tls::{self, TrustError, TrustStore};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-pub(crate) use connection::connect_to_any;
-pub use connection::{ConnectionGuard, Stream, connect_directly, exchange};
+pub use connection::{ConnectionGuard, Stream, exchange};
 use futures::future::BoxFuture;
 use http::header::InvalidHeaderValue;
 use http::uri::{InvalidUri, PathAndQuery};
@@ -29,6 +28,8 @@ use tokio_rustls::TlsConnector;
 
 /// The longest `Retry-After` delay that is honored.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(10 * 60);
+
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(1)];
 
 /// The server that a URL names.
 struct Origin<'u> {
@@ -52,8 +53,19 @@ pub struct HttpClient {
 pub(crate) struct ClientTls(Arc<OnceLock<Arc<rustls::ClientConfig>>>);
 
 impl ClientTls {
-    fn connector(&self) -> TlsConnector {
-        self.config(TrustStore::load_system).into()
+    /// Starts TLS, and offers `protocols` through ALPN.
+    pub(crate) async fn start(
+        &self,
+        host: &str,
+        stream: Box<dyn Stream>,
+        protocols: &[&str],
+    ) -> Result<Box<dyn Stream>, RequestError> {
+        let name = ServerName::try_from(host.to_owned())
+            .map_err(|error| RequestError::InvalidServerName { host: host.into(), error })?;
+        let connector = TlsConnector::from(self.config(TrustStore::load_system));
+        let connecting =
+            connector.with_alpn(protocols.iter().map(|name| name.as_bytes().into()).collect()).connect(name, stream);
+        Ok(Box::new(connecting.await.map_err(RequestError::Tls)?))
     }
 
     /// An incomplete store is used only once, so that a file that was briefly unreadable doesn't need a restart.
@@ -63,7 +75,7 @@ impl ClientTls {
         }
         let (roots, problems) = load();
         tls::log(&problems);
-        let config = http1_tls(roots);
+        let config = Arc::new(roots.client_config());
         if problems.is_empty() { self.0.get_or_init(|| config).clone() } else { config }
     }
 }
@@ -169,7 +181,7 @@ impl HttpClient {
 
     /// Returns a client that trusts these CAs.
     pub fn with_roots(roots: TrustStore, limits: RequestLimits) -> Self {
-        let tls = ClientTls(Arc::new(http1_tls(roots).into()));
+        let tls = ClientTls(Arc::new(Arc::new(roots.client_config()).into()));
         Self { tls, limits, guard: None, proxies: Proxies::from_env() }
     }
 
@@ -205,6 +217,27 @@ impl HttpClient {
         self.fetch(request).await.map_err(|reason| HttpError::at(&url, reason))
     }
 
+    /// Like [`HttpClient::send`], for a request that is safe to repeat. Retries after a broken connection, throttling or
+    /// a server error, unless the server asks for a long wait.
+    pub async fn send_with_retries(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        for delay in RETRY_DELAYS {
+            let result = self.send(request.clone()).await;
+            let requested = match &result {
+                Ok(response) => {
+                    matches!(response.status().as_u16(), 408 | 429 | 500..).then(|| retry_after(response.headers()))
+                }
+                Err(error) => {
+                    matches!(*error.reason, RequestError::Connect(_) | RequestError::Http(_)).then_some(delay)
+                }
+            };
+            match requested.filter(|requested| *requested <= self.limits.time) {
+                Some(requested) => tokio::time::sleep(requested.max(delay)).await,
+                None => return result,
+            }
+        }
+        self.send(request).await
+    }
+
     /// Sends a request whose body may be large, and returns as soon as the response headers arrive. The caller must
     /// handle redirects and limit the response size.
     pub async fn stream<B>(&self, request: Request<B>, within: Duration) -> Result<StreamingResponse, RequestError>
@@ -222,7 +255,11 @@ impl HttpClient {
         })
     }
 
-    async fn fetch_without_timeout(&self, request: Request<Bytes>) -> Result<Response<Bytes>, RequestError> {
+    async fn fetch_without_timeout(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>, RequestError> {
+        // Servers respond with 411 otherwise.
+        if request.body().is_empty() && [Method::POST, Method::PUT, Method::PATCH].contains(request.method()) {
+            request.headers_mut().insert(header::CONTENT_LENGTH, 0.into());
+        }
         let StreamingResponse { response, _connection, .. } = self.open(request.map(Full::new)).await?;
         let (status, limit) = (response.status(), self.limits.body);
         if status.is_redirection() {
@@ -294,7 +331,7 @@ impl<'u> Origin<'u> {
     }
 
     async fn connect(&self) -> Result<TcpStream, RequestError> {
-        connect_directly(self.host, self.port).await.map_err(RequestError::Connect)
+        crate::connect::to((self.host, self.port)).await.map_err(RequestError::Connect)
     }
 
     /// Starts TLS if the URL requires it.
@@ -302,9 +339,7 @@ impl<'u> Origin<'u> {
         if !self.is_https {
             return Ok(stream);
         }
-        let name = ServerName::try_from(self.host.to_owned())
-            .map_err(|error| RequestError::InvalidServerName { host: self.host.into(), error })?;
-        Ok(Box::new(tls.connector().connect(name, stream).await.map_err(RequestError::Tls)?))
+        tls.start(self.host, stream, &["http/1.1"]).await
     }
 }
 
@@ -315,14 +350,7 @@ impl StreamingResponse {
 
     /// Returns how long the server asks clients to wait, which is zero if it doesn't say.
     pub fn retry_after(&self) -> Duration {
-        let header = |name| self.response.headers().get(name)?.to_str().ok();
-        let date = |name| jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(header(name)?).ok();
-        let seconds = header(header::RETRY_AFTER).and_then(|text| text.parse().ok()).map(Duration::from_secs);
-        // The server's clock may differ from ours.
-        #[allow(clippy::disallowed_methods, reason = "the delay is bounded, so a wrong clock is harmless")]
-        let now = date(header::DATE).unwrap_or_else(jiff::Timestamp::now);
-        let delay = seconds.or_else(|| date(header::RETRY_AFTER)?.duration_since(now).try_into().ok());
-        delay.unwrap_or_default().min(MAX_RETRY_AFTER)
+        retry_after(self.response.headers())
     }
 
     /// Returns the next chunk of the body, or `None` at the end.
@@ -346,12 +374,6 @@ impl HttpError {
 pub fn environment_warnings() -> Vec<String> {
     let certificates = tls::problems().into_iter().map(|problem| problem.to_string());
     certificates.chain(Proxies::from_env().problems().map(|problem| problem.to_string())).collect()
-}
-
-fn http1_tls(roots: TrustStore) -> Arc<rustls::ClientConfig> {
-    let mut tls = roots.client_config();
-    tls.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Arc::new(tls)
 }
 
 /// Converts a request to origin form, with only the path in the request line and the host in a header.
@@ -399,4 +421,15 @@ fn request(options: &HttpRequest<'_>) -> Result<Request<Bytes>, RequestError> {
     }
     let body = Bytes::copy_from_slice(options.form.unwrap_or_default().as_bytes());
     request.body(body).map_err(RequestError::InvalidRequest)
+}
+
+fn retry_after(headers: &http::HeaderMap) -> Duration {
+    let header = |name| headers.get(name)?.to_str().ok();
+    let date = |name| jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(header(name)?).ok();
+    let seconds = header(header::RETRY_AFTER).and_then(|text| text.parse().ok()).map(Duration::from_secs);
+    // The server's clock may differ from ours.
+    #[allow(clippy::disallowed_methods, reason = "the delay is bounded, so a wrong clock is harmless")]
+    let now = date(header::DATE).unwrap_or_else(jiff::Timestamp::now);
+    let delay = seconds.or_else(|| date(header::RETRY_AFTER)?.duration_since(now).try_into().ok());
+    delay.unwrap_or_default().min(MAX_RETRY_AFTER)
 }

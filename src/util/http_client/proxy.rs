@@ -4,7 +4,6 @@ use super::{ClientTls, Origin, RequestError, Stream, exchange};
 use bytes::Bytes;
 use http::{HeaderValue, Request, Uri, header};
 use http_body_util::Empty;
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::SocksV5;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioIo;
@@ -46,7 +45,7 @@ impl Proxies {
     pub fn select(&self, url: &Uri) -> Result<Option<Proxy>, RequestError> {
         let origin = Origin::of(url)?;
         let Some((variable, value)) = (if origin.is_https { &self.https } else { &self.http }) else { return Ok(None) };
-        if is_loopback(origin.host) || self.is_exception(url) {
+        if is_loopback(origin.host) || self.is_exception(&origin) {
             return Ok(None);
         }
         let proxy = Matcher::builder().all(value).build().intercept(url).map(|server| Proxy { variable, server });
@@ -60,11 +59,28 @@ impl Proxies {
             .filter_map(|url| self.select(&Uri::from_static(url)).err())
     }
 
-    fn is_exception(&self, url: &Uri) -> bool {
-        // The matcher treats an invalid proxy like an exception, so it gets a placeholder. Its wildcard omits addresses.
-        self.exceptions.trim() == "*"
-            || Matcher::builder().all("proxy.invalid").no(&self.exceptions).build().intercept(url).is_none()
+    fn is_exception(&self, origin: &Origin) -> bool {
+        let host = origin.host.trim_end_matches('.').to_ascii_lowercase();
+        self.exceptions.to_ascii_lowercase().split([',', ' ', '\t']).any(|entry| covers(entry, &host, origin.port))
     }
+}
+
+/// Matches an entry of `NO_PROXY` in any form that Go or curl accepts.
+fn covers(entry: &str, host: &str, port: u16) -> bool {
+    let address = host.parse::<IpAddr>().ok();
+    if let Ok(network) = entry.parse::<ipnet::IpNet>().or(entry.parse::<IpAddr>().map(Into::into)) {
+        return address.is_some_and(|address| network.contains(&address));
+    }
+    let (name, wanted) =
+        entry.rsplit_once(':').and_then(|(name, port)| Some((name, port.parse().ok()?))).unwrap_or((entry, port));
+    let domain = name.trim_matches(['*', '.', '[', ']']);
+    let is_match = match address {
+        Some(address) => domain.parse() == Ok(address),
+        None => host
+            .strip_suffix(domain)
+            .is_some_and(|rest| rest.ends_with('.') || rest.is_empty() && !name.starts_with('*')),
+    };
+    wanted == port && (name == "*" || is_match)
 }
 
 /// At a proxy, these hosts would mean the proxy's own machine.
@@ -114,7 +130,11 @@ impl Proxy {
     async fn socks(&self, proxy: &Origin<'_>, destination: &Origin<'_>) -> Result<Box<dyn Stream>, RequestError> {
         let url =
             |origin: &Origin| format!("http://{}", authority(origin)).parse::<Uri>().map_err(RequestError::InvalidUrl);
-        let mut connector = SocksV5::new(url(proxy)?, HttpConnector::new());
+        let mut stream = Some(TokioIo::new(proxy.connect().await?));
+        let connected = tower::service_fn(move |_: Uri| {
+            std::future::ready(stream.take().ok_or_else(|| std::io::Error::other("the connection is in use")))
+        });
+        let mut connector = SocksV5::new(url(proxy)?, connected);
         if let Some((user, password)) = self.server.raw_auth() {
             connector = connector.with_auth(user.into(), password.into());
         }

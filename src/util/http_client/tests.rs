@@ -129,3 +129,28 @@ async fn a_ca_file_that_was_unreadable_is_loaded_for_the_next_connection() {
     std::fs::remove_file(&file).unwrap();
     assert!(connects().await, "a complete store is kept");
 }
+
+#[test]
+fn exceptions_have_the_forms_of_go_and_curl() {
+    for (exceptions, host, is_direct) in [
+        ("example.com", "a.example.com", true),
+        ("example.com", "notexample.com", false),
+        ("*.example.com", "a.example.com", true),
+        ("*.example.com", "example.com", false),
+        (".Example.COM.", "A.example.com.", true),
+        ("a.test b.test", "b.test", true),
+        ("a.test,,", "b.test", false),
+        ("a.test, *", "10.0.0.1", true),
+        ("example.com:443", "example.com", true),
+        ("example.com:8443", "example.com", false),
+        ("10.0.0.0/8", "10.1.2.3", true),
+        ("2.3", "10.1.2.3", false),
+        ("10.1.2.3:9000", "10.1.2.3:9000", true),
+        ("fd00::1", "[fd00:0::1]", true),
+        ("[fd00::1]", "[fd00::1]", true),
+        ("[fd00::1]:80", "[fd00::1]", false),
+    ] {
+        let proxy = proxies("proxy.test:3128", exceptions).select(&format!("https://{host}").parse().unwrap()).unwrap();
+        assert_eq!(proxy.is_none(), is_direct, "{exceptions} for {host}");
+    }
+}

@@ -1,12 +1,12 @@
-//! Guards requests to URLs that admins supply through the API, such as webhook endpoints.
+//! Connects to other services, with the same trusted CAs and address checks for every protocol.
 //!
-//! Such a URL must not give its author access to services that only the replica can reach: its own listeners, and its
+//! A webhook's URL must not give its author access to services that only the replica can reach: its own listeners, and its
 //! cloud's metadata service. Private networks are allowed, because that is where most receivers run.
 
 #[cfg(test)]
 mod tests;
 
-use crate::http_client::{ClientTls, HttpClient, RequestError, RequestLimits, connect_to_any};
+use crate::http_client::{ClientTls, HttpClient, RequestError, RequestLimits, Stream};
 use crate::live::Live;
 use http::Uri;
 use ipnet::IpNet;
@@ -20,8 +20,11 @@ pub const MAX_URL_LENGTH: usize = 2048;
 /// Leaves time for the request on networks that drop DNS queries.
 const PROXIED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The metadata services of Alibaba Cloud, AWS and Google Cloud that are outside the link-local ranges.
-const METADATA_SERVICES: [IpAddr; 3] = [
+/// The metadata services of the major clouds.
+const METADATA_SERVICES: [IpAddr; 6] = [
+    IpAddr::V4(Ipv4Addr::new(169, 254, 169, 254)),
+    IpAddr::V4(Ipv4Addr::new(169, 254, 170, 2)),
+    IpAddr::V4(Ipv4Addr::new(169, 254, 170, 23)),
     IpAddr::V4(Ipv4Addr::new(100, 100, 100, 200)),
     IpAddr::V6(Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254)),
     IpAddr::V6(Ipv6Addr::new(0xfd20, 0xce, 0, 0, 0, 0, 0, 0x254)),
@@ -33,9 +36,17 @@ const METADATA_SERVICES: [IpAddr; 3] = [
 #[derive(Clone, Default)]
 pub struct Outbound {
     allowed: Live<Vec<IpNet>>,
-    /// Whether private networks are restricted too.
-    is_public_only: bool,
+    reach: Reach,
     tls: ClientTls,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Reach {
+    /// Includes the replica's own host.
+    Local,
+    #[default]
+    Private,
+    Public,
 }
 
 /// Why a URL was rejected. The message never includes the path or the query, which may contain a token.
@@ -67,17 +78,26 @@ pub enum RestrictedAddress {
         "the host has a private address: use a public one, or ask a cluster operator to set outbound.allowed_networks"
     )]
     Hidden,
+    #[error("{0} is a cloud metadata address: use the address of the service")]
+    Metadata(IpAddr),
 }
 
 impl Outbound {
     /// Creates a guard that allows the restricted addresses in `allowed`, which is read for each connection.
     pub fn new(allowed: Live<Vec<IpNet>>) -> Self {
-        Self { allowed, is_public_only: false, tls: ClientTls::default() }
+        Self { allowed, reach: Reach::Private, tls: ClientTls::default() }
+    }
+
+    /// Returns the guard for services that only a cluster's operators configure, such as mail and DNS servers. These
+    /// often run on the replica's host, so only metadata services are refused.
+    pub fn for_operators() -> &'static Self {
+        static SHARED: std::sync::OnceLock<Outbound> = std::sync::OnceLock::new();
+        SHARED.get_or_init(|| Self { reach: Reach::Local, ..Self::default() })
     }
 
     /// Returns a guard for the admins of a hosted tailnet, who must not reach the replicas' private networks.
     pub fn public_only(&self, allowed: Live<Vec<IpNet>>) -> Self {
-        Self { allowed, is_public_only: true, tls: self.tls.clone() }
+        Self { allowed, reach: Reach::Public, tls: self.tls.clone() }
     }
 
     /// Creates a guard that allows loopback addresses, for tests that start their own servers.
@@ -123,10 +143,15 @@ impl Outbound {
 
     /// Resolves `host` once and connects to one of its permitted addresses, so that a second DNS response can't
     /// substitute an address after the check.
-    pub(crate) async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
+    pub async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
         let resolved = tokio::net::lookup_host((host, port)).await.map_err(RequestError::Connect)?;
         let permitted = self.permitted(resolved).map_err(RequestError::Restricted)?;
-        connect_to_any(permitted).await.map_err(RequestError::Connect)
+        crate::connect::to_any(permitted).await.map_err(RequestError::Connect)
+    }
+
+    /// Starts TLS for a protocol other than HTTP.
+    pub async fn start_tls(&self, host: &str, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, RequestError> {
+        self.tls.start(host, stream, &[]).await
     }
 
     /// Checks a host that a proxy will resolve. The proxy may choose any address, so all of them must be permitted. A
@@ -138,7 +163,9 @@ impl Outbound {
                 resolved.try_for_each(|address| self.check_address(address.ip())).map_err(RequestError::Restricted)
             }
             // The proxy could resolve the name to a private address.
-            _ if self.is_public_only => Err(RequestError::Connect(std::io::Error::other("the name does not resolve"))),
+            _ if self.reach == Reach::Public => {
+                Err(RequestError::Connect(std::io::Error::other("the name does not resolve")))
+            }
             _ => Ok(()),
         }
     }
@@ -160,9 +187,16 @@ impl Outbound {
 
     fn check_address(&self, address: IpAddr) -> Result<(), RestrictedAddress> {
         let address = embedded_ipv4(address).map_or(address, IpAddr::V4);
-        match restriction(address).or((self.is_public_only && is_private(address)).then_some("a private")) {
+        if self.reach == Reach::Local {
+            return if METADATA_SERVICES.contains(&address) {
+                Err(RestrictedAddress::Metadata(address))
+            } else {
+                Ok(())
+            };
+        }
+        match restriction(address).or((self.reach == Reach::Public && is_private(address)).then_some("a private")) {
             Some(kind) if !self.allowed.get().iter().any(|network| network.contains(&address)) => {
-                Err(if self.is_public_only {
+                Err(if self.reach == Reach::Public {
                     RestrictedAddress::Hidden
                 } else {
                     RestrictedAddress::Shown { address, kind }

@@ -89,3 +89,12 @@ async fn client_checks_the_current_setting() {
     let (response, _stream) = tokio::join!(client.get(&url), serve);
     assert_eq!(response.unwrap(), "ok");
 }
+
+#[test]
+fn operators_reach_local_services_but_no_metadata() {
+    let check = |address: IpAddr| Outbound::for_operators().check_address(address);
+    assert!(METADATA_SERVICES.into_iter().all(|address| check(address).is_err()));
+    for address in ["127.0.0.1", "169.254.1.2", "10.0.0.1"] {
+        assert_eq!(check(address.parse().unwrap()), Ok(()));
+    }
+}

@@ -5,7 +5,7 @@ use http::{HeaderMap, Request, header};
 use quorumscale_config::{Config, ServerUrl};
 use quorumscale_state::{Relay, Time};
 use quorumscale_util::certificate_verifier::CertificateVerifier;
-use quorumscale_util::http_client::{Stream, connect_directly, exchange};
+use quorumscale_util::http_client::{Stream, exchange};
 use quorumscale_util::tls::check_validity;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -77,8 +77,10 @@ impl Endpoint {
 
     /// Sends the request with more headers, and returns those of the response.
     pub async fn swap_headers(&self, headers: HeaderMap) -> io::Result<HeaderMap> {
-        timeout(TIMEOUT, async { self.exchange(connect_directly(&self.address, self.port).await?, headers).await })
-            .await?
+        timeout(TIMEOUT, async {
+            self.exchange(quorumscale_util::connect::to((self.address.as_str(), self.port)).await?, headers).await
+        })
+        .await?
     }
 
     /// Returns the addresses in the relay map. There is at least one.
@@ -102,18 +104,19 @@ impl Endpoint {
     }
 
     pub async fn probe(&self) -> Result<(), ProbeError> {
-        let (kind, reason) = match timeout(TIMEOUT, connect_directly(&self.address, self.port)).await {
-            Err(_) => (FailureKind::Other, "connection timed out".into()),
-            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                (FailureKind::Refused, error.kind().to_string())
-            }
-            Ok(Err(error)) => (FailureKind::Other, error.to_string()),
-            Ok(Ok(stream)) => match timeout(TIMEOUT, self.exchange(stream, HeaderMap::new())).await {
-                Ok(Ok(_)) => return Ok(()),
+        let (kind, reason) =
+            match timeout(TIMEOUT, quorumscale_util::connect::to((self.address.as_str(), self.port))).await {
+                Err(_) => (FailureKind::Other, "connection timed out".into()),
+                Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                    (FailureKind::Refused, error.kind().to_string())
+                }
                 Ok(Err(error)) => (FailureKind::Other, error.to_string()),
-                Err(_) => (FailureKind::Late, "no response".into()),
-            },
-        };
+                Ok(Ok(stream)) => match timeout(TIMEOUT, self.exchange(stream, HeaderMap::new())).await {
+                    Ok(Ok(_)) => return Ok(()),
+                    Ok(Err(error)) => (FailureKind::Other, error.to_string()),
+                    Err(_) => (FailureKind::Late, "no response".into()),
+                },
+            };
         Err(ProbeError { kind, text: format!("{}: {reason}", authority(&self.address, self.port)) })
     }
 

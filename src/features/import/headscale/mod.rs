@@ -29,7 +29,7 @@ mod files;
 mod keys;
 mod nodes;
 mod postgres;
-mod postgres_tls;
+mod postgres_connection;
 mod row;
 mod sqlite;
 #[cfg(test)]

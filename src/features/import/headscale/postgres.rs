@@ -1,18 +1,14 @@
 //! Reads a consistent snapshot of a PostgreSQL database without modifying it.
 
 use super::database::{Database, DatabaseError, TABLES, Table};
-use super::postgres_tls::Tls;
+use super::postgres_connection::{Failure, connect};
 use super::row::Value;
 use quorumscale_config::HeadscalePostgres;
 use std::collections::BTreeMap;
-use std::error::Error as _;
 use std::time::Duration;
 use tokio_postgres::config::{Host, SslMode};
-use tokio_postgres::tls::{MakeTlsConnect, TlsConnect};
-use tokio_postgres::{Client, Config, Error, NoTls, SimpleQueryMessage, SimpleQueryRow, Socket};
+use tokio_postgres::{Client, Config, Error, SimpleQueryMessage, SimpleQueryRow};
 
-/// The timeout for connecting to one address.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for reading all tables. Ten thousand nodes take up about 50 MB.
 const READ_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -79,19 +75,14 @@ pub async fn read(server: &Config) -> Result<Database, DatabaseError> {
     let origin = describe(server);
     let failed = |reason: String| DatabaseError::Postgres { origin: origin.clone(), reason };
     let tables = match tokio::time::timeout(READ_TIMEOUT, tables(server)).await {
-        Ok(tables) => tables.map_err(|error| failed(explain(&error)))?,
+        Ok(tables) => tables.map_err(|error| failed(explain(&*error)))?,
         Err(_) => return Err(failed(format!("the server did not respond within {} seconds", READ_TIMEOUT.as_secs()))),
     };
     Database::new(origin, tables)
 }
 
-async fn tables(server: &Config) -> Result<BTreeMap<&'static str, Table>, Error> {
-    let mut server = server.clone();
-    server.application_name("quorumscale import").connect_timeout(CONNECT_TIMEOUT);
-    let client = match server.get_ssl_mode() {
-        SslMode::Require => connect(&server, Tls::default()).await?,
-        _ => connect(&server, NoTls).await?,
-    };
+async fn tables(server: &Config) -> Result<BTreeMap<&'static str, Table>, Failure> {
+    let client = connect(server).await?;
     client.batch_execute(BEGIN).await?;
     let columns = rows(&client, COLUMNS).await?;
     let mut tables = BTreeMap::new();
@@ -104,16 +95,6 @@ async fn tables(server: &Config) -> Result<BTreeMap<&'static str, Table>, Error>
         }
     }
     Ok(tables)
-}
-
-async fn connect<T>(server: &Config, tls: T) -> Result<Client, Error>
-where
-    T: MakeTlsConnect<Socket, Stream: Send + 'static, TlsConnect: Send + TlsConnect<Socket, Future: Send>>,
-{
-    let (client, connection) = server.connect(tls).await?;
-    // This task exits when the client is dropped. Connection errors also surface through the client's requests.
-    tokio::spawn(connection);
-    Ok(client)
 }
 
 async fn table(client: &Client, name: &str, columns: Vec<(String, Type)>) -> Result<Table, Error> {
@@ -162,7 +143,7 @@ impl Type {
 }
 
 /// Formats an error and its causes, adding a hint for common errors.
-fn explain(error: &Error) -> String {
+fn explain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
