@@ -6,5 +6,6 @@ pub mod audit;
 pub mod id_token;
 pub mod login;
 pub mod providers;
+pub mod public_address;
 pub mod secret;
 pub mod session;

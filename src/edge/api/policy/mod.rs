@@ -26,7 +26,9 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     vec![
         operation!(V1::getPolicy, get, "/policy", "Shows the active policy", show),
-        operation!(V1::setPolicy, put, "/policy", "Sets the policy", set).audits(&["policy.set"]),
+        operation!(V1::setPolicy, put, "/policy", "Sets the policy", set).audits(&["policy.set"]).description(
+            "The body `{}`, which Terraform sends to destroy a policy, sets one that allows no connections.",
+        ),
         operation!(V1::checkPolicy, post, "/policy/check", "Validates a policy without applying it", check)
             .changes_nothing()
             .needs(Permission::ReadPolicy),
@@ -64,8 +66,8 @@ impl PolicyAnswer {
 #[serde(default)]
 struct PolicyBody {
     /// The policy in HuJSON format.
-    #[schemars(with = "formats::Policy")]
-    policy: String,
+    #[schemars(with = "formats::Policy", skip_serializing_if = "Option::is_none")]
+    policy: Option<String>,
 }
 
 /// Returns the active policy, even if it was loaded from a file.
@@ -79,7 +81,8 @@ async fn set(
     ctx: WriteContext,
     Body(body): Body<PolicyBody>,
 ) -> Result<Json<PolicyAnswer>, OperationError> {
-    let validated = policy::set(&options, author, ctx, body.policy, None).await?;
+    let validated =
+        policy::set(&options, author, ctx, body.policy.unwrap_or_else(|| policy::REMOVED.into()), None).await?;
     let warnings = validated.map_err(|error| refused("setting policy", &parse_error_text(error)))?;
     PolicyAnswer::of(&options.cluster.view(), warnings)
 }
@@ -90,7 +93,7 @@ async fn check(
     ReadState(view): ReadState,
     Body(body): Body<PolicyBody>,
 ) -> Result<Json<PolicyCheck>, OperationError> {
-    let Diagnosis { policy, warnings, errors } = diagnose(&options, view, body.policy).await?;
+    let Diagnosis { policy, warnings, errors } = diagnose(&options, view, body.policy.unwrap_or_default()).await?;
     match policy {
         Ok(_) => Ok(Json(PolicyCheck { warnings })),
         // Headscale repeats the error in both the detail and the cause.

@@ -32,6 +32,13 @@ pub fn operations() -> Vec<Operation> {
             "Lists a device's posture attributes",
             list,
         ),
+        Operation::get(
+            "/tailnet/{tailnet}/posture/integrations",
+            "getPostureIntegrations",
+            "Lists posture integrations",
+            integrations,
+        )
+        .description("The list is always empty. To use an inventory's data in postures, set custom attributes."),
         Operation::post(ONE, "setCustomDevicePostureAttributes", "Sets a custom posture attribute", set)
             .audits(&["node.attributes"])
             .description("Replaces the attribute's value, expiry and comment."),
@@ -68,12 +75,26 @@ impl From<NodeAttributes> for DevicePostureAttributes {
     }
 }
 
+#[derive(Default, JsonSchema, Serialize)]
+struct PostureIntegrations {
+    integrations: Vec<types::Empty>,
+}
+
+async fn integrations(_: ReadState) -> Json<PostureIntegrations> {
+    Json(PostureIntegrations::default())
+}
+
 async fn list(
     State(options): State<Arc<Options>>,
     Path(id): Path<String>,
     ReadState(view): ReadState,
 ) -> Result<Json<DevicePostureAttributes>, OperationError> {
-    Ok(Json(NodeAttributes::of(&options, &view, device_id(&id)?)?.into()))
+    let id = device_id(&id)?;
+    let mut all = DevicePostureAttributes::from(NodeAttributes::of(&options, &view, id)?);
+    if let Some(address) = quorumscale_operations::public_address::of(&options.cluster, id).await {
+        all.attributes.entry(quorumscale_policy::PUBLIC_ADDRESS.into()).or_insert(address.to_string().into());
+    }
+    Ok(Json(all))
 }
 
 async fn set(

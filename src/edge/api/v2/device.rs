@@ -149,7 +149,10 @@ impl<'v> Renderer<'v> {
             node_id: rendered.id.clone(),
             id: rendered.id,
             authorized: !node.awaits_approval,
-            user: rendered.user.map(|user| user.name).unwrap_or_default(),
+            user: rendered
+                .user
+                .map(|user| if user.email.is_empty() { user.name } else { user.email })
+                .unwrap_or_default(),
             tags: rendered.tags,
             key_expiry_disabled: self.view.is_expiry_disabled(node),
             created: timestamp(node.created),

@@ -86,7 +86,8 @@ impl KeyRequest {
             ("capabilities", AUTH, has_flags || !devices.tags().is_empty()),
             ("expirySeconds", AUTH, self.expiry_seconds != 0),
             ("scopes", oauth, !self.scopes.is_empty()),
-            ("tags", oauth, !self.tags.is_empty()),
+            // tsbridge repeats the tags of an auth key.
+            ("tags", oauth, self.tags.iter().any(|tag| !devices.tags().contains(tag))),
             ("issuer", FEDERATED, !self.issuer.is_empty()),
             ("subject", FEDERATED, !self.subject.is_empty()),
             ("audience", FEDERATED, !self.audience.is_empty()),

@@ -3,6 +3,7 @@
 use super::list_body::ListBody;
 use crate::Options;
 use crate::rest::operation::Operation;
+use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::Json;
@@ -68,8 +69,25 @@ struct Invitee {
     email: String,
 }
 
-async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<Vec<UserInvite>> {
-    Json(invites::all(&options, &view).into_iter().map(|invite| UserInvite::new(&options, invite)).collect())
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct InviteFilter {
+    /// An invitation is deleted when it is accepted, so all are pending.
+    #[schemars(extend("enum" = ["", "accepted", "all", "pending"]))]
+    state: String,
+}
+
+async fn list(
+    State(options): State<Arc<Options>>,
+    Query(InviteFilter { state }): Query<InviteFilter>,
+    ReadState(view): ReadState,
+) -> Result<Json<Vec<UserInvite>>, OperationError> {
+    let found = match state.as_str() {
+        "" | "all" | "pending" => invites::all(&options, &view),
+        "accepted" => Vec::new(),
+        _ => return Err(OperationError::bad_request(format!("unknown state {state:?}: use pending, accepted or all"))),
+    };
+    Ok(Json(found.into_iter().map(|invite| UserInvite::new(&options, invite)).collect()))
 }
 
 async fn create(

@@ -60,7 +60,7 @@ struct NewWebhook {
     endpoint_url: String,
     /// The format of the requests. By default, each is a JSON array of events.
     #[serde(default)]
-    #[schemars(pattern("^(slack|mattermost|googlechat|discord)?$"))]
+    #[schemars(pattern("^(generic|slack|mattermost|googlechat|discord)?$"))]
     provider_type: String,
     #[schemars(schema_with = "subscriptions_schema")]
     subscriptions: Vec<String>,
@@ -115,6 +115,7 @@ async fn create(
     Body(request): Body<NewWebhook>,
 ) -> Result<Json<Webhook>, OperationError> {
     let NewWebhook { endpoint_url, provider_type, subscriptions } = request;
+    let provider_type = if provider_type == "generic" { "" } else { &provider_type };
     let provider =
         WebhookProvider::ALL.into_iter().find(|provider| provider.name() == provider_type).ok_or_else(|| {
             OperationError::bad_request(format!(

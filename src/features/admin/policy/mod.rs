@@ -12,6 +12,9 @@ use quorumscale_state::{Command, Done, PolicyText, Refused, State as View};
 use quorumscale_util::text_file;
 use std::sync::Arc;
 
+/// Replaces a policy that is removed, because a tailnet without one would allow every connection.
+pub const REMOVED: &str = "// The policy was removed, so no connections are allowed. The history has the earlier versions.\n{\"grants\": []}\n";
+
 /// Sets the policy, and returns its warnings. The inner error explains why the policy is invalid. With `is_expected`,
 /// the change fails unless the active policy passes that check and is still active when the change is applied.
 pub async fn set(

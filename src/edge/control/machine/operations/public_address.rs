@@ -1,6 +1,7 @@
 //! Records the addresses that nodes connect from, but only while a posture tests them, because each change is a write.
 
 use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_operations::public_address::GetPublicAddress;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::{InternalCommand, NodeId, State};
 use std::collections::BTreeMap;
@@ -25,6 +26,10 @@ pub struct Connected(Arc<PublicAddresses>, NodeId);
 impl PublicAddresses {
     pub fn spawn(cluster: &Cluster, policies: Arc<CompiledPolicies>) -> Arc<Self> {
         let this = Arc::new(Self { cluster: cluster.clone(), policies, connected: Mutex::default() });
+        let weak = Arc::downgrade(&this);
+        cluster.serve_call(move |GetPublicAddress(node)| {
+            Some(weak.upgrade()?.connected().get(&node).map(|(address, _)| *address))
+        });
         tokio::spawn(quorumscale_util::work::inherit(follow_policy(Arc::downgrade(&this), cluster.changes())));
         this
     }
