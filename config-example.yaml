@@ -618,3 +618,13 @@ tuning:
 #   password: a-secret
 #   # The address that email is sent from. Default: none.
 #   from: vpn@example.com
+#   oauth:
+#     # The token endpoint of a mail service that requires OAuth instead of a password, such as
+#     # Microsoft 365. Default: none.
+#     token_url: https://login.microsoftonline.com/TENANT/oauth2/v2.0/token
+#     # The ID of the application that may send email. Default: none.
+#     client_id: an-application
+#     # The secret of that application. Default: none.
+#     client_secret: a-secret
+#     # The scope of its tokens.
+#     scope: https://outlook.office365.com/.default

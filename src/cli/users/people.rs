@@ -13,6 +13,7 @@ use crate::cli::table::{Table, sanitize};
 use clap::Subcommand;
 use jiff::Timestamp;
 use quorumscale_api::people::access::AccessRequests;
+use quorumscale_api::people::emails::{Email, Emails};
 use quorumscale_api::people::invites::{UserInvite, UserInvites};
 use quorumscale_api::route::{V1, V2};
 use serde_json::{Value, json};
@@ -36,6 +37,8 @@ pub(super) enum Command {
     },
     /// List open invitations
     Invites,
+    /// List waiting and recent emails, with the result of each
+    Emails,
     /// Revoke a user's invitation
     Uninvite {
         #[arg(value_name = "NAME")]
@@ -82,6 +85,7 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
             invite(context, json!({"name": name, "role": role, "email": email})).await
         }
         Command::Invites => list(context).await,
+        Command::Emails => emails(context).await,
         Command::Uninvite { name } => uninvite(context, &name).await,
         Command::Reset { name } => {
             if super::lookup::find_named(&context.client()?, &name).await?.is_empty() {
@@ -105,9 +109,11 @@ async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
     context.show(&invite.url, &invite)?;
     invite.email_error.iter().for_each(|error| context.warn(&sanitize(error)));
     if context.format == Format::Human {
-        let is_sent = invite.emailed_at.is_some() && invite.email_error.is_none();
-        let step =
-            if is_sent { format!("Emailed to {}", invite.email) } else { format!("Send this link to {}", invite.user) };
+        let step = match invite.email_state.as_deref() {
+            Some("queued" | "retrying") => format!("The email to {} is queued (see \"users emails\")", invite.email),
+            _ if invite.emailed_at.is_some() && invite.email_error.is_none() => format!("Emailed to {}", invite.email),
+            _ => format!("Send this link to {}", invite.user),
+        };
         let user = if invite.is_existing_user { "an existing user" } else { "a new user" };
         context.eprintln(&sanitize(&format!(
             "{step}. They are {user} with the role {}. The link works once, until {:.10}.",
@@ -119,13 +125,32 @@ async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let UserInvites { invites } = context.client()?.call("listing invitations", V1::listUserInvites).await?;
-    let mut table = Table::new(&["User", "Email", "Role", "Expires"]);
-    for UserInvite { user, email, role, expires_at, .. } in &invites {
+    let mut table = Table::new(&["User", "Email", "Role", "Expires", "Delivery"]);
+    for UserInvite { user, email, role, expires_at, email_state, .. } in &invites {
         let expires = relative_time::short(Some(expires_at), Timestamp::now());
-        table.row([user, email, role, &expires].map(|text| text.as_str().into()).into());
+        table.row(
+            [user, email, role, &expires, &email_state.clone().unwrap_or_default()]
+                .map(|text| text.as_str().into())
+                .into(),
+        );
     }
     let text = if invites.is_empty() { "No open invitations.".into() } else { table.render(context.terminal.style()) };
     context.show(text, &invites)
+}
+
+async fn emails(context: &mut Context<'_>) -> Result<(), Error> {
+    let listed = context.client()?.call("listing emails", V1::listEmails).await;
+    let Emails { emails } = listed.map_err(|error| error.suggest_upgrade("the mail queue"))?;
+    let mut table = Table::new(&["To", "Subject", "State", "Time", "Error"]);
+    for Email { to, subject, state, time, error, .. } in &emails {
+        let time = relative_time::short(Some(time), Timestamp::now());
+        table.row(
+            [to, subject, state, &time, &error.clone().unwrap_or_default()].map(|text| text.as_str().into()).into(),
+        );
+    }
+    let text =
+        if emails.is_empty() { "No emails in the last week.".into() } else { table.render(context.terminal.style()) };
+    context.show(text, &emails)
 }
 
 async fn uninvite(context: &mut Context<'_>, name: &str) -> Result<(), Error> {

@@ -34,6 +34,7 @@ pub enum Concern {
     JoinsFail,
     JoinsUnverified,
     LogStream,
+    Mail,
     MixedReleases,
     NameServer,
     NoMajority,

@@ -15,7 +15,32 @@ pub(super) fn check(reader: &mut Reader) {
     if !(from.contains('@') || host.is_empty() && from.is_empty()) {
         reader.problem("smtp.from", &from, "must be an email address, such as vpn@example.com");
     }
-    if username.is_empty() != password.is_empty() {
+    if !check_oauth(reader, &security) && username.is_empty() != password.is_empty() {
         reader.problem("smtp.username", &username, "must be set together with smtp.password");
     }
+}
+
+/// Returns true if OAuth is configured.
+fn check_oauth(reader: &mut Reader, security: &str) -> bool {
+    const KEYS: [&str; 4] =
+        ["smtp.oauth.token_url", "smtp.oauth.client_id", "smtp.oauth.client_secret", "smtp.username"];
+    let values = KEYS.map(|key| reader.non_empty(key));
+    if values[..3].iter().all(Option::is_none) {
+        return false;
+    }
+    for (key, _) in KEYS.iter().zip(&values).filter(|(_, value)| value.is_none()) {
+        reader.problem(key, "", "must be set together with the other smtp.oauth settings");
+    }
+    if let Some(url) =
+        values[0].as_ref().filter(|url| !url.starts_with("https://") || url.parse::<http::Uri>().is_err())
+    {
+        reader.problem(KEYS[0], &quorumscale_util::redact::text(url), "must be an https:// URL");
+    }
+    if security == "none" {
+        reader.problem("smtp.security", security, "would expose the OAuth token: use starttls or tls");
+    }
+    if reader.non_empty("smtp.password").is_some() {
+        reader.warn("smtp.password has no effect, because smtp.oauth is set".into());
+    }
+    true
 }

@@ -209,6 +209,15 @@ catalog! {
             "The password at the mail server.";
         SMTP_FROM: Text = "smtp.from", Unset,
             "The address that email is sent from.";
+        SMTP_OAUTH_TOKEN_URL: Text = "smtp.oauth.token_url", Unset,
+            "The token endpoint of a mail service that requires OAuth instead of a password, such as Microsoft 365.";
+        SMTP_OAUTH_CLIENT_ID: Text = "smtp.oauth.client_id", Unset,
+            "The ID of the application that may send email.";
+        SMTP_OAUTH_CLIENT_SECRET: Secret = "smtp.oauth.client_secret", Unset,
+            "The secret of that application.";
+        SMTP_OAUTH_SCOPE: Text = "smtp.oauth.scope", Value("https://outlook.office365.com/.default"),
+            "The scope of its tokens.",
+            accepts Any;
     }
     "Relays and logs" for Admin {
         DERP_URLS: List = "derp.urls", Unset,

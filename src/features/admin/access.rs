@@ -39,9 +39,7 @@ pub async fn request(
     let is_recent = |earlier: &access::AccessRequest| options.cluster.now() <= earlier.created + EMAIL_INTERVAL;
     if !people::person(&view, me.user.id).requests.iter().any(is_recent) {
         let is_approver = |user: &User| user.access.role == Role::Admin && !user.is_disabled() && user.id != me.user.id;
-        for admin in view.users().filter(|user| is_approver(user)) {
-            mail::notify(options, admin, &subject, &message);
-        }
+        mail::notify(options, view.users().map(AsRef::as_ref).filter(|user| is_approver(user)), &subject, &message);
     }
     Ok(())
 }
@@ -107,5 +105,5 @@ fn find(view: &View, id: u64) -> Result<(User, access::AccessRequest), Operation
 }
 
 fn announce(options: &Options, user: &User, subject: &str) {
-    mail::notify(options, user, subject, &console_url(options, "/account"));
+    mail::notify(options, [user], subject, &console_url(options, "/account"));
 }

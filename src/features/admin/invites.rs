@@ -1,13 +1,14 @@
 //! Invites users to create a built-in account.
 
 use crate::auth::{Principal, now};
-use crate::error::{ErrorKind, OperationError};
+use crate::error::OperationError;
 use crate::mail::{self, console_url};
 use crate::secret::{SecretWrite, random_hex, seal};
 use crate::{Options, WriteContext, edit_people, users};
+use quorumscale_state::outbox::{self, Delivery, Message, Topic};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::invites::{self, Invite, InviteEdit, NewInvite};
-use quorumscale_state::{RoleError, SecretHash, State as View, User, key_parts};
+use quorumscale_state::{RoleError, SecretHash, State as View, Time, User, key_parts};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -42,9 +43,12 @@ pub struct UserInvite {
     pub url: String,
     pub inviter_id: Option<String>,
     pub expires_at: String,
-    /// The last attempt to email the link.
+    /// When the mail server accepted the link.
     pub emailed_at: Option<String>,
-    /// Why this request could not email the link. The link works regardless.
+    /// `queued`, `retrying`, `sent`, `failed` or `canceled`, if the link was to be emailed.
+    #[serde(default)]
+    pub email_state: Option<String>,
+    /// Why the last attempt to email the link failed. The link works regardless.
     pub email_error: Option<String>,
 }
 
@@ -63,7 +67,7 @@ fn gone() -> OperationError {
 pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, OperationError> {
     let invite = invites::get(view, id, now(&options.cluster, view)).map_err(|_| gone())?;
     let user = users::user(view, invite.user)?;
-    Ok(UserInvite {
+    let mut shown = UserInvite {
         id: id.into(),
         user: user.name.clone(),
         email: user.email.clone(),
@@ -72,9 +76,23 @@ pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, Opera
         url: console_url(options, &format!("invite={}", key(options, invite).ok_or_else(gone)?)),
         inviter_id: invite.inviter.map(|user| user.to_string()),
         expires_at: invite.expires.to_string(),
-        emailed_at: invite.emailed.map(|time| time.to_string()),
+        emailed_at: None,
+        email_state: None,
         email_error: None,
-    })
+    };
+    match (outbox::get(view, id), invite.emailed) {
+        (Some(email), _) => shown.set_delivery(&email.delivery, email.time),
+        (None, Some(time)) => shown.set_delivery(&Delivery::Sent, time),
+        (None, None) => {}
+    }
+    Ok(shown)
+}
+
+impl UserInvite {
+    fn set_delivery(&mut self, delivery: &Delivery, time: Time) {
+        self.emailed_at = (*delivery == Delivery::Sent).then(|| time.to_string());
+        (self.email_state, self.email_error) = (Some(<&str>::from(delivery).into()), delivery.error().cloned());
+    }
 }
 
 pub fn all(options: &Options, view: &View) -> Vec<UserInvite> {
@@ -127,32 +145,32 @@ pub async fn create(
     let inviter = principal.user(&view).filter(|id| view.user(*id).is_some_and(|user| !user.is_disabled()));
     let edit = InviteEdit::Create { inviter, invites: invites.collect::<Result<_, _>>()? };
     write.commit("inviting user", &format!("{requests:?}"), PeopleEdit::Invite(edit)).await?;
-    futures::future::try_join_all(ids(&write).into_iter().map(|id| deliver(options, id))).await
-}
-
-async fn deliver(options: &Options, id: String) -> Result<UserInvite, OperationError> {
-    let invite = get(options, &options.cluster.view(), &id)?;
-    if invite.email.is_empty() || invite.emailed_at.is_some() || mail::mailer(options).is_none() {
-        return Ok(invite);
+    let view = options.cluster.view();
+    let mut created = ids(&write).iter().map(|id| get(options, &view, id)).collect::<Result<Vec<_>, _>>()?;
+    let unsent = created.iter_mut().filter(|invite| invite.email_state.is_none());
+    let (messages, unsent): (Vec<_>, Vec<_>) = unsent.filter_map(|it| Some((message(options, it).ok()?, it))).unzip();
+    let deliveries = mail::send(options, messages)
+        .await
+        .unwrap_or_else(|error| vec![Delivery::Failed(error.to_string()); unsent.len()]);
+    for (invite, delivery) in unsent.into_iter().zip(deliveries) {
+        invite.set_delivery(&delivery, options.cluster.now());
     }
-    let email_error = email(options, &invite).await.err().map(|error| error.to_string());
-    Ok(UserInvite { email_error, emailed_at: Some(options.cluster.now().to_string()), ..invite })
+    Ok(created)
 }
 
 pub async fn email(options: &Options, invite: &UserInvite) -> Result<(), OperationError> {
+    mail::send_or_fail(options, vec![message(options, invite)?]).await
+}
+
+fn message(options: &Options, invite: &UserInvite) -> Result<Message, OperationError> {
     let UserInvite { id, user, email, url, expires_at, .. } = invite;
-    let mailer = mail::mailer(options).filter(|_| !email.is_empty());
-    let mailer = mailer.ok_or_else(|| {
-        OperationError::conflict("this needs smtp.host and the user's address: send the link yourself")
-    })?;
-    edit_people(options, Default::default(), "emailing the link", PeopleEdit::Invite(InviteEdit::Email(id.clone())))
-        .await?;
+    if email.is_empty() || mail::mailer(options).is_none() {
+        return Err(OperationError::conflict("this needs smtp.host and the user's address: send the link yourself"));
+    }
     let text = format!(
         "You have been invited to a tailnet as {user}. Open this link to set up your account:\n\n{url}\n\nIt works once, until {expires_at:.10}.\n"
     );
-    let sent = mailer.send(email, "Set up your tailnet account", &text).await;
-    sent.inspect_err(|error| tracing::warn!("{error}"))
-        .map_err(|error| OperationError::new(ErrorKind::UpstreamFailed, error.to_string()))
+    mail::message(options, Topic::Invitation(id.clone()), email, "Set up your tailnet account", &text)
 }
 
 pub async fn revoke(options: &Options, ctx: WriteContext, id: String) -> Result<(), OperationError> {

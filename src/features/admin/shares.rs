@@ -1,10 +1,11 @@
 //! Shares nodes with other tailnets, and accepts or ends shares.
 
 use crate::auth::{Permission, Principal, now};
-use crate::error::{ErrorKind, OperationError, unexpected};
+use crate::error::{OperationError, unexpected};
 use crate::{Options, WriteContext, mail};
 use quorumscale_cluster::tailnets::Offer;
 use quorumscale_limits::FailureLimiter;
+use quorumscale_state::outbox::{Message, Topic};
 use quorumscale_state::sharing::{self, Share, ShareEdit, Terms};
 use quorumscale_state::{Done, FeatureEdit, NodeId, State as View, TailnetId, UserId};
 use std::sync::{Arc, LazyLock};
@@ -55,27 +56,30 @@ pub async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<
     Ok(())
 }
 
-/// Emails the link of an open invitation.
-pub async fn send(options: &Options, principal: &Principal, view: &View, share: &Share) -> Result<(), OperationError> {
+/// Emails the links of open invitations to the addresses that they were created for.
+pub async fn send(
+    options: &Options,
+    principal: &Principal,
+    view: &View,
+    shares: Vec<&Share>,
+) -> Result<(), OperationError> {
+    let messages =
+        shares.into_iter().map(|share| message(options, principal, view, share)).collect::<Result<_, _>>()?;
+    mail::send_or_fail(options, messages).await
+}
+
+fn message(options: &Options, principal: &Principal, view: &View, share: &Share) -> Result<Message, OperationError> {
     static SENT: LazyLock<FailureLimiter<u64>> = LazyLock::new(|| FailureLimiter::new(1));
     let closed = || OperationError::conflict("this invitation has expired or was used: create another");
     let (_, url) = secrets(options, principal, view, share).ok_or_else(closed)?;
-    mail::mailer(options).ok_or_else(no_mailer)?;
+    mail::mailer(options).filter(|_| !share.terms.email.is_empty()).ok_or_else(no_mailer)?;
     SENT.try_spend(share.id)
         .map_err(|wait| OperationError::too_many_requests("a link can be sent once a minute", wait))?;
-    email(options, view, share, &url).await
-}
-
-/// Sends an invitation's link to the address that it was created for.
-async fn email(options: &Options, view: &View, share: &Share, url: &str) -> Result<(), OperationError> {
-    let mailer = mail::mailer(options).filter(|_| !share.terms.email.is_empty());
-    let mailer = mailer.ok_or_else(no_mailer)?;
     let text = format!(
         "You have been invited to use the machine {}. An admin of your tailnet can accept the invitation here:\n\n{url}\n",
         node_name(view, share.terms.node)
     );
-    let sent = mailer.send(&share.terms.email, "A machine was shared with you", &text).await;
-    sent.map_err(|error| OperationError::new(ErrorKind::UpstreamFailed, error.to_string()))
+    mail::message(options, Topic::Share(share.id), &share.terms.email, "A machine was shared with you", &text)
 }
 
 fn no_mailer() -> OperationError {

@@ -280,8 +280,9 @@ fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop:
         spawn_cancellable(stop, async move {
             let cluster = api.cluster.clone();
             let start = move |_| task(api.clone(), local.clone());
-            let task =
-                || quorumscale_cluster::crashes::restarting(&cluster, "a webhook or the log stream", start.clone());
+            let task = || {
+                quorumscale_cluster::crashes::restarting(&cluster, "a webhook, email or the log stream", start.clone())
+            };
             while !cluster.tailnet().is_default() {
                 while !(cluster.view().is_active() && is_needed(&cluster.view())) {
                     _ = applied.changed().await;
@@ -304,5 +305,9 @@ fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop:
     run(has_webhooks, |api, local| {
         quorumscale_webhooks::watch_conditions(api.cluster, Live::new(move || (local.certificate_end)()))
     });
+    run(
+        |view| quorumscale_state::outbox::waiting(view).next().is_some(),
+        |api, _| quorumscale_admin::mail::delivery::run(api).boxed(),
+    );
     run(|view| view.log_stream().is_some(), |api, _| quorumscale_log_stream::run(api.cluster, api.outbound));
 }

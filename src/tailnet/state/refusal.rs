@@ -44,6 +44,8 @@ pub(crate) enum Limit<'a> {
     DirectoryUsers(usize),
     #[error("this invitation was emailed less than a minute ago: try again later")]
     InvitationEmails,
+    #[error("too many emails are waiting for the mail server: check the smtp settings")]
+    Emails,
     #[error("there can be at most {0} open invitations: revoke some first")]
     Invitations(usize),
     #[error("too many failed sign-ins")]

@@ -25,6 +25,7 @@ pub(crate) fn operations() -> Vec<Operation> {
             .errors(&[404]),
         operation!(V1::revokeUserInvite, delete, "/invites/{inviteId}", "Revokes an invitation", delete)
             .audits(&["user.uninvite"]),
+        operation!(V1::listEmails, get, "/emails", "Lists waiting and recent emails", super::emails::list),
     ]
 }
 

@@ -2,6 +2,7 @@
 
 pub mod access;
 pub(crate) mod account;
+pub mod emails;
 pub mod invites;
 pub mod lifecycle;
 pub(crate) mod logins;

@@ -180,9 +180,7 @@ async fn create(
         sharer,
     };
     let (view, created) = invite(&options, ctx, all.into_iter().map(terms).collect()).await?;
-    for share in created.iter().filter(|share| !share.terms.email.is_empty()) {
-        send(&options, &principal, &view, share).await?;
-    }
+    send(&options, &principal, &view, created.iter().filter(|share| !share.terms.email.is_empty()).collect()).await?;
     Ok(Json(created.iter().map(|share| DeviceInvite::of(&options, &principal, &view, share)).collect()))
 }
 
@@ -209,7 +207,7 @@ async fn resend(
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
-    send(&options, &principal, &view, find(&view, &id)?).await.map(|()| Json(Empty {}))
+    send(&options, &principal, &view, vec![find(&view, &id)?]).await.map(|()| Json(Empty {}))
 }
 
 async fn accept(

@@ -53,7 +53,7 @@ impl UserInvite {
             tailnet_id: options.cluster.tailnet().0,
             inviter_id: invite.inviter_id.and_then(|id| id.parse().ok()).unwrap_or_default(),
             email: invite.email,
-            last_email_sent_at: invite.emailed_at.filter(|_| invite.email_error.is_none()),
+            last_email_sent_at: invite.emailed_at,
             invite_url: invite.url,
         }
     }

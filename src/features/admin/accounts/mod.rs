@@ -203,7 +203,7 @@ fn announce(options: &Options, user: &User, ip: IpAddr) {
         "The change came from {ip}. If it wasn't you, ask an admin to reset your account.\n\n{}\n",
         console_url(options, "/account")
     );
-    mail::notify(options, user, "Your sign-in methods were changed", &text);
+    mail::notify(options, [user], "Your sign-in methods were changed", &text);
 }
 
 async fn start_session(

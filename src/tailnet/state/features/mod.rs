@@ -3,6 +3,7 @@
 //! | Module | Contents |
 //! |---|---|
 //! | [`joining`] | superseded logins, and clients that have missed the end of their login |
+//! | [`outbox`] | email that waits for delivery |
 //! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
 //! | [`restoration`] | restored clusters, and the clients that they don't know |
 //! | [`retired_relays`] | the relay regions that clients are about to lose |
@@ -10,6 +11,7 @@
 //! | [`trash`] | deleted resources |
 
 pub mod joining;
+pub mod outbox;
 pub mod people;
 pub mod restoration;
 pub mod retired_relays;
@@ -32,6 +34,7 @@ pub enum FeatureEdit {
     Share(sharing::ShareEdit),
     Joining(joining::JoiningEdit),
     Usage(tailnets::usage::UsageReport),
+    Outbox(outbox::OutboxEdit),
     /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
     DelayWebhook {
         id: u64,
@@ -60,6 +63,7 @@ impl FeatureEdit {
             Self::Tailnet(edit) => edit.apply(txn),
             Self::Share(edit) => edit.apply(txn),
             Self::Joining(edit) => Ok(edit.apply(txn)),
+            Self::Outbox(edit) => edit.apply(txn),
             Self::Usage(report) => Ok(report.apply(txn)),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::NodeNote { node, note } => {
@@ -83,7 +87,7 @@ impl FeatureEdit {
             | Self::DelayWebhook { .. }
             | Self::NodeNote { .. } => 11,
             Self::People(edit) | Self::Salted { edit, .. } => edit.format(),
-            Self::Joining(_) | Self::Usage(_) => 12,
+            Self::Joining(_) | Self::Usage(_) | Self::Outbox(_) => 12,
         }
     }
 
@@ -104,6 +108,7 @@ impl FeatureEdit {
 pub(crate) struct FeatureIndexes {
     pub trash: trash::TrashIndex,
     pub joining: joining::JoiningIndex,
+    pub outbox: outbox::OutboxIndex,
     /// Each user's next end date or expiring access request.
     pub access_end: OrdSet<(Time, UserId)>,
     pub guest_addresses: OrdSet<std::net::IpAddr>,
@@ -135,11 +140,15 @@ impl Features {
     pub fn next_due(state: &State) -> Option<Time> {
         let access_end = state.indexes.features.access_end.get_min().map(|(time, _)| *time);
         let links = (!state.tables.pending_links.is_empty()).then(|| state.clock());
-        [trash::next_due(state), retired_relays::next_due(state), access_end, links].into_iter().flatten().min()
+        [trash::next_due(state), outbox::next_due(state), retired_relays::next_due(state), access_end, links]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     pub fn expire(txn: &mut Transaction) -> Result<(), Refused> {
         trash::expire(txn);
+        outbox::expire(txn);
         retired_relays::expire(txn, txn.now());
         people::expire(txn)
     }
@@ -149,6 +158,7 @@ impl Features {
         restoration::rewind(txn);
         retired_relays::expire(txn, Time(i64::MAX));
         sharing::rewind(txn);
+        outbox::end_delays(txn);
         people::rewind(txn, expiry);
     }
 }

@@ -212,6 +212,7 @@ declare! {
     AttemptedAlerts: Counted, Portable, unaudited(), [part_of(Parent::Webhook, Cascade)];
     WebhookEvents: Exempt, Portable, unaudited(), [refers(Parent::Webhook, Handled, |(id, _), _| vec![*id])];
     WebhookAlerts: Counted, Portable, unaudited(), [refers(Parent::Webhook, Handled, |(id, _), _| vec![*id])];
+    Outbox: Exempt, Local, unaudited(), [];
     Conditions: Counted, Portable, unaudited(), [];
     LogStreamTable: Counted, Adjusted, audited(|()| Target::Tailnet, fields::log_stream), [];
     LogObjectTime: Counted, Portable, unaudited(), [];

@@ -289,6 +289,7 @@ tables! {
     120 PendingLinks pending_links: Single<(), ()>, index::none, write_set::none;
     121 HourlyUsage hourly_usage: ByKey<(u64, u64), tailnets::usage::UsageRecord>, index::none, write_set::none;
     122 DailyUsage daily_usage: ByKey<(u64, u64), tailnets::usage::UsageRecord>, index::none, write_set::none;
+    123 Outbox outbox: ByKey<String, outbox::Email>, outbox::reindex, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

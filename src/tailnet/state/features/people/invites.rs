@@ -84,16 +84,18 @@ impl InviteEdit {
                 let user = consume(txn, id)?;
                 audited("user.uninvite", &find(txn, user)?, "")
             }
-            Self::Email(id) => {
-                let invite = get(txn, id, txn.now())?.clone();
-                if invite.emailed.is_some_and(|last| txn.now() < last + EMAIL_INTERVAL) {
-                    return Err(Limit::InvitationEmails.into());
-                }
-                txn.put::<UserInvites>(id.clone(), Invite { emailed: Some(txn.now()), ..invite });
-                Ok(Edited::UNAUDITED)
-            }
+            Self::Email(id) => claim_email(txn, id).map(|()| Edited::UNAUDITED),
         }
     }
+}
+
+pub(crate) fn claim_email(txn: &mut Transaction, id: &str) -> Result<(), Refused> {
+    let invite = get(txn, id, txn.now())?.clone();
+    if invite.emailed.is_some_and(|last| txn.now() < last + EMAIL_INTERVAL) {
+        return Err(Limit::InvitationEmails.into());
+    }
+    txn.put::<UserInvites>(id.into(), Invite { emailed: Some(txn.now()), ..invite });
+    Ok(())
 }
 
 /// Stores an invitation, and returns the name of its user.

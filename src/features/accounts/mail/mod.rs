@@ -1,0 +1,143 @@
+//! Sends email through SMTP.
+
+mod oauth;
+mod transport;
+
+use lettre::message::Mailbox;
+use lettre::message::header::ContentType;
+use lettre::transport::smtp::authentication::Mechanism;
+use lettre::transport::smtp::client::AsyncSmtpConnection as Session;
+use lettre::transport::smtp::commands::Starttls;
+use lettre::transport::smtp::extension::ClientId;
+use lettre::{Address, Message};
+pub use oauth::OauthClient;
+use quorumscale_limits::workers::Workers;
+use quorumscale_util::outbound::Outbound;
+use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::time::Time;
+use std::time::Duration;
+use tokio::time::timeout;
+use transport::Transport;
+
+/// Microsoft 365 allows three connections. The default tailnet's queue uses one, and hosted tailnets share two.
+static CONNECTIONS: Workers = Workers::new("emails", 2, 256);
+const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
+const MAX_REASON: usize = 300;
+/// Gmail returns this when the account has reached its daily limit.
+const DAILY_LIMIT: &str = "5.4.5 ";
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+/// The `smtp` settings.
+pub struct Mailer {
+    pub host: String,
+    pub port: Option<u16>,
+    pub security: Security,
+    pub username: String,
+    pub password: Sensitive<String>,
+    pub oauth: Option<OauthClient>,
+    pub from: String,
+    pub server_url: String,
+}
+
+pub enum Security {
+    StartTls,
+    Tls,
+    None,
+}
+
+pub struct Letter<'a> {
+    /// Stays the same in a retry, so that mailboxes can drop a duplicate.
+    pub id: &'a str,
+    pub to: &'a str,
+    pub subject: &'a str,
+    pub text: &'a str,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot send email through {host}: {reason}. Check the {}smtp settings", if *.is_final { "address and the " } else { "" })]
+pub struct MailError {
+    host: String,
+    reason: String,
+    /// Whether the server has refused the message itself, so that a retry would not help.
+    pub is_final: bool,
+}
+
+pub fn is_address(text: &str) -> bool {
+    text.parse::<Address>().is_ok()
+}
+
+impl Mailer {
+    pub async fn send(&self, letter: Letter<'_>, time_limit: Duration) -> Result<(), MailError> {
+        let failed = |reason: &dyn std::fmt::Display, is_final| {
+            let reason = reason.to_string().replace(char::is_control, " ").chars().take(MAX_REASON).collect();
+            MailError { host: self.host.clone(), reason, is_final }
+        };
+        let from: Mailbox = self.from.parse().map_err(|error| failed(&error, false))?;
+        let (name, message) = (self.own_name(&from), compose(from, letter).map_err(|error| failed(&error, true))?);
+        let exchange = async {
+            let permit = CONNECTIONS.enter().await.map_err(|error| failed(&error, false))?;
+            let mut session = self.connect(&name).await.map_err(|error| failed(&error, false))?;
+            self.log_in(&mut session).await.map_err(|error| failed(&error, false))?;
+            let sent = session.send(message.envelope(), &message.formatted()).await;
+            sent.map(|_| (permit, session)).map_err(|error| failed(&error, is_final(&error)))
+        };
+        let (_permit, mut session) = timeout(time_limit, exchange).await.map_err(|_| failed(&"timed out", false))??;
+        _ = timeout(QUIT_TIMEOUT, session.quit()).await;
+        Ok(())
+    }
+
+    /// Returns the name for the greeting. Relays reject addresses and unqualified names.
+    fn own_name(&self, from: &Mailbox) -> ClientId {
+        let url: http::Uri = self.server_url.parse().unwrap_or_default();
+        let name = url.host().filter(|host| host.contains('.') && host.ends_with(char::is_alphabetic));
+        ClientId::Domain(name.unwrap_or(from.email.domain()).into())
+    }
+
+    async fn connect(&self, name: &ClientId) -> Result<Session, Failure> {
+        let outbound = Outbound::for_operators();
+        let connect = async |default| outbound.connect(&self.host, self.port.unwrap_or(default)).await.map(Box::new);
+        let transport = match self.security {
+            Security::None => Transport::new(connect(25).await?),
+            Security::Tls => Transport::new(outbound.start_tls(&self.host, connect(465).await?).await?),
+            Security::StartTls => {
+                let plain = Transport::new(connect(587).await?);
+                let mut session = Session::connect_with_transport(plain.clone(), name).await?;
+                if !session.can_starttls() {
+                    return Err("the server does not offer STARTTLS".into());
+                }
+                session.command(Starttls).await?;
+                plain.upgrade(&self.host).await?
+            }
+        };
+        Ok(Session::connect_with_transport(transport, name).await?)
+    }
+
+    async fn log_in(&self, session: &mut Session) -> Result<(), Failure> {
+        let (mechanisms, secret): (&[_], _) = match &self.oauth {
+            Some(client) => (&[Mechanism::Xoauth2], client.token().await?),
+            None if self.username.is_empty() => return Ok(()),
+            None => (&[Mechanism::Plain, Mechanism::Login], self.password.clone()),
+        };
+        session.auth(mechanisms, &(self.username.as_str(), secret.as_str()).into()).await?;
+        Ok(())
+    }
+}
+
+/// Returns false for refusals that end with time or with other settings. 530 asks for a login or for TLS.
+fn is_final(error: &lettre::transport::smtp::Error) -> bool {
+    error.is_client()
+        || error.is_permanent()
+            && error.status().map(u16::from) != Some(530)
+            && !error.to_string().contains(DAILY_LIMIT)
+}
+
+fn compose(from: Mailbox, Letter { id, to, subject, text }: Letter) -> Result<Message, Failure> {
+    let message = Message::builder().message_id(Some(format!("<{id}@{}>", from.email.domain())));
+    let message = message
+        .date(std::time::UNIX_EPOCH + Time::cluster_now().since(Time(0)))
+        .from(from)
+        .to(to.parse()?)
+        .subject(subject);
+    Ok(message.header(ContentType::TEXT_PLAIN).body(text.to_owned())?)
+}

@@ -1,0 +1,42 @@
+//! Gets a token for the mail server with the client credentials grant, as Microsoft 365 requires.
+
+use super::Failure;
+use quorumscale_util::http_client::RequestLimits;
+use quorumscale_util::outbound::Outbound;
+use quorumscale_util::sensitive::Sensitive;
+use std::time::Duration;
+
+const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(10), body: 64 << 10 };
+
+/// The `smtp.oauth` settings.
+pub struct OauthClient {
+    pub token_url: String,
+    pub id: String,
+    pub secret: Sensitive<String>,
+    pub scope: String,
+}
+
+impl OauthClient {
+    pub(super) async fn token(&self) -> Result<Sensitive<String>, Failure> {
+        let fields = [
+            ("grant_type", "client_credentials"),
+            ("client_id", &self.id),
+            ("client_secret", &self.secret),
+            ("scope", &self.scope),
+        ];
+        let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+        let request = http::Request::post(&self.token_url).header("content-type", "application/x-www-form-urlencoded");
+        let response = Outbound::for_operators().client(LIMITS).send_with_retries(request.body(form.into())?).await?;
+        let json: serde_json::Value = serde_json::from_slice(response.body()).unwrap_or_default();
+        if let Some(token) = json["access_token"].as_str() {
+            return Ok(Sensitive::new(token.into()));
+        }
+        let reason = json["error_description"].as_str().or(json["error"].as_str()).unwrap_or("no token");
+        Err(format!(
+            "smtp.oauth.token_url returned {}: {}",
+            response.status(),
+            reason.replace(&*self.secret, "(redacted)")
+        )
+        .into())
+    }
+}

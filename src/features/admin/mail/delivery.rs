@@ -1,0 +1,81 @@
+//! Sends queued email from the leader, one message at a time. A new leader repeats at most the one that was in flight.
+
+use crate::Options;
+use quorumscale_accounts::mail::Letter;
+use quorumscale_cluster::Concern;
+use quorumscale_state::FeatureEdit;
+use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit};
+use std::time::Duration;
+use tokio::time::sleep;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const WRITE_RETRY: Duration = Duration::from_secs(1);
+/// The number of failed attempts after which the status reports a problem.
+const REPORT_AFTER: u32 = 3;
+
+/// Runs until the future is dropped.
+pub async fn run(options: Options) {
+    let cluster = &options.cluster;
+    let (mut applied, mut leadership) = (cluster.applied(), cluster.leadership());
+    let (mut version, mut reported) = (cluster.view().settings_version(), None);
+    loop {
+        let (is_leader, now) = (*leadership.borrow_and_update(), cluster.now());
+        let next = outbox::waiting(&cluster.view()).next().filter(|_| is_leader).cloned();
+        let error = next.as_ref().filter(|it| it.attempts >= REPORT_AFTER).and_then(|it| it.delivery.error());
+        let problem = error.map(|error| format!("{error}. \"quorumscale users emails\" lists the waiting messages"));
+        if problem != reported {
+            cluster.report(Concern::Mail, problem.clone());
+            reported = problem;
+        }
+        let has_new_settings = std::mem::replace(&mut version, cluster.view().settings_version()) != version;
+        match next {
+            Some(_) if has_new_settings => write(&options, OutboxEdit::RetryNow).await,
+            Some(email) if email.time <= now => deliver_next(&options).await,
+            _ => tokio::select! {
+                () = sleep(next.as_ref().map_or(now, |it| it.time).since(now)), if next.is_some() => {}
+                Ok(()) = applied.changed(), if is_leader => {}
+                Ok(()) = leadership.changed() => {}
+                else => std::future::pending().await,
+            },
+        }
+    }
+}
+
+async fn deliver_next(options: &Options) {
+    // A leader that was cut off would send messages that its successor sends too.
+    let Ok(view) = options.cluster.linearizable().await else { return sleep(WRITE_RETRY).await };
+    let Some(message) =
+        outbox::waiting(&view).next().filter(|_| options.cluster.is_leader()).map(|it| it.message.clone())
+    else {
+        return;
+    };
+    drop(view);
+    let delivery = attempt(options, &message, TIMEOUT).await;
+    write(options, OutboxEdit::Record { key: message.key(), id: message.id, delivery }).await;
+}
+
+pub(super) async fn attempt(options: &Options, message: &Message, time_limit: Duration) -> Delivery {
+    if !message.is_current(&options.cluster.view(), options.cluster.now()) {
+        return Delivery::Canceled;
+    }
+    let Some(mailer) = super::mailer(options) else {
+        return Delivery::Retrying("smtp.host is not set on the leader".into());
+    };
+    let Message { id, to, subject, text, .. } = message;
+    let Some(text) = options.cluster.unseal(super::PURPOSE, text) else {
+        return Delivery::Retrying("cannot decrypt the message".into());
+    };
+    let sent = mailer.send(Letter { id, to, subject, text: &String::from_utf8_lossy(&text) }, time_limit).await;
+    match sent.inspect_err(|error| tracing::warn!(to, "{error}")) {
+        Ok(()) => Delivery::Sent,
+        Err(error) if error.is_final => Delivery::Failed(error.to_string()),
+        Err(error) => Delivery::Retrying(error.to_string()),
+    }
+}
+
+/// Retries until the write succeeds, because a message without a result would be sent again.
+async fn write(options: &Options, edit: OutboxEdit) {
+    while options.cluster.submit(Default::default(), FeatureEdit::Outbox(edit.clone())).await.is_err() {
+        sleep(WRITE_RETRY).await;
+    }
+}

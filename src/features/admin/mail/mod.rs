@@ -1,0 +1,108 @@
+//! Queues email if the `smtp` settings name a server. [`delivery`] sends it.
+
+pub mod delivery;
+
+use crate::Options;
+use crate::error::{ErrorKind, OperationError};
+use crate::secret::{random_hex, seal};
+use quorumscale_accounts::mail::{Mailer, OauthClient, Security};
+use quorumscale_config::key;
+use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit, Topic};
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::invites::InviteEdit;
+use quorumscale_state::{Caller, FeatureEdit, User};
+use std::time::Duration;
+
+const PURPOSE: &str = "email";
+const ACTION: &str = "emailing the link";
+/// How long a request waits for the first attempt. Short enough for the console to still get its response.
+const WAIT: Duration = Duration::from_secs(5);
+
+pub fn mailer(options: &Options) -> Option<Mailer> {
+    Some(Mailer {
+        host: Some(options.setting(key::SMTP_HOST)).filter(|host| !host.is_empty())?,
+        port: options.setting(key::SMTP_PORT).try_into().ok().filter(|port| *port > 0),
+        security: match options.setting(key::SMTP_SECURITY).as_str() {
+            "none" => Security::None,
+            "tls" => Security::Tls,
+            _ => Security::StartTls,
+        },
+        username: options.setting(key::SMTP_USERNAME),
+        password: options.setting(key::SMTP_PASSWORD),
+        from: options.setting(key::SMTP_FROM),
+        server_url: options.server_url.get(),
+        oauth: Some(options.setting(key::SMTP_OAUTH_TOKEN_URL)).filter(|url| !url.is_empty()).map(|token_url| {
+            OauthClient {
+                token_url,
+                id: options.setting(key::SMTP_OAUTH_CLIENT_ID),
+                secret: options.setting(key::SMTP_OAUTH_CLIENT_SECRET),
+                scope: options.setting(key::SMTP_OAUTH_SCOPE),
+            }
+        }),
+    })
+}
+
+pub fn message(
+    options: &Options,
+    topic: Topic,
+    to: &str,
+    subject: &str,
+    text: &str,
+) -> Result<Message, OperationError> {
+    let text = seal(options, PURPOSE, text.as_bytes())?;
+    Ok(Message { id: random_hex::<16>(), topic, to: to.into(), subject: subject.into(), text })
+}
+
+/// Queues messages, and returns the state of each after a short wait for its first attempt.
+pub async fn send(options: &Options, messages: Vec<Message>) -> Result<Vec<Delivery>, OperationError> {
+    if messages.is_empty() || !options.cluster.supports(outbox::FORMAT) {
+        return futures::future::try_join_all(messages.into_iter().map(|it| send_directly(options, it))).await;
+    }
+    let (keys, mut applied): (Vec<_>, _) = (messages.iter().map(Message::key).collect(), options.cluster.applied());
+    crate::edit_feature(options, Default::default(), ACTION, FeatureEdit::Outbox(OutboxEdit::Queue(messages))).await?;
+    let deadline = tokio::time::Instant::now() + WAIT;
+    let state =
+        |key: &String| outbox::get(&options.cluster.view(), key).map_or(Delivery::Queued, |it| it.delivery.clone());
+    while keys.iter().any(|key| state(key) == Delivery::Queued)
+        && matches!(tokio::time::timeout_at(deadline, applied.changed()).await, Ok(Ok(())))
+    {}
+    Ok(keys.iter().map(state).collect())
+}
+
+/// Like [`send`], but fails if a message will never be delivered.
+pub async fn send_or_fail(options: &Options, messages: Vec<Message>) -> Result<(), OperationError> {
+    send(options, messages).await?.into_iter().try_for_each(|delivery| match delivery {
+        Delivery::Failed(error) => Err(OperationError::new(ErrorKind::UpstreamFailed, error)),
+        _ => Ok(()),
+    })
+}
+
+/// Makes a single attempt, because the data format has no queue until all replicas are upgraded.
+async fn send_directly(options: &Options, message: Message) -> Result<Delivery, OperationError> {
+    if let Topic::Invitation(id) = &message.topic {
+        crate::edit_people(options, Default::default(), ACTION, PeopleEdit::Invite(InviteEdit::Email(id.clone())))
+            .await?;
+    }
+    let delivery = delivery::attempt(options, &message, WAIT).await;
+    Ok(delivery.error().cloned().map_or(delivery, Delivery::Failed))
+}
+
+/// Queues a notice in the background. The console has the same information, so a failure is only logged.
+pub fn notify<'u>(options: &Options, users: impl IntoIterator<Item = &'u User>, subject: &str, text: &str) {
+    if mailer(options).is_none() {
+        return;
+    }
+    let users = users.into_iter().filter(|user| !user.email.is_empty());
+    let messages = users.flat_map(|user| message(options, Topic::Notice, &user.email, subject, text)).collect();
+    // Members cause notices, but may not write to the queue.
+    let options = options.acting_as(Caller::default());
+    tokio::spawn(quorumscale_util::work::inherit(async move {
+        if let Err(error) = send(&options, messages).await {
+            tracing::warn!("cannot queue a notice: {error}");
+        }
+    }));
+}
+
+pub fn console_url(options: &Options, fragment: &str) -> String {
+    format!("{}{}#{fragment}", options.server_url.get().trim_end_matches('/'), options.cluster.view().console_path())
+}
