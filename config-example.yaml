@@ -107,11 +107,12 @@ funnel:
   # How long a connection may have no traffic in either direction before it is closed.
   idle_timeout: 10m
 
-# The host name for which the cluster obtains and renews a certificate from Let's Encrypt or another
-# ACME CA. The certificate is served on listen_addr. Default: none.
+# The host name or IP address for which the cluster obtains and renews a certificate from Let's Encrypt
+# or another ACME CA. The certificate is served on listen_addr. Default: none.
 # tls_letsencrypt_hostname: vpn.example.com
 # The ACME challenge type. For HTTP-01, port 80 must reach tls_letsencrypt_listen on any replica.
-# For TLS-ALPN-01, port 443 must reach listen_addr.
+# For TLS-ALPN-01, port 443 must reach listen_addr. DNS-01 needs no open port, and uses
+# dns.challenge.provider.
 # tls_letsencrypt_challenge_type: HTTP-01
 # The address for HTTP-01 challenges. Other requests are redirected to server_url.
 # tls_letsencrypt_listen: ":http"
@@ -122,6 +123,8 @@ funnel:
 # acme_url: https://acme-v02.api.letsencrypt.org/directory
 # The contact email address for the ACME account. Some CAs require one.
 # acme_email: ""
+# The CA's certificate profile. Default: shortlived for an IP address at Let's Encrypt, otherwise none.
+# acme_profile: tlsserver
 # The key ID for a CA that requires external account binding. Default: none.
 # acme_eab_kid: kid-1
 # The base64url-encoded HMAC key for external account binding. Default: none.
@@ -206,6 +209,8 @@ unix_socket_permission: "0770"
 #   # Declares that a load balancer in front of all replicas serves server_url, which silences the
 #   # warning about a single point of failure.
 #   load_balancer: false
+#   # Keeps the address records of server_url equal to the healthy replicas, through the DNS provider.
+#   manage_dns_records: false
 #   # The ID of the replica that leads whenever it is healthy. Default: none.
 #   preferred_leader: 1
 #   # How often the leader sends heartbeats. The default election timeouts scale with it.
@@ -399,6 +404,19 @@ dns:
   #   certificate_authorities: [letsencrypt.org]
   #   # The resolvers used to check the delegation of the base domain. Default: the system's
   #   # resolvers.
+  #   resolvers: [192.0.2.53]
+  # certificates:
+  #   # Lets nodes and services get certificates through the DNS provider.
+  #   enabled: false
+  #   # The provider's zone that contains the base domain. Default: the provider's closest zone.
+  #   zone: example.com
+  # challenge:
+  #   # The DNS provider and its credentials, such as {name: cloudflare, api_token: TOKEN}. Default:
+  #   # none.
+  #   provider: {name: cloudflare, api_token: "file:cloudflare-token"}
+  #   # How long to wait for a record to reach the provider's name servers. 0 skips the check.
+  #   propagation_timeout: 2m
+  #   # The servers that this check queries, as IP or IP:PORT. Default: the zone's name servers.
   #   resolvers: [192.0.2.53]
   # rfc2136:
   #   # The primary name server that accepts dynamic updates over TCP, if the domain is hosted

@@ -19,6 +19,7 @@
 //! | | `http2` | The HTTP/2 server inside Noise connections |
 //! | | `jwt` | Signs and verifies tokens, and caches issuers' keys |
 //! | | `s3` | A client for S3-compatible storage |
+//! | | `dns_api` | Clients for the APIs of DNS providers |
 //! | | `local_api` | A client for `tailscaled`'s LocalAPI |
 //! | | `scim` | SCIM schemas, filters and patches |
 //! | `tailnet` | [`state`] | The replicated state and the commands that change it; no I/O |

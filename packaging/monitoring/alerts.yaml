@@ -92,7 +92,10 @@ groups:
           action: "Check the disk sync latency and the network between the replicas."
 
       - alert: QuorumscaleCertificateEnds
-        expr: quorumscale_certificate_not_after_timestamp_seconds{job="quorumscale"} - time() < 14 * 86400
+        # Some ACME profiles are valid for less than that, so those certificates count only while renewal fails.
+        expr: >-
+          quorumscale_certificate_not_after_timestamp_seconds{job="quorumscale"} - time() < 14 * 86400
+          unless quorumscale_certificate_failures{job="quorumscale"} == 0
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -252,7 +255,7 @@ groups:
       - alert: QuorumscaleFeatureFailing
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",
-          kind=~"archive|backup|certificate|delegation|identity-providers|oidc-refresh|log-stream|mail|name-server|relay-maps|sharing"}) == 1
+          kind=~"archive|backup|certificate|delegation|dns-provider|dns-records|identity-providers|oidc-refresh|log-stream|mail|name-server|relay-maps|sharing"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -31,6 +31,9 @@ enum Command {
     /// Manage the name servers that clients use, globally or per domain (split DNS)
     #[command(subcommand, visible_alias = "nameserver")]
     Nameservers(Nameservers),
+    /// Let nodes and services get HTTPS certificates
+    #[command(subcommand)]
+    Https(super::https::Command),
     /// Change the tailnet's MagicDNS domain
     SetDomain {
         #[arg(value_name = "DOMAIN")]
@@ -105,6 +108,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::Records(command) => records(context, command).await,
         Command::Nameservers(command) => nameservers(context, command).await,
+        Command::Https(command) => super::https::run(context, command).await,
         Command::SetDomain { domain, preview } => {
             if preview.dry_run {
                 domain.parse::<quorumscale_state::DnsName>().map_err(Error::message)?;

@@ -38,6 +38,7 @@ mod funnel;
 mod generate;
 mod go_format;
 mod help;
+mod https;
 mod id_tokens;
 mod identifier;
 mod impact;

@@ -1,5 +1,6 @@
 //! The `setup` command, which creates the first replica of a cluster, either empty or from a backup.
 
+mod certificates;
 mod entry_point;
 mod inherit;
 mod source;
@@ -38,6 +39,8 @@ pub(super) struct Setup {
     ignore_old_cluster: bool,
     #[command(flatten)]
     restore: RestoreArgs,
+    #[command(flatten)]
+    https: super::https::Choices,
 }
 
 impl Setup {
@@ -72,6 +75,11 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
         setup.machine.address(on_subnet.map_or(EXTERNAL_ADDRESS.into(), |ip| (ip, EXTERNAL_ADDRESS.1).into()))?;
     let (url, route) = (setup.machine.server_url()?, setup.route(address)?);
     let entry = if let Some(opened) = setup.restore.open(context).await? {
+        if !setup.https.is_empty() {
+            return Err(Error::message(
+                "the backup has its own domain and DNS provider: change them afterward with \"dns https enable\"",
+            ));
+        }
         let old = OldCluster::of(opened.backup.state());
         let can_hold = |ip| quorumscale_client_access::check_virtual_ip(ip).is_ok();
         let entry = old.entry_point(url, route, address, can_hold)?;
@@ -85,11 +93,12 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
         context.eprintln(&old.explain(&entry, address));
         entry
     } else {
+        let was_asked = url.is_none() && route == Route::Direct;
         let choice = match (url, route) {
             (None, Route::Direct) => EntryPoint::ask(context, address)?,
             (url, route) => Some(EntryPoint::new(url, route, address)?),
         };
-        create(context, &paths, address, choice)?
+        create(context, &paths, address, choice, &setup.https, was_asked).await?
     };
     if entry.virtual_ip().is_some() {
         machine::allow_virtual_ip(context, &paths)?;
@@ -98,11 +107,13 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
 }
 
 /// Prepares a new cluster, or with `--force` reconfigures the existing one.
-fn create(
+async fn create(
     context: &mut Context<'_>,
     paths: &ReplicaPaths,
     address: IpAddr,
     choice: Option<EntryPoint>,
+    https: &super::https::Choices,
+    was_asked: bool,
 ) -> Result<EntryPoint, Error> {
     let is_explicit = choice.is_some();
     let entry = choice.map_or_else(|| EntryPoint::new(None, Route::Direct, address), Ok)?;
@@ -120,8 +131,10 @@ fn create(
         // A stored URL would take precedence over the one in the new file.
         settings.unset(SERVER_URL);
     }
+    let certificates = certificates::choose(context, https, &entry, was_asked).await?;
+    certificates.settings.into_iter().for_each(|(key, value)| settings.set(key, value));
     paths.prepare()?;
-    write_config(context, paths, &new)?;
+    write_config(context, paths, &new, certificates.covers_server)?;
     paths.allow_new_cluster()?;
     paths.write_initial_settings(settings)?;
     // An existing cluster keeps its stored settings, which this command cannot see.
@@ -148,7 +161,12 @@ async fn restore(
     if paths.has_data() {
         context.eprintln(&format!("Moved the existing data to {}", paths.move_data_aside()?.display()));
     }
-    let config = write_config(context, paths, &new)?;
+    // The old server may have had no public port either.
+    let uses_dns = entry.url.is_https()
+        && entry.url.ip().is_none()
+        && quorumscale_util::outbound::is_private(address)
+        && opened.backup.state().stored_setting(quorumscale_config::key::DNS_CHALLENGE_PROVIDER.name()).is_some();
+    let config = write_config(context, paths, &new, uses_dns)?;
     let mut settings = entry.settings(address);
     let notes = inherit::adjust_settings(&mut settings, &opened);
     paths.write_initial_settings(settings)?;
@@ -189,8 +207,14 @@ fn new_replica(id: u64, paths: &ReplicaPaths, address: IpAddr, entry: &EntryPoin
     }
 }
 
-fn write_config(context: &mut Context<'_>, paths: &ReplicaPaths, new: &NewReplica) -> Result<Config, Error> {
-    let config = paths.write_config(context, &new.first_file("quorumscale setup"))?;
+fn write_config(
+    context: &mut Context<'_>,
+    paths: &ReplicaPaths,
+    new: &NewReplica,
+    uses_dns: bool,
+) -> Result<Config, Error> {
+    let challenge = if uses_dns { "tls_letsencrypt_challenge_type: DNS-01\n" } else { "" };
+    let config = paths.write_config(context, &(new.first_file("quorumscale setup") + challenge))?;
     context.eprintln(&format!("Wrote {}", paths.config.display()));
     Ok(config)
 }

@@ -41,7 +41,6 @@ use Status::{Alias, Ignored, Removed, Renamed, Supported, SupportedMap, Synonym,
 
 const NO_DATABASE: &str = "data is stored in data_dir, and Headscale's database is only read for an import";
 const NO_TUNING: &str = "this tuning option is specific to Headscale";
-const NO_CERTIFICATES: &str = "use dns.authoritative.listen_addr to enable node certificates";
 const NO_TAILSQL: &str = "this server does not use a SQL database";
 const NO_GRPC: &str = "gRPC is not supported, and the CLI uses the REST API on the Unix socket or listen_addr";
 
@@ -185,6 +184,7 @@ const FILE_KEYS: &[Key] = &[
     key("grpc_allow_insecure", Ignored(NO_GRPC)),
     key("acme_url", Supported),
     key("acme_email", Supported),
+    key("acme_profile", Supported),
     key("acme_eab_kid", Supported),
     key("acme_eab_hmac_key", Supported),
     key("tls_letsencrypt_hostname", Supported),
@@ -199,11 +199,6 @@ const FILE_KEYS: &[Key] = &[
     key("tls.acme.cache_dir", Synonym("tls_letsencrypt_cache_dir")),
     key("tls.acme.challenge_type", Synonym("tls_letsencrypt_challenge_type")),
     key("tls.acme.http_listen", Synonym("tls_letsencrypt_listen")),
-    key("dns.certificates.enabled", Unsupported { reason: NO_CERTIFICATES, defaults: &["false"] }),
-    key("dns.certificates.zone", Ignored(NO_CERTIFICATES)),
-    key("dns.challenge.provider", Ignored(NO_CERTIFICATES)),
-    key("dns.challenge.propagation_timeout", Ignored(NO_CERTIFICATES)),
-    key("dns.challenge.resolvers", Ignored(NO_CERTIFICATES)),
     key("tailsql.enabled", Unsupported { reason: NO_TAILSQL, defaults: &["false"] }),
     key("tailsql.state_dir", Ignored(NO_TAILSQL)),
     key("oidc.only_start_if_oidc_is_available", Supported),

@@ -20,6 +20,7 @@ mod console;
 mod example;
 mod funnel;
 mod headscale;
+pub mod https;
 mod keys;
 mod listen_addr;
 mod load;

@@ -336,6 +336,20 @@ impl Reader {
         self.problems.push(format!("{shown}: {reason}"));
     }
 
+    pub(super) fn variable(&self, name: &str) -> Option<&String> {
+        self.env.get(name)
+    }
+
+    /// Turns the problems that `read` finds into warnings for a file, and returns `None` if there are any. For keys that
+    /// an earlier release ignored, so that its files keep loading.
+    pub(super) fn leniently<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        let (known, value) = (self.problems.len(), read(self));
+        let problems = self.problems.split_off(known);
+        let value = value.filter(|_| problems.is_empty());
+        problems.into_iter().for_each(|problem| self.ignore_value(problem));
+        value
+    }
+
     pub(super) fn is_set(&self, key: &str) -> bool {
         self.values.contains_key(key)
     }

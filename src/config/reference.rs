@@ -98,7 +98,12 @@ fn tailnet_wide() -> String {
 
 /// Returns true if Headscale does not have this key.
 fn is_own(path: &str) -> bool {
-    const OWN: [&str; 15] = [
+    const OWN: &[&str] = &[
+        "acme_profile",
+        "metrics.per_node",
+        "policy.external_link",
+        "policy.managed_externally",
+        "cli.json_as_of",
         "import_on_start",
         "derp.map",
         "node.routes.regional",

@@ -2,7 +2,7 @@
 
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::crashes::spawn_restarting;
-use quorumscale_config::{Config, Dns, LiveConfig};
+use quorumscale_config::{Config, LiveConfig};
 use quorumscale_controllers::{policy_monitor, regional_routing, route_approver, router_prober, services};
 use quorumscale_dns::{DnsSettings, watch_extra_records};
 use quorumscale_netmap::{ClientSettings, Environment, Hub};
@@ -91,11 +91,9 @@ fn follow(
 /// Returns the DNS settings, including the records from `dns.extra_records_path`, and keeps them up to date until
 /// `stop` is canceled.
 pub(super) fn dns(config: &LiveConfig, stop: &CancellationToken) -> watch::Receiver<Arc<DnsSettings>> {
-    let (sender, receiver) = watch::channel(Arc::new(config.borrow().dns.settings()));
+    let (sender, receiver) = watch::channel(Arc::new(config.borrow().dns_settings()));
     let mut watched = None;
-    let publish = move |section: Dns| {
-        let mut settings = section.settings();
-        let path = section.extra_records_path;
+    let publish = move |(mut settings, path): (DnsSettings, Option<std::path::PathBuf>)| {
         // Keep serving the records from the extra records file until the new watcher has reloaded it.
         if path.is_some() && watched == path {
             settings.extra_records.clone_from(&sender.borrow().extra_records);
@@ -107,6 +105,13 @@ pub(super) fn dns(config: &LiveConfig, stop: &CancellationToken) -> watch::Recei
         let watch = path.map(|path| watch_extra_records(path, sender.clone()));
         async move { _ = futures::future::OptionFuture::from(watch).await }
     };
-    spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.dns.clone(), publish));
+    spawn_cancellable(
+        stop,
+        restart_on_change(
+            config.clone(),
+            |config| (config.dns_settings(), config.dns.extra_records_path.clone()),
+            publish,
+        ),
+    );
     receiver
 }

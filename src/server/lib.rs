@@ -7,6 +7,7 @@ mod cluster_options;
 mod declared_routes;
 mod deflector;
 mod directory_permissions;
+mod dns_records;
 mod former_url;
 mod funnel;
 mod identity;
@@ -135,7 +136,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     // Each task needs its own `Notify`, because a notification wakes only one waiter.
     let (reload, reload_certificate) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
     let acme = match &config.tls {
-        Some(Tls::Acme(rules)) => Some(acme::Acme::new(rules, &cluster)),
+        Some(Tls::Acme(rules)) => Some(acme::Acme::new(rules, Live::derived(&live, |it| it.https().clone()), &cluster)),
         _ => None,
     };
     let from_files = sockets.certificate.as_ref().map(tls_files::TlsReload::served);
@@ -208,6 +209,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         identity::announce(cluster.clone(), identity, settings.clone(), live.clone(), names_reserved, stop.clone()),
     );
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone()));
+    spawn_cancellable(&stop, dns_records::run(cluster.clone(), live.clone()));
     spawn_restarting(&stop, &cluster, "traffic sampling", traffic_sampler::run);
     let (grace, stopped) = (config.offline_grace, stop.clone());
     spawn_restarting(&stop, &cluster, "the leader's timers", move |it| leader_tasks::run(it, grace, stopped.clone()));

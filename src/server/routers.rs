@@ -51,7 +51,8 @@ impl Components<'_> {
         let hosted_pages = Extension(HostedPages(sites.opener(|site| async move { Arc::new(site.pages().await) })));
         let mut others = quorumscale_control::router_with(
             sites.default.control.clone(),
-            id_token_subject(settings.clone(), cluster.clone()),
+            sites.default.issuer.clone(),
+            sites.default.machine(),
             Some(sites.opener(|site| ready(site.machine()))),
         )
         .merge(id_token::hosted_router(sites.opener(|site| ready(site.issuer.clone()))))

@@ -59,9 +59,9 @@ impl MachineArgs {
 pub(super) fn parse_url(text: &str) -> Result<ServerUrl, Error> {
     let url: ServerUrl =
         text.trim().parse().map_err(|error| Error::message(format!("--server-url {text:?}: {error}")))?;
-    if url.is_https() && url.ip().is_some() {
+    if url.is_https() && url.ip().is_some_and(|ip| ip.is_loopback() || quorumscale_util::outbound::is_private(ip)) {
         return Err(Error::message(format!(
-            "--server-url {text:?}: HTTPS requires a DNS name: use a name that resolves to this machine, or http:// \
+            "--server-url {text:?}: HTTPS requires a DNS name or a public address: use a name that resolves to this machine, or http:// \
              on a private network"
         )));
     }

@@ -172,7 +172,7 @@ fn plain_url(ip: IpAddr) -> Result<ServerUrl, Error> {
     if !url.reconnects() {
         return Err(Error::message(format!(
             "{ip} is a public address, and clients do not reconnect to those without TLS: point a DNS name at it, and add \
-             --server-url https://NAME"
+             --server-url https://NAME. Without a name, use the address in that URL"
         )));
     }
     Ok(url)

@@ -24,6 +24,9 @@ pub enum Concern {
     Differs,
     DiskLow,
     DiskSlow,
+    DnsProvider,
+    /// The leader cannot update the records of `server_url`.
+    DnsRecords,
     FormatHeld,
     FormerUrl,
     IdentityProviders,

@@ -92,7 +92,7 @@ fn base_domain(reader: &mut Reader, server_url: &ServerUrl, magic_dns: bool) -> 
 const PRIVATE: [&str; 9] = ["internal", "local", "localhost", "lan", "home", "corp", "test", "invalid", "home.arpa"];
 
 /// Checks that CAs can issue certificates for the domain. `key` is the key that enables them.
-fn check_public(reader: &mut Reader, base_domain: &str, key: &str) {
+pub(super) fn check_public(reader: &mut Reader, base_domain: &str, key: &str) {
     let is_private = |end: &&'static str| base_domain == *end || base_domain.ends_with(&format!(".{end}"));
     let problem = if let Some(end) = PRIVATE.into_iter().find(is_private) {
         format!(
@@ -119,11 +119,10 @@ fn challenge_command(reader: &mut Reader, base_domain: &str, has_name_server: bo
     Some(program)
 }
 
-fn resolvers(reader: &mut Reader) -> Vec<SocketAddr> {
-    const KEY: &str = "dns.authoritative.resolvers";
-    let listed = reader.list(KEY);
+pub(super) fn resolvers(reader: &mut Reader, key: &str) -> Vec<SocketAddr> {
+    let listed = reader.list(key);
     let parse = |text: &String| {
-        rfc2136::with_port(text.clone()).parse().map_err(|_| reader.problem(KEY, text, "must be IP or IP:PORT")).ok()
+        rfc2136::with_port(text.clone()).parse().map_err(|_| reader.problem(key, text, "must be IP or IP:PORT")).ok()
     };
     listed.iter().filter_map(parse).collect()
 }
@@ -138,7 +137,7 @@ fn authoritative(reader: &mut Reader, server_url: &ServerUrl, base_domain: &str)
     if !reader.is_set(AUTHORITIES) {
         certificate_authorities.push(default_of(AUTHORITIES).into());
     }
-    let resolvers = resolvers(reader);
+    let resolvers = resolvers(reader, "dns.authoritative.resolvers");
     let (&listen_addr, other_listen_addrs) = listen_addrs.split_first()?;
     check_public(reader, base_domain, LISTEN);
     let within = |name: &String| name == base_domain || name.ends_with(&format!(".{base_domain}"));

@@ -11,6 +11,7 @@ mod derp;
 mod dns;
 mod funnel;
 pub(super) mod general;
+mod https;
 mod limits;
 mod oidc;
 mod outbound;
@@ -66,7 +67,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
         },
     );
     let mut oidc = oidc::providers(reader);
-    let config = Config {
+    let mut config = Config {
         file: None,
         source,
         metrics_listen_addr: general::metrics_listen_addr(reader),
@@ -103,6 +104,8 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
         funnel,
         cluster,
     };
+    let https = https::https(reader, &config);
+    config.source.set_https(https);
     crate::settings::typed::check(reader);
     general::check_proxies(reader, &config);
     general::check_external_policy(reader);

@@ -51,13 +51,17 @@ pub(super) fn with_port(server: String) -> String {
 }
 
 fn algorithm(reader: &mut Reader) -> TsigAlgorithm {
-    match reader.text_or_default(ALGORITHM).to_ascii_lowercase().trim_end_matches('.') {
-        "hmac-sha256" => TsigAlgorithm::HmacSha256,
-        "hmac-sha384" => TsigAlgorithm::HmacSha384,
-        "hmac-sha512" => TsigAlgorithm::HmacSha512,
-        other => {
-            reader.problem(ALGORITHM, other, "must be hmac-sha256, hmac-sha384 or hmac-sha512");
-            TsigAlgorithm::HmacSha256
-        }
+    let name = reader.text_or_default(ALGORITHM);
+    parse_algorithm(&name)
+        .map_err(|reason| reader.problem(ALGORITHM, &name, reason))
+        .unwrap_or(TsigAlgorithm::HmacSha256)
+}
+
+pub(super) fn parse_algorithm(name: &str) -> Result<TsigAlgorithm, &'static str> {
+    match name.to_ascii_lowercase().trim_end_matches('.') {
+        "hmac-sha256" => Ok(TsigAlgorithm::HmacSha256),
+        "hmac-sha384" => Ok(TsigAlgorithm::HmacSha384),
+        "hmac-sha512" => Ok(TsigAlgorithm::HmacSha512),
+        _ => Err("must be hmac-sha256, hmac-sha384 or hmac-sha512"),
     }
 }

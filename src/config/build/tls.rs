@@ -38,12 +38,19 @@ pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
             "cannot be combined with tls_cert_path or tls_key_path: remove one or the other",
         );
     }
-    if DnsName::try_from(host_name.as_str()).is_err() {
-        reader.problem(HOST_NAME, &host_name, "must be a single DNS name, such as vpn.example.com");
+    let address = host_name.trim_matches(['[', ']']).parse::<std::net::IpAddr>().ok();
+    if address.is_some() && uses_dns(reader) {
+        reader.problem(
+            HOST_NAME,
+            &host_name,
+            "is an IP address, which DNS-01 cannot validate: use HTTP-01 or TLS-ALPN-01",
+        );
+    } else if address.is_none() && DnsName::try_from(host_name.as_str()).is_err() {
+        reader.problem(HOST_NAME, &host_name, "must be a single DNS name, such as vpn.example.com, or an IP address");
     }
     let cache_dir = cache_dir.unwrap_or_else(|| "/var/www/.cache".into());
     Some(Tls::Acme(Acme {
-        host_name: host_name.to_lowercase(),
+        host_name: address.map_or(host_name.to_lowercase(), |address| address.to_string()),
         directory,
         email,
         external_account,
@@ -60,7 +67,7 @@ pub(super) fn check_name(reader: &mut Reader, tls: Option<&Tls>, server_url: &Se
             "server_url {:?} is plain HTTP, but {HOST_NAME} enables TLS on listen_addr: use https://",
             server_url.as_str()
         ));
-    } else if server_url.host() != acme.host_name {
+    } else if server_url.host().trim_matches(['[', ']']) != acme.host_name {
         reader.warn(format!(
             "{HOST_NAME} {:?} is not the host of server_url {:?}: clients will reject the certificate",
             acme.host_name,
@@ -157,9 +164,15 @@ fn challenge(reader: &mut Reader, listen_addr: SocketAddr, is_used: bool) -> Acm
             }
             AcmeChallenge::TlsAlpn
         }
+        // The released type has no variant for it. Like this one, it needs no listener.
+        Some("DNS-01") => AcmeChallenge::TlsAlpn,
         Some(other) => {
-            reader.problem(KEY, other, "must be HTTP-01 or TLS-ALPN-01");
+            reader.problem(KEY, other, "must be HTTP-01, TLS-ALPN-01 or DNS-01");
             AcmeChallenge::TlsAlpn
         }
     }
+}
+
+pub(super) fn uses_dns(reader: &mut Reader) -> bool {
+    reader.given("tls_letsencrypt_challenge_type").is_some_and(|(value, _)| value.display() == "DNS-01")
 }

@@ -56,6 +56,16 @@ catalog! {
             replaces "dns.extra_records_path";
     }
     "Node certificates" for Admin {
+        DNS_CERTIFICATES_ENABLED: Boolean = "dns.certificates.enabled", Value("false"),
+            "Lets nodes and services get certificates through the DNS provider.";
+        DNS_CERTIFICATES_ZONE: Text = "dns.certificates.zone", Derived("the provider's closest zone"),
+            "The provider's zone that contains the base domain.";
+        DNS_CHALLENGE_PROVIDER: Structure = "dns.challenge.provider", Unset,
+            "The DNS provider and its credentials, such as {name: cloudflare, api_token: TOKEN}.";
+        DNS_CHALLENGE_PROPAGATION_TIMEOUT: Duration = "dns.challenge.propagation_timeout", Value("2m"),
+            "How long to wait for a record to reach the provider's name servers. 0 skips the check.";
+        DNS_CHALLENGE_RESOLVERS: List = "dns.challenge.resolvers", Derived("the zone's name servers"),
+            "The servers that this check queries, as IP or IP:PORT.";
         DNS_AUTHORITATIVE_AUTOMATIC: Boolean = "dns.authoritative.automatic", Value("false"),
             "Makes each replica a name server of the base domain on port 53, unless its file sets \
              dns.authoritative.listen_addr.";
@@ -341,6 +351,8 @@ catalog! {
         CLUSTER_LOAD_BALANCER: Boolean = "cluster.load_balancer", Value("false"),
             "Declares that a load balancer in front of all replicas serves server_url, which silences the warning \
              about a single point of failure.";
+        CLUSTER_MANAGE_DNS_RECORDS: Boolean = "cluster.manage_dns_records", Value("false"),
+            "Keeps the address records of server_url equal to the healthy replicas, through the DNS provider.";
         CLUSTER_PREFERRED_LEADER: Number = "cluster.preferred_leader", Unset,
             "The ID of the replica that leads whenever it is healthy.";
         CLUSTER_AUTOPILOT_CLEANUP_DEAD_SERVERS: Boolean = "cluster.autopilot.cleanup_dead_servers", Value("false"),

@@ -138,7 +138,12 @@ impl Setting {
 
     /// Returns true if the value has to be stored encrypted.
     pub fn has_secrets(&self) -> bool {
-        matches!(self.kind, Kind::Secret | Kind::Providers)
+        matches!(self.kind, Kind::Secret | Kind::Providers) || self.is_dns_provider()
+    }
+
+    /// The released [`Kind`] has no variant for this map of credentials.
+    fn is_dns_provider(&self) -> bool {
+        self.key == catalog::key::DNS_CHALLENGE_PROVIDER.name()
     }
 
     /// Returns the default, if it is a fixed value.

@@ -1,6 +1,7 @@
 //! Applies stored settings on top of a replica's file.
 
 use super::{SECTIONS, Setting, SettingValues};
+use crate::https::Https;
 use crate::load::{self, Environment, LoadError, Notice};
 use crate::reader::Reader;
 use crate::tree::Value as Tree;
@@ -12,7 +13,7 @@ use std::sync::Arc;
 
 /// The unparsed values of a replica's file and environment.
 #[derive(Clone)]
-pub struct Source(Arc<Inner>);
+pub struct Source(Arc<Inner>, Arc<Https>);
 
 struct Inner {
     reader: Reader,
@@ -44,11 +45,22 @@ pub struct Resolved {
 
 impl Source {
     pub(crate) fn new(reader: &Reader, file: Option<&Path>, environment: &Environment) -> Self {
-        Self(Arc::new(Inner {
-            reader: reader.clone(),
-            file: file.map(Path::to_owned),
-            environment: environment.clone(),
-        }))
+        Self(
+            Arc::new(Inner {
+                reader: reader.clone(),
+                file: file.map(Path::to_owned),
+                environment: environment.clone(),
+            }),
+            Arc::default(),
+        )
+    }
+
+    pub(crate) fn https(&self) -> &Https {
+        &self.1
+    }
+
+    pub(crate) fn set_https(&mut self, https: Https) {
+        self.1 = https.into();
     }
 
     /// Returns the configuration that a hosted tailnet starts from. It inherits nothing from the file or the
@@ -167,10 +179,10 @@ fn overridden_keys(key: &'static str) -> impl Iterator<Item = &'static str> {
     std::iter::once(key).chain(Setting::find(key).and_then(|setting| setting.replaces))
 }
 
-/// Always equal, so that configurations are compared only by their parsed values.
+/// Compares only parsed values.
 impl PartialEq for Source {
-    fn eq(&self, _: &Self) -> bool {
-        true
+    fn eq(&self, other: &Self) -> bool {
+        self.1 == other.1
     }
 }
 

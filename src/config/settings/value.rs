@@ -113,6 +113,7 @@ impl Setting {
             Kind::Secret => secret(scalar(value)?)?.into(),
             Kind::Directory => directory(scalar(value)?)?.into(),
             Kind::List => list(value)?,
+            Kind::Structure if self.is_dns_provider() => dns_provider(value)?,
             Kind::Structure => structure(value)?,
             Kind::Providers => providers(value)?,
             Kind::RelayMap => return Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned).into()),
@@ -145,6 +146,16 @@ impl Setting {
     pub fn redact(&self, value: &Value) -> Value {
         let mut value = value.clone();
         match self.kind {
+            _ if self.is_dns_provider() => match value.as_object_mut() {
+                Some(fields) => {
+                    fields.retain(|name, _| !name.contains([':', '=', ' ']));
+                    fields
+                        .iter_mut()
+                        .filter(|(name, _)| crate::https::is_secret(name))
+                        .for_each(|(_, it)| *it = REDACTED.into());
+                }
+                None => value = REDACTED.into(),
+            },
             Kind::Secret if value != "" => value = REDACTED.into(),
             Kind::Providers => client_secrets(&mut value).for_each(|(_, secret)| *secret = REDACTED.into()),
             _ => {}
@@ -157,6 +168,10 @@ impl Setting {
     pub fn unredact(&self, mut value: Value, current: Option<&Value>) -> Result<Value, InvalidValue> {
         let missing = || InvalidValue { key: self.key, shown: Some(REDACTED.into()), reason: Reason::NoStoredSecret };
         match self.kind {
+            // Any change needs the credentials again, so that they cannot be sent to another server.
+            _ if self.is_dns_provider() => {
+                value = current.filter(|it| self.redact(it) == value).cloned().unwrap_or(value)
+            }
             Kind::Secret if value == REDACTED => value = current.cloned().ok_or_else(missing)?,
             Kind::Providers => {
                 for (name, secret) in client_secrets(&mut value).filter(|(_, secret)| **secret == REDACTED) {
@@ -262,6 +277,17 @@ fn structure(value: &Value) -> Result<Value, Reason> {
         Tree::List(_) | Tree::Map(_) => Ok(tree.to_json()),
         Tree::Null | Tree::Text(_) => Err(Reason::NotStructure),
     }
+}
+
+fn dns_provider(value: &Value) -> Result<Value, Reason> {
+    // The parser's message can quote secrets.
+    let mut fields = structure(value).map_err(|_| Reason::NotStructure)?;
+    if let Some(config) = fields.get_mut("config") {
+        *config = structure(config).map_err(|_| Reason::NotStructure)?;
+    }
+    let mut names_file = false;
+    redact::for_each_string(&mut fields, &mut |text| names_file |= text.trim().starts_with("file:"));
+    if names_file { Err(Reason::SecretInFile) } else { Ok(fields) }
 }
 
 fn providers(value: &Value) -> Result<Value, Reason> {

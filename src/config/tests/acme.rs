@@ -64,7 +64,7 @@ fn reports_invalid_acme_settings() {
     let refusals = [
         ("tls_cert_path: \"\"", "tls_cert_path: c", "remove one or the other"),
         ("VPN.example.com", "\"*.example.com:443\"", "must be a single DNS name"),
-        ("type: HTTP-01", "type: DNS-01", "must be HTTP-01 or TLS-ALPN-01"),
+        ("type: HTTP-01", "type: DNS-02", "must be HTTP-01, TLS-ALPN-01 or DNS-01"),
         ("listen: \":http\"", "listen: \":web\"", "must be IP:PORT"),
         ("acme_url: https", "acme_url: http", "must be the https:// URL of a CA's directory"),
         ("acme_email: \"\"", "acme_email: admin", "must be a single email address"),

@@ -391,8 +391,8 @@ fn accepts_headscale_0_30_key_names() {
     assert_eq!((tls(&old), tls(&new)), (named(&old), named(&new)));
     let acme = loaded("server_url: https://a.example\ntls: {acme: {hostname: a.example, http_listen: ':http'}}\n").tls;
     assert!(matches!(acme, Some(Tls::Acme(acme)) if acme.host_name == "a.example"));
-    let refused = refused("tls: {acme: {challenge_type: DNS-01}}");
-    assert!(refused.contains("tls_letsencrypt_challenge_type (from tls.acme.challenge_type) \"DNS-01\""), "{refused}");
+    let refused = refused("tls: {acme: {challenge_type: DNS-02}}");
+    assert!(refused.contains("tls_letsencrypt_challenge_type (from tls.acme.challenge_type) \"DNS-02\""), "{refused}");
     let twice = "server_url: https://a.example\ntls_cert_path: c\ntls_key_path: k\ntls: {cert_path: d}\n";
     assert!(warnings(twice)[0].starts_with("tls.cert_path has no effect: tls_cert_path is also set"));
     let environment =

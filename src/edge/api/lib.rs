@@ -172,6 +172,7 @@ pub fn operations() -> Permitted {
         admin(nodes::pending::operations()),
         admin(inbox::operations()),
         admin(console::operations()),
+        admin(tailnet::https::operations()),
         group(dns::operations(), ReadTailnet, ManageNetwork),
         group(nodes::addresses::operations(), ReadTailnet, ManageNetwork),
         group(nodes::attributes::operations(), ReadAttributes, ManageAttributes),

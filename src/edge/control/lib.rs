@@ -50,6 +50,7 @@ use axum::Router;
 use axum::routing::get;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::tailnets::Opener;
+use quorumscale_dns::provider::DnsProvider;
 use quorumscale_limits::Limits;
 use quorumscale_netmap::Hub;
 use quorumscale_operations::id_token;
@@ -89,14 +90,18 @@ pub struct Options {
 ///
 /// Must be called from a Tokio runtime, because it spawns a task that watches the cluster until the router is dropped.
 pub fn router(options: Options) -> Router {
-    router_with(options, Live::default(), None)
+    let issuer = id_token::Issuer::new(options.cluster.clone(), options.server_url.clone(), Live::default());
+    let default = machine_router(&options, issuer.clone(), Live::default());
+    router_with(options, issuer, default, None)
 }
 
-/// Like [`router`], with a choice of the subject of ID tokens. `hosted` returns the [`machine_router`] of another
-/// tailnet.
-pub fn router_with(options: Options, subject: Live<id_token::Subject>, hosted: Option<Opener<Router>>) -> Router {
-    let issuer = id_token::Issuer::new(options.cluster.clone(), options.server_url.clone(), subject);
-    let default = machine::router(&options, issuer.clone());
+/// Like [`router`]. `default` is the [`machine_router`] of the default tailnet, and `hosted` returns that of another.
+pub fn router_with(
+    options: Options,
+    issuer: Arc<id_token::Issuer>,
+    default: Router,
+    hosted: Option<Opener<Router>>,
+) -> Router {
     let shared = Arc::new(Shared {
         dropped_upgrades: Default::default(),
         machine: Arc::new(machine::Dispatcher { cluster: options.cluster.clone(), default, hosted }),
@@ -110,9 +115,9 @@ pub fn router_with(options: Options, subject: Live<id_token::Subject>, hosted: O
     routes(shared).merge(id_token::router(issuer))
 }
 
-/// Returns the endpoints that a hosted tailnet serves inside Noise connections.
-pub fn machine_router(options: &Options, issuer: Arc<id_token::Issuer>) -> Router {
-    machine::router(options, issuer)
+/// Returns the endpoints that a tailnet serves inside Noise connections.
+pub fn machine_router(options: &Options, issuer: Arc<id_token::Issuer>, provider: Live<Option<DnsProvider>>) -> Router {
+    machine::router(options, issuer, provider)
 }
 
 fn routes(shared: Arc<Shared>) -> Router {

@@ -67,12 +67,11 @@ fn build(env: &Environment, parts: &Parts) -> Option<IngressReport> {
     let name_server = env.name_server_problem.borrow().clone();
     let problems: Vec<String> = tailscaled.into_iter().chain(ports).chain(name_server).collect();
     let config = env.config.borrow();
-    let dns = &config.dns;
     Some(IngressReport {
         incarnation: env.cluster.incarnation(),
         addresses: config.funnel.public_addresses.clone(),
         ports: parts.ports.iter().filter(|(_, result)| result.is_ok()).map(|(port, _)| *port).collect(),
-        has_certificates: dns.authoritative.is_some() || dns.challenge_command.is_some() || dns.rfc2136.is_some(),
+        has_certificates: config.dns_settings().certificates != Default::default(),
         problem: (!problems.is_empty()).then(|| problems.join("\n")),
     })
 }

@@ -38,7 +38,11 @@ pub async fn preview(
     options.settings.consequences(&*options.cluster.linearizable().await?, changes).map_err(refusal)
 }
 
-fn check_permissions(options: &Options, principal: &Principal, changes: &Changes) -> Result<(), OperationError> {
+pub(crate) fn check_permissions(
+    options: &Options,
+    principal: &Principal,
+    changes: &Changes,
+) -> Result<(), OperationError> {
     changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
     if let Some(reason) = changes.settings().find_map(|setting| scope_refusal(options, setting)) {
         return Err(OperationError::forbidden(reason));
@@ -65,7 +69,7 @@ pub fn check_domain_change(
 ) -> Result<(), OperationError> {
     options.settings.validate(view, changes).map_err(refusal)?;
     let is_same = changes.value(BASE_DOMAIN).is_some_and(|domain| domain == view.base_domain());
-    let has_certificates = options.settings.config(view).dns.settings().certificates != Certificates::Nowhere;
+    let has_certificates = options.settings.config(view).dns_settings().certificates != Certificates::Nowhere;
     if has_certificates && !is_same && !principal.has(Permission::Administer) {
         return Err(OperationError::forbidden(format!(
             "nodes can get HTTPS certificates for names in {BASE_DOMAIN}, so only an admin can change it"

@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 pub mod delegation_monitor;
+pub mod dns_challenges;
 pub mod event_recorder;
 pub mod leader_tasks;
 pub mod policy_monitor;

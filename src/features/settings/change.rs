@@ -17,6 +17,9 @@ use std::collections::BTreeMap;
 /// such as Terraform send dozens of changes in a row.
 const MAX_ATTEMPTS: usize = 200;
 
+/// The settings that only work if every replica applies them.
+const NEW_IN_FORMAT_12: &[&str] = &["cluster.manage_dns_records", "dns.certificates.", "dns.challenge.", "smtp.oauth."];
+
 /// A set of changes that is applied atomically.
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
@@ -185,6 +188,12 @@ impl TailnetSettings {
         self.plan(view, changes).map(drop)
     }
 
+    /// Returns the configuration that changes would result in.
+    #[doc(hidden)]
+    pub fn config_after(&self, view: &State, changes: &Changes) -> Result<Config, ChangeError> {
+        self.plan(view, changes).map(|plan| plan.after.config)
+    }
+
     /// Returns the consequences of a change that an admin should confirm first.
     #[doc(hidden)]
     pub fn consequences(&self, view: &State, changes: &Changes) -> Result<Vec<RemovedProvider>, ChangeError> {
@@ -237,6 +246,14 @@ impl TailnetSettings {
         let file_core = core_record::values(&core_settings(&self.file));
         let (mut next, mut values) = (current.clone(), BTreeMap::new());
         for (&key, (setting, value)) in &changes.values {
+            if value.as_ref().is_some_and(|it| Some(it) != setting.default_value().as_ref())
+                && NEW_IN_FORMAT_12.iter().any(|it| key.starts_with(it))
+                && !self.cluster.supports(12)
+            {
+                let problem =
+                    format!("release 0.4.0 would ignore {key}: upgrade all replicas, and finish the upgrade first");
+                return Err(ChangeError::Invalid(vec![ChangeProblem::Configuration(problem)]));
+            }
             let known = current.get(key).cloned().or_else(|| self.importable_value(setting));
             let value = value.clone().map(|value| setting.unredact(value, known.as_ref())).transpose();
             let value = value.map_err(|error| ChangeError::Invalid(vec![error.into()]))?;

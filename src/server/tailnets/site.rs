@@ -14,6 +14,7 @@ use quorumscale_config::settings::Source;
 use quorumscale_config::{Config, LiveConfig, LoadError, PolicySource};
 use quorumscale_controllers::sharing::Sharing;
 use quorumscale_diagnostics::debug::TailnetParts;
+use quorumscale_dns::provider::DnsProvider;
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_netmap::{ClientSettings, Hub};
 use quorumscale_oidc::Oidc;
@@ -54,6 +55,7 @@ pub(crate) struct Site {
     config: LiveConfig,
     pub control: quorumscale_control::Options,
     machine: OnceLock<Router>,
+    dns_provider: Live<Option<DnsProvider>>,
     pub api_parts: (quorumscale_api::Options, LocalSettings),
     api: OnceLock<Arc<TailnetApi>>,
     providers: Shared<BoxFuture<'static, Providers>>,
@@ -170,6 +172,15 @@ impl Site {
         let hub = client_settings::start_hub(sources, clients, &stop);
         hub.set_guests(common.sharing.guests(cluster.tailnet()));
         start_deliveries(&api, &local, &stop);
+        let (own, shared) = (live.clone(), common.live.clone());
+        let dns_provider = Live::new(move || {
+            let own = own.borrow().clone();
+            dns_provider(&own, &shared.borrow())
+        });
+        spawn_cancellable(
+            &stop,
+            quorumscale_controllers::dns_challenges::run(cluster.clone(), dns_provider.clone(), local.dns.clone()),
+        );
         let subject = routers::id_token_subject(settings, cluster.clone());
         Arc::new(Self {
             issuer: Issuer::new(cluster.clone(), server_url.clone(), subject),
@@ -186,6 +197,7 @@ impl Site {
             hub,
             config: live,
             machine: OnceLock::new(),
+            dns_provider,
             api_parts: (api, local),
             api: OnceLock::new(),
             providers,
@@ -196,7 +208,8 @@ impl Site {
     }
 
     pub fn machine(&self) -> Router {
-        let start = || quorumscale_control::machine_router(&self.control, self.issuer.clone());
+        let start =
+            || quorumscale_control::machine_router(&self.control, self.issuer.clone(), self.dns_provider.clone());
         self.machine.get_or_init(|| self.control.cluster.account().map_or_else(start, |it| it.charging(start))).clone()
     }
 
@@ -227,14 +240,25 @@ fn clients(config: &Config) -> ClientSettings {
     ClientSettings { domain: config.dns.base_domain.clone(), ..client_settings::of(config) }
 }
 
+/// Returns the provider for a tailnet's certificates: its own, or the cluster's if its domain is in that zone.
+fn dns_provider(own: &Config, cluster: &Config) -> Option<DnsProvider> {
+    let covers = |it: &&DnsProvider| {
+        own.dns.base_domain.ends_with(&format!(".{}", it.zone.as_ref().unwrap_or(&cluster.dns.base_domain)))
+    };
+    let shared = cluster.provider_for_nodes().filter(covers).filter(|_| own.dns.rfc2136.is_none());
+    own.provider_for_nodes().or(shared).cloned()
+}
+
 /// Returns a tailnet's DNS settings. The replicas' name servers also serve its certificate challenges.
 fn dns(own: &LiveConfig, cluster: &LiveConfig, stop: &CancellationToken) -> watch::Receiver<Arc<DnsSettings>> {
     let (mut own, mut cluster) = (own.clone(), cluster.clone());
     let current = |own: &LiveConfig, cluster: &LiveConfig| {
-        let mut settings = own.borrow().dns.settings();
-        let has_name_server = cluster.borrow().dns.settings().certificates == Certificates::NameServer;
+        let mut settings = own.borrow().dns_settings();
+        let has_name_server = cluster.borrow().dns_settings().certificates == Certificates::NameServer;
         if has_name_server && settings.certificates == Certificates::Nowhere {
             settings.certificates = Certificates::NameServer;
+        } else if dns_provider(&own.borrow(), &cluster.borrow()).is_some() {
+            settings.certificates = Certificates::Command(Default::default());
         }
         settings
     };

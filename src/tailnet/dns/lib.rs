@@ -14,8 +14,10 @@ mod config;
 pub mod delegation;
 mod doh;
 mod extra_records;
+mod lookup;
 mod managed;
 mod nameserver;
+pub mod provider;
 mod reverse;
 mod unasked_records;
 pub mod update;
@@ -66,7 +68,8 @@ pub enum Certificates {
     NameServer,
     /// On an external name server, through dynamic updates.
     Update(update::UpdateServer),
-    /// On external name servers, by running the given program.
+    /// On external name servers, by running the given program. The path is empty if `dns.challenge.provider` is used
+    /// instead.
     Command(PathBuf),
 }
 

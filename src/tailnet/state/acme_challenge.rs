@@ -141,6 +141,15 @@ impl State {
         challenges
     }
 
+    /// Returns the names of the nodes and services that have challenge responses.
+    #[doc(hidden)]
+    pub fn challenged_names(&self) -> impl Iterator<Item = String> {
+        self.tables.acme_challenges.iter().flat_map(|(id, all)| {
+            let own = self.node(*id).filter(|_| !all.challenges.is_empty()).and_then(|node| self.domain_name(node));
+            all.services.keys().filter_map(|name| self.service_domain_name(name)).chain(own)
+        })
+    }
+
     fn authorize_for_certificate<'n>(&self, node: &'n Node, now: Time) -> Result<Authorized<'n>, CertificateDenied> {
         self.authorize_write(node, now).map_err(|denied| match denied {
             Denied::Expired => CertificateDenied::Expired,

@@ -222,7 +222,7 @@ fn restriction(address: IpAddr) -> Option<&'static str> {
 }
 
 /// Returns true for an address that is not routed on the internet.
-fn is_private(address: IpAddr) -> bool {
+pub fn is_private(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(v4) => {
             v4.is_private()

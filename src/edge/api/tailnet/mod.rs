@@ -2,5 +2,6 @@
 
 pub mod dns;
 pub mod events;
+pub mod https;
 pub mod import;
 pub mod settings;

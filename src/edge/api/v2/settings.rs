@@ -127,7 +127,7 @@ const FIXED: [(&str, &str); 4] = [
     ("usersRoleAllowedToJoinExternalTailnets", "users cannot join other tailnets"),
     ("networkFlowLoggingOn", "flow logs are not supported"),
     ("postureIdentityCollectionOn", "serial numbers are not collected"),
-    ("httpsEnabled", "certificates depend on dns.authoritative.listen_addr, dns.rfc2136 or dns.challenge_command"),
+    ("httpsEnabled", "certificates need a domain: run \"quorumscale dns https enable\""),
 ];
 
 impl NewSettings {

@@ -19,10 +19,10 @@ use std::sync::Arc;
 const NO_CERTIFICATES: &str = "\
 \"tailscale serve TARGET\" requires HTTPS certificates, which are not enabled on this tailnet.
 To serve over plain HTTP within the tailnet instead, run: tailscale serve --http=80 TARGET
-To enable certificates, an administrator can set dns.authoritative.listen_addr on the control server.";
+To enable certificates, an administrator can run \"quorumscale dns https enable\".";
 
 const FUNNEL_NEEDS_CERTIFICATES: &str =
-    "HTTPS certificates are not enabled on this tailnet: an admin can set dns.authoritative.listen_addr";
+    "HTTPS certificates are not enabled on this tailnet: an admin can run \"quorumscale dns https enable\"";
 
 const NO_FUNNEL_PORT: &str =
     "no replica listens on a port that this node may use: an admin can check \"quorumscale funnel status\"";

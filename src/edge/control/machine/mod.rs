@@ -56,6 +56,7 @@ use operations::ssh::{SshSessions, TIMEOUT as SSH_TIMEOUT};
 use operations::{ip_forwarding, public_address};
 use quorumscale_cluster::Cluster;
 use quorumscale_dns::Certificates;
+use quorumscale_dns::provider::DnsProvider;
 use quorumscale_limits::{FailureLimiter, Limits};
 use quorumscale_netmap::Hub;
 use quorumscale_operations::id_token::Issuer;
@@ -66,7 +67,7 @@ use std::sync::Arc;
 const MAX_CERTIFICATE_REQUEST: usize = 4096;
 
 /// Returns a router for all endpoints. Requests must carry a [`ClientMachine`] extension.
-pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
+pub(super) fn router(options: &Options, issuer: Arc<Issuer>, provider: Live<Option<DnsProvider>>) -> Router {
     let cluster = &options.cluster;
     let server_url = options.server_url.clone();
     let logins = LoginWaiters::spawn(cluster);
@@ -100,7 +101,13 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         .merge(maps(cluster, &options.hub, options.policies.clone(), options.limits, options.server_url.clone()))
         .merge(ping_routes(&options.hub))
         .merge(set_device_attr::router(cluster, options.policies.clone(), options.limits))
-        .merge(certificates(cluster, options.policies.clone(), Live::new(move || hub.certificates()), options.limits))
+        .merge(certificates(
+            cluster,
+            options.policies.clone(),
+            Live::new(move || hub.certificates()),
+            provider,
+            options.limits,
+        ))
         .merge(id_token::router(cluster, issuer, options.limits))
         .merge(audit_log::router(cluster))
         .merge(tka::router(cluster, options.limits))
@@ -142,11 +149,12 @@ fn certificates(
     cluster: &Cluster,
     policies: Arc<quorumscale_policy::CompiledPolicies>,
     certificates: Live<Certificates>,
+    provider: Live<Option<DnsProvider>>,
     limits: Limits,
 ) -> Router {
     let lookups = LookupLimiter::new(cluster, limits, "DNS records");
     let publisher =
-        Publisher { cluster: cluster.clone(), policies, lookups, certificates, limiter: Default::default() };
+        Publisher { cluster: cluster.clone(), policies, lookups, certificates, provider, limiter: Default::default() };
     Router::new()
         .route("/machine/set-dns", post(set_dns::endpoint))
         .route("/machine/feature/query", post(feature::endpoint))

@@ -426,6 +426,7 @@ async fn slow_update_keeps_another_hosts_challenge() {
         Default::default(),
         Certificates::Command(file("publish")).into(),
         Default::default(),
+        Default::default(),
     );
     let second = async {
         while !file("publish.started").exists() {
@@ -480,11 +481,17 @@ async fn set_dns_allows_only_own_challenge() {
 
 #[tokio::test]
 async fn disabled_certificates_suggest_alternative() {
-    let router = certificates(&cluster(), Default::default(), Certificates::Nowhere.into(), Default::default());
+    let router = certificates(
+        &cluster(),
+        Default::default(),
+        Certificates::Nowhere.into(),
+        Default::default(),
+        Default::default(),
+    );
     let send = async |path: &str, body: Value| post(&router, BobsLaptop.machine(), path, body.to_string()).await;
     let response = send("/machine/set-dns", json!({})).await;
     assert_eq!(response.status, StatusCode::NOT_IMPLEMENTED);
-    assert!(response.text.contains("set dns.authoritative.listen_addr"), "{}", response.text);
+    assert!(response.text.contains("dns https enable"), "{}", response.text);
     for (feature, expected) in [("serve", "tailscale serve --http=80 TARGET"), ("funnel", "Funnel is not enabled")] {
         let response = send("/machine/feature/query", json!({"Feature": feature})).await.json();
         assert!(response["Text"].as_str().is_some_and(|text| text.contains(expected)), "{feature}: {response}");
@@ -512,8 +519,14 @@ async fn funnel_query_names_the_missing_piece() {
         assert!(response.contains(expected), "{response}");
     }
     assert_eq!(query(&world.router, BobsLaptop.machine()).await.status, StatusCode::NOT_FOUND);
-    let router = certificates(&world.cluster, Default::default(), Certificates::Nowhere.into(), Default::default());
-    assert!(query(&router, AlicesLaptop.machine()).await.text.contains("dns.authoritative.listen_addr"));
+    let router = certificates(
+        &world.cluster,
+        Default::default(),
+        Certificates::Nowhere.into(),
+        Default::default(),
+        Default::default(),
+    );
+    assert!(query(&router, AlicesLaptop.machine()).await.text.contains("dns https enable"));
 }
 
 #[tokio::test]
@@ -549,8 +562,13 @@ async fn canceled_requests_start_no_extra_programs() {
                   until [ -e \"$0.release\" ] || [ ! -e \"$0\" ]; do sleep 0.01; done\nrmdir \"$0.running\"\n";
     std::fs::write(&program, script).unwrap();
     std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let router =
-        certificates(&world.cluster, Default::default(), Certificates::Command(program).into(), Default::default());
+    let router = certificates(
+        &world.cluster,
+        Default::default(),
+        Certificates::Command(program).into(),
+        Default::default(),
+        Default::default(),
+    );
     let body = record(&world.node(BobsLaptop), BobsLaptop.node_key()).to_string();
     let send = async || post(&router, BobsLaptop.machine(), "/machine/set-dns", body.clone()).await.status;
     let started = async {

@@ -20,8 +20,7 @@ pub(super) async fn endpoint(
     body: Bytes,
 ) -> Response {
     if publisher.certificates.get() == Certificates::Nowhere {
-        let text = "HTTPS certificates are not enabled on this control server: set dns.authoritative.listen_addr in its \
-             configuration\n";
+        let text = "HTTPS certificates are not enabled on this control server: an admin can run \"quorumscale dns https enable\"\n";
         return (StatusCode::NOT_IMPLEMENTED, text).into_response();
     }
     let request = match serde_json::from_slice::<SetDnsRequest>(&body) {
@@ -57,7 +56,7 @@ impl IntoResponse for SetDnsError {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
                 return (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response();
             }
-            Self::Publish(_) | Self::Update(_) => StatusCode::BAD_GATEWAY,
+            Self::Publish(_) | Self::Update(_) | Self::Provider(_) => StatusCode::BAD_GATEWAY,
             Self::Write(_) | Self::Interrupted => StatusCode::SERVICE_UNAVAILABLE,
         };
         (status, text).into_response()

@@ -1,5 +1,6 @@
 //! Changes DNS records, name servers and the base domain.
 
+pub mod https;
 pub mod nameservers;
 
 use crate::auth::Principal;

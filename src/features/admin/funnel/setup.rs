@@ -74,11 +74,11 @@ impl Setup {
             }
             values.push((BASE_DOMAIN, json!(domain.as_str())));
         }
-        match options.settings.config(view).dns.settings().certificates {
+        match options.settings.config(view).dns_settings().certificates {
             Certificates::Nowhere if self.sets_up_dns() => values.push(("dns.authoritative.automatic", json!(true))),
             Certificates::Update(_) | Certificates::Command(_) if !self.name_servers.is_empty() => {
                 return Err(OperationError::conflict(
-                    "other name servers host the base domain (dns.rfc2136 or dns.challenge_command): omit the name \
+                    "other name servers host the base domain (see \"quorumscale dns https status\"): omit the name \
                      servers",
                 ));
             }

@@ -59,6 +59,7 @@ impl ResolvesServerCert for CertificateResolver {
             return self.served.get();
         }
         let name = hello.server_name()?.to_lowercase();
+        let name = reversed_address(&name).map_or(name, |address| address.to_string());
         let challenge = find(&self.cluster, |id, _| id.host_name == name)?;
         let proof = proof(&name, &challenge.answer);
         proof
@@ -68,6 +69,15 @@ impl ResolvesServerCert for CertificateResolver {
             .ok()
             .map(Arc::new)
     }
+}
+
+/// Parses the server name with which a CA validates an IP address (RFC 8738, section 6).
+fn reversed_address(name: &str) -> Option<std::net::IpAddr> {
+    let reversed = |zone, separator| {
+        Some(Vec::from_iter(name.trim_end_matches('.').strip_suffix(zone)?.rsplit('.')).join(separator))
+    };
+    let ipv6 = || Some(u128::from_str_radix(&reversed(".ip6.arpa", "")?, 16).ok()?.to_be_bytes().into());
+    reversed(".in-addr.arpa", ".").and_then(|text| text.parse().ok()).or_else(ipv6)
 }
 
 fn find(

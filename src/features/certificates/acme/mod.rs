@@ -33,7 +33,9 @@ use super::served_certificate::{self, ServedCertificate};
 use order::{CERTIFICATE_KEY, OrderAttempt, OrderError};
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::AcmeChallenge;
+use quorumscale_config::https::Https;
 use quorumscale_state::{Certificate, CertificateId, CertificateStep, Command, IssuedCertificate, Time};
+use quorumscale_util::live::Live;
 use renewal_info::RenewalInfo;
 use rustls::sign::CertifiedKey;
 use std::path::Path;
@@ -55,14 +57,15 @@ const RETRY_DELAY: Duration = Duration::from_secs(60);
 pub struct Acme {
     cluster: Cluster,
     config: quorumscale_config::Acme,
+    https: Live<Https>,
     id: CertificateId,
     served: Arc<ServedCertificate>,
 }
 
 impl Acme {
-    pub fn new(config: &quorumscale_config::Acme, cluster: &Cluster) -> Self {
+    pub fn new(config: &quorumscale_config::Acme, https: Live<Https>, cluster: &Cluster) -> Self {
         let id = CertificateId { directory: config.directory.clone(), host_name: config.host_name.clone() };
-        Self { cluster: cluster.clone(), config: config.clone(), id, served: Arc::default() }
+        Self { cluster: cluster.clone(), config: config.clone(), https, id, served: Arc::default() }
     }
 
     /// Returns the acceptor for the main listener. Handshakes fail until there is a certificate.
@@ -99,8 +102,11 @@ impl Acme {
         }
         let help = "Number of consecutive failed attempts to obtain the main listener's certificate.";
         metrics::describe_gauge!("quorumscale_certificate_failures", help);
-        let mut seen = None;
+        let (mut seen, mut provider) = (None, self.https.get().provider);
         loop {
+            if std::mem::replace(&mut provider, self.https.get().provider) != provider && self.cluster.is_leader() {
+                self.try_now().await;
+            }
             let record = self.record();
             if record.issued != seen {
                 self.install(record.issued.as_ref());
@@ -176,8 +182,13 @@ impl Acme {
     }
 
     async fn attempt(&self, record: &Certificate) {
-        let attempt =
-            OrderAttempt { cluster: &self.cluster, config: &self.config, id: &self.id, client: AcmeHttp::new() };
+        let attempt = OrderAttempt {
+            cluster: &self.cluster,
+            config: &self.config,
+            https: self.https.get(),
+            id: &self.id,
+            client: AcmeHttp::new(),
+        };
         let step = match attempt.run(record).await {
             Ok(issued) => CertificateStep::Issued(issued),
             Err(OrderError::Local(reason)) => {

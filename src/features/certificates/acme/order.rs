@@ -76,6 +76,7 @@ impl From<WriteError> for OrderError {
 pub struct OrderAttempt<'a> {
     pub cluster: &'a Cluster,
     pub config: &'a Acme,
+    pub https: quorumscale_config::https::Https,
     pub id: &'a CertificateId,
     pub client: AcmeHttp,
 }
@@ -93,7 +94,13 @@ impl OrderAttempt<'_> {
         let account = self.account(record).await?;
         let (mut order, stored) = self.order(&account, record).await?;
         match order.state().status {
-            OrderStatus::Pending => self.prove(&mut order, &stored).await?,
+            OrderStatus::Pending => {
+                let proved = self.prove(&mut order, &stored).await;
+                if self.https.for_server && self.set_record(&[]).await.is_err() && proved.is_ok() {
+                    tracing::warn!(name = self.id.host_name, "cannot delete the challenge record");
+                }
+                proved?;
+            }
             OrderStatus::Invalid => return Err(self.refusal(&mut order).await),
             _ => {}
         }
@@ -170,9 +177,16 @@ impl OrderAttempt<'_> {
             tracing::info!(name = self.id.host_name, "resuming a certificate order");
             return Ok((order, stored.clone()));
         }
+        let offered: Vec<_> = account.profiles().map(|profile| profile.name).collect();
+        if let Some(name) = self.https.acme_profile.as_ref().filter(|name| !offered.contains(&name.as_str())) {
+            return Err(permanent_failure(format!(
+                "the CA has no profile {name:?}: remove acme_profile, or use one of {offered:?}"
+            )));
+        }
         let key = KeyPair::generate().map_err(LocalError::SigningRequest)?;
         let key = self.seal(CERTIFICATE_KEY, Sensitive::new(key.serialize_pem()).as_bytes())?;
-        let names = [Identifier::Dns(self.id.host_name.clone())];
+        let names =
+            [self.id.host_name.parse().map_or_else(|_| Identifier::Dns(self.id.host_name.clone()), Identifier::Ip)];
         let order = self.place(account, &names, record).await.map_err(|error| self.explain(error))?;
         let stored = CertificateOrder { url: order.url().into(), key, challenge: None };
         self.write(CertificateStep::Ordered(stored.clone())).await?;
@@ -189,8 +203,9 @@ impl OrderAttempt<'_> {
         names: &[Identifier],
         record: &Certificate,
     ) -> Result<Order, instant_acme::Error> {
+        let new = || self.https.acme_profile.iter().fold(NewOrder::new(names), |order, name| order.profile(name));
         if let Some(replaced) = record.issued.as_ref().and_then(|issued| certificate_identifier(&issued.chain)) {
-            match account.new_order(&NewOrder::new(names).replaces(replaced)).await {
+            match account.new_order(&new().replaces(replaced)).await {
                 Err(instant_acme::Error::Api(problem)) if is_transient(&problem) => return Err(problem.into()),
                 Err(error) => {
                     tracing::debug!(%error, "the CA rejected the replacement order, placing a new order instead")
@@ -198,13 +213,14 @@ impl OrderAttempt<'_> {
                 placed => return placed,
             }
         }
-        account.new_order(&NewOrder::new(names)).await
+        account.new_order(&new()).await
     }
 
     /// Proves control of the hostname by distributing the challenge response to every replica and then asking the CA to
     /// validate it.
     async fn prove(&self, order: &mut Order, stored: &CertificateOrder) -> Result<(), OrderError> {
         let kind = match self.config.challenge {
+            _ if self.https.for_server => ChallengeType::Dns01,
             AcmeChallenge::Http(_) => ChallengeType::Http01,
             AcmeChallenge::TlsAlpn => ChallengeType::TlsAlpn01,
         };
@@ -222,6 +238,9 @@ impl OrderAttempt<'_> {
             self.write(CertificateStep::Ordered(CertificateOrder { challenge: Some(pending), ..stored.clone() }))
                 .await?;
             self.cluster.applied_everywhere(REPLICATION_TIMEOUT).await;
+            if self.https.for_server {
+                self.set_record(&[challenge.key_authorization().dns_value()]).await?;
+            }
             if challenge.status == ChallengeStatus::Pending {
                 match challenge.set_ready().await {
                     // The previous leader may have started validation, and the CA may have finished it. The order's
@@ -237,6 +256,20 @@ impl OrderAttempt<'_> {
             Err(_) if order.state().status == OrderStatus::Invalid => Err(self.refusal(order).await),
             Err(error) => Err(self.explain(error)),
         }
+    }
+
+    /// Replaces the challenge record at the DNS provider, and waits until the CA would find it.
+    async fn set_record(&self, values: &[String]) -> Result<(), OrderError> {
+        let failed = |reason| OrderError::Ca { reason, ends_order: false, retry_delay: None };
+        let provider = self
+            .https
+            .provider
+            .as_ref()
+            .ok_or_else(|| failed("DNS-01 needs the setting dns.challenge.provider".into()))?;
+        let name = format!("_acme-challenge.{}", self.id.host_name);
+        provider.replace(&name, "TXT", values).await.map_err(|error| failed(error.to_string()))?;
+        let Some(value) = values.first() else { return Ok(()) };
+        provider.wait_for(&name, value).await.map_err(|error| failed(error.to_string()))
     }
 
     /// Returns the reason that validation failed. The reason is read from the challenge, because the order may omit it.
@@ -317,6 +350,9 @@ impl OrderAttempt<'_> {
         let (kind, detail) = (kind(problem), detail(problem));
         let name = &self.id.host_name;
         let remedy = match kind {
+            "unauthorized" | "incorrectResponse" | "dns" if self.https.for_server => {
+                format!("public DNS must serve _acme-challenge.{name} from dns.challenge.provider")
+            }
             "connection" | "unauthorized" | "incorrectResponse" | "tls" => match self.config.challenge {
                 AcmeChallenge::Http(listener) => format!(
                     "port 80 of every address of {name} must reach tls_letsencrypt_listen ({listener}) on a replica"
@@ -347,6 +383,7 @@ impl OrderAttempt<'_> {
 
     fn challenge_name(&self) -> &'static str {
         match self.config.challenge {
+            _ if self.https.for_server => "DNS-01: set tls_letsencrypt_challenge_type to HTTP-01",
             AcmeChallenge::Http(_) => "HTTP-01: set tls_letsencrypt_challenge_type to TLS-ALPN-01",
             AcmeChallenge::TlsAlpn => "TLS-ALPN-01: set tls_letsencrypt_challenge_type to HTTP-01",
         }

@@ -41,7 +41,7 @@ fn acme_at(directory: &str, challenge: AcmeChallenge) -> Acme {
         challenge,
         cache_dir: "/nowhere".into(),
     };
-    Acme::new(&config, &cluster)
+    Acme::new(&config, Default::default(), &cluster)
 }
 
 impl Acme {

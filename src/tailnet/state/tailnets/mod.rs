@@ -178,7 +178,16 @@ impl SettingScope {
             (SettingScope::Cluster, &["dns.authoritative."]),
             (
                 SettingScope::Operator,
-                &["dns.base_domain", "dns.rfc2136.", "smtp.", "outbound.", "recordings.", "trash.max_size_mib"],
+                &[
+                    "dns.base_domain",
+                    "dns.certificates.",
+                    "dns.challenge.",
+                    "dns.rfc2136.",
+                    "smtp.",
+                    "outbound.",
+                    "recordings.",
+                    "trash.max_size_mib",
+                ],
             ),
             (
                 SettingScope::Tailnet,

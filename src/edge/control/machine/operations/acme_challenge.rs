@@ -7,6 +7,7 @@ use crate::machine::publish_command::{PublishError, publish};
 use crate::machine::publish_limiter::{PublishBusy, PublishLimiter, PublishPermit};
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_dns::Certificates;
+use quorumscale_dns::provider::{DnsProvider, ProviderError};
 use quorumscale_dns::update::UpdateError;
 use quorumscale_state::{
     AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, ServiceEdit, ServiceName, State as View,
@@ -33,6 +34,8 @@ pub struct Publisher {
     pub policies: Arc<quorumscale_policy::CompiledPolicies>,
     pub lookups: LookupLimiter,
     pub certificates: Live<Certificates>,
+    /// Takes precedence over `certificates`.
+    pub provider: Live<Option<DnsProvider>>,
     pub limiter: PublishLimiter,
 }
 
@@ -83,6 +86,8 @@ pub enum SetDnsError {
     #[error(transparent)]
     Update(#[from] UpdateError),
     #[error(transparent)]
+    Provider(#[from] ProviderError),
+    #[error(transparent)]
     Write(#[from] WriteError),
 }
 
@@ -102,10 +107,11 @@ impl Publisher {
         // The task keeps the permit even if the client cancels its request, because the program keeps running.
         let task = tokio::spawn(self.clone().write(record.clone(), digest, permit));
         task.await.map_err(|_| SetDnsError::Interrupted)??;
-        match &self.certificates.get() {
-            Certificates::Command(_) => {}
-            Certificates::Update(server) => tokio::time::sleep(server.propagation_delay).await,
-            Certificates::NameServer | Certificates::Nowhere => {
+        match (self.provider.get(), self.certificates.get()) {
+            (Some(provider), _) => provider.wait_for(&record.name, &request.value).await?,
+            (None, Certificates::Command(_)) => {}
+            (None, Certificates::Update(server)) => tokio::time::sleep(server.propagation_delay).await,
+            (None, Certificates::NameServer | Certificates::Nowhere) => {
                 self.cluster.applied_everywhere(PROPAGATION_TIMEOUT).await
             }
         }
@@ -123,10 +129,11 @@ impl Publisher {
         self.cluster.write(record.command(digest)).await?;
         let mut values = record.values(&self.cluster.view());
         for _ in 0..MAX_UPDATES {
-            match &self.certificates.get() {
-                Certificates::Command(program) => publish(program, &record.name, values.clone()).await?,
-                Certificates::Update(server) => server.replace_texts(&record.name, &values).await?,
-                Certificates::NameServer | Certificates::Nowhere => break,
+            match (self.provider.get(), self.certificates.get()) {
+                (Some(provider), _) => provider.replace(&record.name, "TXT", &values).await?,
+                (None, Certificates::Command(program)) => publish(&program, &record.name, values.clone()).await?,
+                (None, Certificates::Update(server)) => server.replace_texts(&record.name, &values).await?,
+                (None, Certificates::NameServer | Certificates::Nowhere) => break,
             }
             if record.service.is_none() {
                 break;

@@ -1,0 +1,211 @@
+//! Parses `dns.certificates` and `dns.challenge`, which have the same keys as in Headscale.
+
+use super::{dns, rfc2136, tls};
+use crate::https::{Https, ProviderKind};
+use crate::reader::Reader;
+use crate::tree::Value;
+use crate::{Config, Tls, key};
+use base64::Engine;
+use quorumscale_dns::Certificates;
+use quorumscale_dns::provider::{Account, Api, Backend, DnsProvider, Registration, Secret};
+use quorumscale_dns::update::UpdateServer;
+use quorumscale_state::DnsName;
+use quorumscale_util::outbound::Outbound;
+use quorumscale_util::sensitive::Sensitive;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+const PROVIDER: &str = key::DNS_CHALLENGE_PROVIDER.name();
+const ENABLED: &str = key::DNS_CERTIFICATES_ENABLED.name();
+const MAX_PROPAGATION: Duration = Duration::from_secs(30 * 60);
+
+pub(super) fn https(reader: &mut Reader, config: &Config) -> Https {
+    let provider = reader.leniently(|reader| provider(reader, config));
+    let acme = if let Some(Tls::Acme(acme)) = &config.tls { Some(acme) } else { None };
+    // Let's Encrypt issues certificates for addresses only with this profile.
+    let needs_profile = acme.is_some_and(|it| {
+        it.host_name.parse::<std::net::IpAddr>().is_ok() && it.directory.contains(".letsencrypt.org/")
+    });
+    Https {
+        for_nodes: reader.leniently(|reader| reader.flag(ENABLED).then(|| check_for_nodes(reader, config))).is_some(),
+        for_server: acme.is_some() && tls::uses_dns(reader),
+        manages_records: manages_records(reader, config, provider.as_ref()),
+        acme_profile: reader.non_empty("acme_profile").or(needs_profile.then(|| "shortlived".into())),
+        provider,
+    }
+}
+
+fn check_for_nodes(reader: &mut Reader, config: &Config) {
+    if config.dns.settings().certificates != Certificates::Nowhere {
+        reader.problem(
+            ENABLED,
+            "",
+            "has no effect while dns.authoritative, dns.rfc2136 or dns.challenge_command is set: keep only one of them",
+        );
+    } else if !reader.is_set(PROVIDER) {
+        reader.problem(
+            ENABLED,
+            "",
+            format_args!("has no effect without {PROVIDER}: run \"quorumscale dns https enable\""),
+        );
+    } else {
+        dns::check_public(reader, &config.dns.base_domain, ENABLED);
+    }
+}
+
+fn manages_records(reader: &mut Reader, config: &Config, provider: Option<&DnsProvider>) -> bool {
+    const KEY: &str = key::CLUSTER_MANAGE_DNS_RECORDS.name();
+    let is_wanted = reader.flag(KEY);
+    let problem = if provider.and_then(DnsProvider::full_api).is_none() {
+        "needs a dns.challenge.provider other than acmedns and rfc2136"
+    } else if config.server_url.ip().is_some() {
+        "needs a DNS name in server_url"
+    } else if config.cluster.client_access.virtual_ip.is_some() || reader.flag("cluster.load_balancer") {
+        "would replace the record of the virtual IP or the load balancer: use only one of them"
+    } else {
+        return is_wanted;
+    };
+    if is_wanted {
+        reader.ignore_value(format!("{KEY} {problem}"));
+    }
+    false
+}
+
+fn provider(reader: &mut Reader, config: &Config) -> Option<DnsProvider> {
+    const TIMEOUT: &str = key::DNS_CHALLENGE_PROPAGATION_TIMEOUT.name();
+    let zone =
+        reader.parsed::<DnsName>(key::DNS_CERTIFICATES_ZONE.name(), "must be a domain name").map(|it| it.to_string());
+    let (propagation_timeout, resolvers) =
+        (reader.duration_or_default(TIMEOUT), dns::resolvers(reader, key::DNS_CHALLENGE_RESOLVERS.name()));
+    if propagation_timeout > MAX_PROPAGATION {
+        reader.problem(TIMEOUT, "", "must be at most 30m");
+    }
+    let value = reader.any(PROVIDER)?;
+    let parsed = Fields::of(reader, &value)
+        .and_then(|fields| fields.backend(config, zone.as_ref().unwrap_or(&config.dns.base_domain)));
+    let (name, backend) = parsed.map_err(|reason| reader.problem(PROVIDER, "", reason)).ok()?;
+    Some(DnsProvider { name, backend, zone, propagation_timeout, resolvers })
+}
+
+/// A map whose values must not appear in errors.
+struct Fields<'r> {
+    reader: &'r Reader,
+    values: BTreeMap<String, Value>,
+}
+
+impl<'r> Fields<'r> {
+    fn of(reader: &'r Reader, value: &Value) -> Result<Self, String> {
+        let Value::Map(entries) = value.clone() else {
+            return Err("must be a map, such as {name: cloudflare, api_token: TOKEN}".into());
+        };
+        Ok(Self { reader, values: entries.into_iter().map(|(name, value)| (name.to_lowercase(), value)).collect() })
+    }
+
+    fn text(&self, field: &str) -> Result<String, String> {
+        match self.values.get(field) {
+            Some(Value::Text(text)) if !text.trim().is_empty() => Ok(text.trim().into()),
+            _ => Err(format!("needs the field {field}")),
+        }
+    }
+
+    fn secret(&self, field: &str) -> Result<Secret, String> {
+        let text = Sensitive::new(self.text(field)?);
+        Ok(text
+            .strip_prefix("file:")
+            .map_or(Secret::Text(text.clone()), |path| Secret::File(self.reader.absolute(path))))
+    }
+
+    fn backend(&self, config: &Config, zone: &str) -> Result<(&'static str, Backend), String> {
+        let kind = ProviderKind::named(&self.text("name")?)?;
+        let known = [kind.required, kind.optional].concat();
+        if let Some(field) = self.values.keys().find(|field| *field != "name" && !known.contains(&field.as_str())) {
+            // After a mistyped separator, the rest is a secret.
+            let field = field.split([':', '=', ' ']).next().unwrap_or_default();
+            return Err(format!("{} has no field \"{field:.16}\": use {}", kind.name, known.join(", ")));
+        }
+        let (token, mut url) = (self.secret("api_token"), self.text("server_url"));
+        let account =
+            match kind.name {
+                "cloudflare" => Account::Cloudflare { token: token?, zone_token: self.secret("zone_token").ok() },
+                "route53" => {
+                    Account::Route53 { key_id: self.text("access_key_id")?, secret: self.secret("secret_access_key")? }
+                }
+                "hetzner" => {
+                    // A stored URL must not receive a token from the replica's environment.
+                    let variable = self.reader.variable("LIBDNS_HETZNER_TOKEN").filter(|_| url.is_err());
+                    Account::Hetzner(token.or_else(|missing| {
+                        variable.map(|it| Secret::Text(Sensitive::new(it.clone()))).ok_or(missing)
+                    })?)
+                }
+                "digitalocean" => Account::DigitalOcean(token?),
+                "desec" => Account::Desec(token?),
+                "powerdns" => {
+                    url = url.map(|url| url.trim_end_matches('/').trim_end_matches("/api/v1").into());
+                    Account::PowerDns { token: token?, server: self.text("server_id").unwrap_or("localhost".into()) }
+                }
+                "acmedns" => Account::AcmeDns(self.registrations(config.server_url.host(), &mut url)?),
+                _ => return Ok((kind.name, Backend::Updates(self.update_server(zone)?))),
+            };
+        let url = if kind.url.is_empty() { url? } else { url.unwrap_or(kind.url.into()) };
+        Outbound::for_operators().check_url(&url).map_err(|error| format!("server_url: {error}"))?;
+        Ok((kind.name, Backend::Api(Api { account, url: Sensitive::new(url.trim_end_matches('/').into()) })))
+    }
+
+    /// Returns the registrations in `config`, and the one at the top level for the server's own name.
+    fn registrations(
+        &self,
+        server: &str,
+        url: &mut Result<String, String>,
+    ) -> Result<BTreeMap<String, Registration>, String> {
+        let read = |it: &Self| {
+            Ok::<_, String>(Registration {
+                username: it.text("username")?,
+                password: it.secret("password")?,
+                subdomain: it.text("subdomain")?,
+            })
+        };
+        let (mut all, config) = (BTreeMap::new(), self.values.get("config"));
+        if config.is_none() || self.values.contains_key("username") {
+            all.insert(server.to_owned(), read(self)?);
+        }
+        let nested = |value| Self::of(self.reader, value).map_err(|_| "config must map each name to its registration");
+        let names = config.map(nested).transpose()?.map(|it| it.values).unwrap_or_default();
+        for (name, value) in &names {
+            let fields = nested(value)?;
+            match (fields.text("server_url"), &*url) {
+                (Ok(own), Ok(common)) if own != *common => {
+                    return Err("all registrations must have the same server_url".into());
+                }
+                (Ok(own), _) => *url = Ok(own),
+                (Err(_), _) => {}
+            }
+            all.insert(name.trim_end_matches('.').into(), read(&fields)?);
+        }
+        match BTreeSet::from_iter(all.values().map(|it| &it.subdomain)).len() == all.len() {
+            true => Ok(all),
+            false => {
+                Err("names that share a registration could get each other's certificates: register each name".into())
+            }
+        }
+    }
+
+    fn update_server(&self, zone: &str) -> Result<UpdateServer, String> {
+        let key = match self.secret("key")? {
+            Secret::Text(text) => text,
+            Secret::File(path) => Sensitive::new(
+                quorumscale_util::text_file::read(&path).map_err(|error| format!("{}: {error}", path.display()))?,
+            ),
+        };
+        let algorithm = rfc2136::parse_algorithm(self.text("key_alg").as_deref().unwrap_or("hmac-sha256"));
+        Ok(UpdateServer {
+            server: rfc2136::with_port(self.text("server")?),
+            zone: zone.into(),
+            key_name: self.text("key_name")?.trim_end_matches('.').into(),
+            algorithm: algorithm.map_err(|reason| format!("key_alg {reason}"))?,
+            secret: Sensitive::new(
+                base64::engine::general_purpose::STANDARD.decode(key.trim()).map_err(|_| "key must be in base64")?,
+            ),
+            propagation_delay: Duration::ZERO,
+        })
+    }
+}

@@ -1,0 +1,86 @@
+//! The settings for DNS providers and ACME that the released [`Config`] has no fields for.
+
+use crate::Config;
+use quorumscale_dns::provider::DnsProvider;
+use quorumscale_dns::{Certificates, DnsSettings};
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Https {
+    pub provider: Option<DnsProvider>,
+    /// Whether nodes get their certificates through the provider.
+    pub for_nodes: bool,
+    /// Whether the server's own certificate uses DNS-01.
+    pub for_server: bool,
+    /// Whether the leader maintains the address records of `server_url`.
+    pub manages_records: bool,
+    pub acme_profile: Option<String>,
+}
+
+/// A value of `dns.challenge.provider.name`.
+pub struct ProviderKind {
+    pub name: &'static str,
+    pub title: &'static str,
+    pub required: &'static [&'static str],
+    pub optional: &'static [&'static str],
+    /// The default of `server_url`.
+    pub url: &'static str,
+}
+
+#[rustfmt::skip]
+pub const PROVIDERS: [ProviderKind; 8] = [
+    kind("cloudflare", "Cloudflare", &["api_token"], &["zone_token", "server_url"], "https://api.cloudflare.com/client/v4"),
+    kind("route53", "Amazon Route 53", &["access_key_id", "secret_access_key"], &["server_url"], "https://route53.amazonaws.com"),
+    kind("hetzner", "Hetzner", &["api_token"], &["server_url"], "https://api.hetzner.cloud/v1"),
+    kind("digitalocean", "DigitalOcean", &["api_token"], &["server_url"], "https://api.digitalocean.com/v2"),
+    kind("desec", "deSEC", &["api_token"], &["server_url"], "https://desec.io/api/v1"),
+    kind("powerdns", "PowerDNS", &["server_url", "api_token"], &["server_id"], ""),
+    kind("acmedns", "acme-dns", &["server_url", "config"], &["username", "password", "subdomain"], ""),
+    kind("rfc2136", "Dynamic updates (RFC 2136)", &["server", "key_name", "key"], &["key_alg"], ""),
+];
+
+type Fields = &'static [&'static str];
+
+const fn kind(
+    name: &'static str,
+    title: &'static str,
+    required: Fields,
+    optional: Fields,
+    url: &'static str,
+) -> ProviderKind {
+    ProviderKind { name, title, required, optional, url }
+}
+
+impl ProviderKind {
+    pub fn named(name: &str) -> Result<&'static Self, String> {
+        let found = PROVIDERS.iter().find(|kind| kind.name.eq_ignore_ascii_case(&name.replace('-', "")));
+        found.ok_or_else(|| {
+            format!("unknown DNS provider \"{name:.20}\": use {}", PROVIDERS.map(|kind| kind.name).join(", "))
+        })
+    }
+}
+
+/// Returns true if a provider's field must never be shown. That includes unknown fields.
+pub fn is_secret(field: &str) -> bool {
+    !["name", "server_url", "server", "server_id", "key_name", "key_alg", "access_key_id", "subdomain"].contains(&field)
+}
+
+#[doc(hidden)]
+impl Config {
+    pub fn https(&self) -> &Https {
+        self.source.https()
+    }
+
+    /// Returns the provider through which nodes get their certificates.
+    pub fn provider_for_nodes(&self) -> Option<&DnsProvider> {
+        self.https().provider.as_ref().filter(|_| self.https().for_nodes)
+    }
+
+    /// Like [`Dns::settings`](crate::Dns::settings), with certificates through a provider.
+    pub fn dns_settings(&self) -> DnsSettings {
+        let mut settings = self.dns.settings();
+        if self.provider_for_nodes().is_some() {
+            settings.certificates = Certificates::Command(Default::default());
+        }
+        settings
+    }
+}

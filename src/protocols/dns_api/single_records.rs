@@ -1,0 +1,61 @@
+//! The providers whose APIs change one record at a time.
+
+use crate::{Api, ApiError, RecordSet, Zone};
+use serde_json::{Value, json};
+
+pub async fn cloudflare(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<(), ApiError> {
+    // Cloudflare's proxy doesn't pass the control protocol.
+    let new = |value: &str| json!({"type": set.kind, "name": set.name, "content": set.content(value), "ttl": zone.ttl, "proxied": false});
+    Collection { api, path: format!("/zones/{}/dns_records", zone.id), list: "result", value: "content" }
+        .replace(set, &new)
+        .await
+}
+
+pub async fn digital_ocean(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<(), ApiError> {
+    let new = |value: &str| json!({"type": set.kind, "name": set.relative_name(zone).unwrap_or("@"), "data": value, "ttl": zone.ttl});
+    Collection { api, path: format!("/domains/{}/records", zone.id), list: "domain_records", value: "data" }
+        .replace(set, &new)
+        .await
+}
+
+struct Collection<'a> {
+    api: &'a Api,
+    path: String,
+    /// The fields that have the records, and a record's value.
+    list: &'static str,
+    value: &'static str,
+}
+
+impl Collection<'_> {
+    async fn replace(&self, set: &RecordSet<'_>, new: &(dyn Fn(&str) -> Value + Sync)) -> Result<(), ApiError> {
+        let has = |records: &[(String, String)], wanted: &String| records.iter().any(|(_, value)| value == wanted);
+        let existing = self.records(set).await?;
+        for value in set.values {
+            // If a response is lost, the retry is refused as a duplicate.
+            if !has(&existing, value)
+                && let Err(error) = self.api.json("POST", &self.path, new(value)).await
+                && !has(&self.records(set).await?, value)
+            {
+                return Err(error);
+            }
+        }
+        for (id, value) in existing {
+            if !set.values.contains(&value) {
+                self.api.delete(&format!("{}/{id}", self.path)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns each record's ID and value. A set never fills the page.
+    async fn records(&self, RecordSet { name, kind, .. }: &RecordSet<'_>) -> Result<Vec<(String, String)>, ApiError> {
+        let page = self.api.get(&format!("{}?type={kind}&name={name}&per_page=200", self.path)).await?;
+        let plain = |it: &Value| it.as_str().map_or_else(|| it.to_string(), |text| text.trim_matches('"').into());
+        Ok(page[self.list]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|it| (plain(&it["id"]), plain(&it[self.value])))
+            .collect())
+    }
+}

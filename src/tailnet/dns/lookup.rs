@@ -1,0 +1,57 @@
+//! Queries other name servers.
+
+use hickory_proto::op::{Message, Query, ResponseCode};
+use hickory_proto::rr::{Name, RData, RecordType};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+use tokio::net::UdpSocket;
+
+/// The timeout per server, kept short because `configtest` waits for it.
+const TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_SERVERS: usize = 8;
+
+pub fn system_resolvers() -> Vec<SocketAddr> {
+    let text = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
+    let addresses =
+        text.lines().filter_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok());
+    addresses.map(|address| SocketAddr::new(address, 53)).collect()
+}
+
+pub async fn query(resolver: SocketAddr, domain: &str, kind: RecordType) -> Option<Message> {
+    let mut request = Message::query();
+    request.metadata.recursion_desired = true;
+    request.add_query(Query::query(Name::from_ascii(format!("{domain}.")).ok()?, kind));
+    let any: IpAddr = if resolver.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind((any, 0)).await.ok()?;
+    socket.connect(resolver).await.ok()?;
+    socket.send(&request.to_vec().ok()?).await.ok()?;
+    let mut buffer = [0; 1500];
+    let length = tokio::time::timeout(TIMEOUT, socket.recv(&mut buffer)).await.ok()?.ok()?;
+    let response = Message::from_vec(&buffer[..length]).ok()?;
+    (response.metadata.id == request.metadata.id && response.metadata.response_code != ResponseCode::Refused)
+        .then_some(response)
+}
+
+/// Returns the name servers of the closest zone that contains a name. A resolver would cache a missing record.
+pub async fn authoritative_servers(mut name: &str) -> Vec<SocketAddr> {
+    let mut addresses = Vec::new();
+    while let Some((_, parent)) = name.split_once('.').filter(|_| addresses.is_empty()) {
+        let queries: Vec<_> = system_resolvers().into_iter().map(|it| query(it, parent, RecordType::NS)).collect();
+        let Some(response) = futures::future::join_all(queries).await.into_iter().flatten().next() else { break };
+        // A wildcard CNAME leads to the servers of another zone.
+        for record in response.answers.into_iter().take(MAX_SERVERS) {
+            let RData::NS(server) = record.data else { break };
+            addresses.extend(tokio::net::lookup_host((server.to_ascii(), 53)).await.into_iter().flatten().next());
+        }
+        name = parent;
+    }
+    addresses
+}
+
+/// Returns whether a server has a TXT record, or `None` if it doesn't respond.
+pub async fn has_text(server: SocketAddr, name: &str, value: &str) -> Option<bool> {
+    let response = query(server, name, RecordType::TXT).await?;
+    let is_match = |data: &RData| matches!(data, RData::TXT(text) if text.to_string() == value);
+    // The response is truncated if a service has many hosts.
+    (!response.metadata.truncation).then(|| response.answers.iter().any(|record| is_match(&record.data)))
+}

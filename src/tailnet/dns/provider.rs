@@ -1,0 +1,119 @@
+//! Publishes records at a DNS provider, and waits until its name servers have them.
+
+use crate::lookup;
+use crate::update::{UpdateError, UpdateServer};
+pub use quorumscale_dns_api::{Account, Api, Registration, Secret};
+use quorumscale_dns_api::{ApiError, RecordSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long to wait if the name servers cannot be queried, because many networks block port 53.
+const BLIND_WAIT: Duration = Duration::from_secs(30);
+/// An admin waits for a test.
+const TEST_WAIT: Duration = Duration::from_secs(10);
+
+/// The `dns.challenge` section.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DnsProvider {
+    pub name: &'static str,
+    pub backend: Backend,
+    /// `dns.certificates.zone`, which saves the search for the zone of names in it.
+    pub zone: Option<String>,
+    pub propagation_timeout: Duration,
+    /// The servers to check instead of the zone's own.
+    pub resolvers: Vec<SocketAddr>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Backend {
+    Api(Api),
+    Updates(UpdateServer),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ProviderError {
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error(transparent)]
+    Update(#[from] UpdateError),
+    #[error(
+        "the provider accepted the TXT record {name}, but {server} does not have it after {seconds} s: check that the \
+         domain's NS records name this provider"
+    )]
+    NotVisible { name: String, server: std::net::IpAddr, seconds: u64 },
+}
+
+impl DnsProvider {
+    /// Returns the provider's API if it can change any record.
+    pub fn full_api(&self) -> Option<&Api> {
+        match &self.backend {
+            Backend::Api(api) if !matches!(api.account, Account::AcmeDns(_)) => Some(api),
+            _ => None,
+        }
+    }
+
+    /// Replaces the records of a name and type. Types other than TXT need [`Self::full_api`].
+    pub async fn replace(&self, name: &str, kind: &'static str, values: &[String]) -> Result<(), ProviderError> {
+        match &self.backend {
+            Backend::Updates(server) => Ok(server.replace_texts(name, values).await?),
+            Backend::Api(api) => {
+                let known = self.zone.as_deref().filter(|zone| name.ends_with(&format!(".{zone}")));
+                let zone = api.zone_of(known.unwrap_or(name.trim_start_matches("_acme-challenge."))).await?;
+                Ok(api.replace(&zone, &RecordSet { name, kind, values }).await?)
+            }
+        }
+    }
+
+    /// Waits until a CA would find a TXT record.
+    pub async fn wait_for(&self, name: &str, value: &str) -> Result<(), ProviderError> {
+        if self.propagation_timeout.is_zero() || self.is_acme_dns() {
+            return Ok(());
+        }
+        let started = Instant::now();
+        let servers =
+            if self.resolvers.is_empty() { lookup::authoritative_servers(name).await } else { self.resolvers.clone() };
+        loop {
+            let queries: Vec<_> = servers.iter().map(|server| lookup::has_text(*server, name, value)).collect();
+            let results = futures::future::join_all(queries).await;
+            match results.iter().position(|result| *result == Some(false)) {
+                Some(index) if started.elapsed() >= self.propagation_timeout => {
+                    let (server, seconds) = (servers[index].ip(), self.propagation_timeout.as_secs());
+                    return Err(ProviderError::NotVisible { name: name.into(), server, seconds });
+                }
+                None if results.contains(&Some(true))
+                    || started.elapsed() >= BLIND_WAIT.min(self.propagation_timeout) =>
+                {
+                    return Ok(());
+                }
+                _ => sleep(POLL_INTERVAL).await,
+            }
+        }
+    }
+
+    /// Adds and removes a record in a domain. Returns the remaining steps, or an error if the provider refuses.
+    pub async fn test(&self, domain: &str) -> Result<Vec<String>, ProviderError> {
+        let value = [format!("{:043x}", rand::random::<u128>())];
+        if let Backend::Api(Api { account: Account::AcmeDns(registrations), .. }) = &self.backend {
+            let Some((name, own)) = registrations.first_key_value() else { return Ok(Vec::new()) };
+            self.replace(name, "TXT", &value).await?;
+            return Ok(vec![format!(
+                "each name needs its own registration and a CNAME record, such as from _acme-challenge.{name} to {} in the acme-dns zone",
+                own.subdomain
+            )]);
+        }
+        // The domain's own challenge record may belong to another ACME client.
+        let name = format!("_acme-challenge.quorumscale-test.{domain}");
+        self.replace(&name, "TXT", &value).await?;
+        let brief = Self { propagation_timeout: self.propagation_timeout.min(TEST_WAIT), ..self.clone() };
+        let visible = brief.wait_for(&name, &value[0]).await;
+        self.replace(&name, "TXT", &[]).await?;
+        Ok(visible.err().map(|error| format!("{error}. Some providers need a minute")).into_iter().collect())
+    }
+
+    /// acme-dns is its own name server, so its records need no time to spread.
+    fn is_acme_dns(&self) -> bool {
+        matches!(self.backend, Backend::Api(Api { account: Account::AcmeDns(_), .. }))
+    }
+}
