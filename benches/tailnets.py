@@ -136,11 +136,16 @@ LOADS: dict[str, Callable[[Api, str, str], Load]] = {
 
 def make_noise(server: str, key: str, requests: list[tuple[str, Any]], user: str) -> None:
     """Sends requests as fast as they are accepted, and ignores Retry-After."""
-    os.nice(19)
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     api = Api(server, key)
     encoded = [(path, body if body is None else json.dumps(body).replace("USER", user).encode()) for path, body in requests]
     for path, body in itertools.cycle(encoded):
-        status, result = api.send(path, body)
+        try:
+            status, result = api.send(path, body)
+        except ConnectionError:
+            # The server closes a connection if it responds without reading the body.
+            api.connection.close()
+            continue
         if status not in (200, 413, 429, 503):
             sys.exit(f"{path}: {result}")
         time.sleep(0 if status == 200 else 0.1)

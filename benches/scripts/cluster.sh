@@ -86,7 +86,7 @@ add_learners() {
 start() {
   local replica
   for replica in ${2:-$(seq "$replicas")}; do
-    TOKIO_WORKER_THREADS=$threads_each setsid "$binary" serve -c "$(config "$1" "$replica")" >>"$1/node$replica/log" 2>&1 </dev/null &
+    TOKIO_WORKER_THREADS=$threads_each "${launcher:-setsid}" "$binary" serve -c "$(config "$1" "$replica")" >>"$1/node$replica/log" 2>&1 </dev/null &
     printf '%s\n' "$!" >"$1/node$replica/pid"
     # Otherwise, the shell reports a killed leader as if it were an error.
     disown
