@@ -3,6 +3,7 @@
 
 use super::*;
 use quorumscale_state::joining::JoiningEdit;
+use quorumscale_state::outbox::{Delivery, Message, OutboxEdit, Topic};
 use quorumscale_state::restoration::RestorationEdit;
 use quorumscale_state::sharing::{ReceivedShare, ShareEdit, Terms};
 use quorumscale_state::tailnets::{NewTailnet, TailnetEdit};
@@ -80,6 +81,19 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
             TailnetId(TailnetId::HOSTED.start),
             Default::default(),
         )]))),
+        feature(FeatureEdit::Outbox(OutboxEdit::Queue(vec![Message {
+            id: "m".into(),
+            topic: Topic::Notice,
+            to: "a@example.com".into(),
+            subject: "s".into(),
+            text: "t".into(),
+        }]))),
+        feature(FeatureEdit::Outbox(OutboxEdit::Record {
+            key: "m".into(),
+            id: "m".into(),
+            delivery: Delivery::Retrying("busy".into()),
+        })),
+        feature(FeatureEdit::Outbox(OutboxEdit::RetryNow)),
         feature(FeatureEdit::Joining(JoiningEdit::ConfirmMap(session.node))),
         feature(FeatureEdit::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),

@@ -16,7 +16,8 @@ const V1: &Rules = &[
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
-    (Auditor, "", "listAccessRequests listUserAssets listScimConnections \
+    (Auditor, "", "getHttps \
+        listAccessRequests listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients listTailnets getTailnetUsage listShares \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
         getDebugBundle \
@@ -29,7 +30,8 @@ const V1: &Rules = &[
         releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
         removeNameservers setBaseDomain changeSettings"),
-    (Admin, "", "listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
+    (Admin, "", "enableHttps disableHttps listEmails \
+        listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
         mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \
         restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \
         createTailnet updateTailnet deleteTailnet exportTailnet importTailnet \
@@ -50,7 +52,7 @@ const SELF_SERVICE: &str = "createPreAuthKey expirePreAuthKey deleteNode expireN
 const V2: &Rules = &[
     (Auditor, "policy_file", "getACL validateACL previewACL"),
     (NetworkAdmin, "policy_file", "setACL"),
-    (Auditor, "devices:posture_attributes", "getDevicePostureAttributes"),
+    (Auditor, "devices:posture_attributes", "getDevicePostureAttributes getPostureIntegrations"),
     (Admin, "devices:posture_attributes", "setCustomDevicePostureAttributes deleteCustomDevicePostureAttributes \
         batchUpdateCustomDevicePostureAttributes"),
     (Auditor, "devices:core", "listDevices getDevice getDeviceUpdateStatus"),
