@@ -65,6 +65,7 @@ pub use role_review::{are_roles_stored, revoke_unlisted_roles};
 
 use provider::{Provider, ProviderClient};
 use quorumscale_cluster::Cluster;
+use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_config::{ClientSecret, WhenUnavailable};
 use quorumscale_jwt::excerpt;
 use quorumscale_limits::{FailureLimiter, Limits};
@@ -211,12 +212,14 @@ impl Oidc {
             environment,
         });
         for number in 0..oidc.providers.len() {
-            let (oidc, stopped) = (oidc.clone(), stop.clone());
-            quorumscale_util::supervisor::spawn_until(stop, async move {
-                let idp = &oidc.providers[number];
-                let tasks =
-                    futures::future::join3(idp.provider.follow(), oidc.refresh_users(idp), oidc.review_names(idp));
-                stopped.run_until_cancelled(tasks).await;
+            let shared = oidc.clone();
+            spawn_restarting(stop, &oidc.environment.cluster, "an identity provider's tasks", move |_| {
+                let oidc = shared.clone();
+                async move {
+                    let idp = &oidc.providers[number];
+                    futures::future::join3(idp.provider.follow(), oidc.refresh_users(idp), oidc.review_names(idp))
+                        .await;
+                }
             });
         }
         let (reporter, stopped) = (oidc.clone(), stop.clone());
