@@ -155,12 +155,16 @@ pub(super) fn evaluate(
     notes.extend(explainer.expiry_notes(&rule_names, sources));
     let ends: Vec<_> = allowed.iter().map(|pair| (pair.source, pair.destination)).collect();
     notes.extend(explainer.obstacle_notes(&ends, false));
-    let mut near: Vec<(u8, NearMiss)> = Vec::new();
+    let mut near: Vec<(Distance, NearMiss)> = Vec::new();
     match outcomes.iter().find(|outcome| !outcome.is_allowed()) {
         Some(Outcome { pair, passes_filter: true, exception: Some(exception) }) => {
             let why = format!("the rule matches, but {}", exception.describe(explainer));
             let matching = matching_rules(explainer, &locations, &classes, &[pair])?;
-            near.extend(matching.into_iter().map(|found| (0, NearMiss { rule: found.rule, why: why.clone() })));
+            near.extend(
+                matching
+                    .into_iter()
+                    .map(|found| (Distance::default(), NearMiss { rule: found.rule, why: why.clone() })),
+            );
         }
         Some(Outcome { pair, .. }) => {
             let devices = pair.devices(explainer)?;
@@ -190,6 +194,14 @@ pub(super) fn evaluate(
         near_misses: near.into_iter().take(MAX_NEAR_MISSES).map(|(_, miss)| miss).collect(),
         notes,
     })
+}
+
+/// How far a rule is from allowing a connection.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Distance {
+    mismatch: u8,
+    /// A rule for this destination and port is more likely to be meant than a catch-all.
+    breadth: u8,
 }
 
 fn read_protocol(text: &str) -> Result<u8, ExplainError> {
@@ -394,12 +406,12 @@ fn missed(
     devices: &[Device],
     rule: &Rule,
     pair: &PacketQuery,
-) -> Result<Option<(u8, NearMiss)>, OverBudget> {
+) -> Result<Option<(Distance, NearMiss)>, OverBudget> {
     let (section, number) = rule.number;
     if let Some(unmet) = explainer.unmet_postures(&rule.postures, pair.source)? {
         let for_any_posture = Rule { postures: Arc::default(), ..rule.clone() };
         if passes(&single_rule_filter(explainer, devices, for_any_posture, pair.node)?, &pair.packets) {
-            return Ok(Some((0, explainer.posture_miss(locations.entry(section, number), &unmet))));
+            return Ok(Some((Distance::default(), explainer.posture_miss(locations.entry(section, number), &unmet))));
         }
     }
     let everything = Access { protocol: None, destinations: vec![(Alias::Any, [Ports::ALL].into())] };
@@ -441,7 +453,13 @@ fn missed(
     } else {
         return Ok(None);
     };
-    Ok(Some((rank, NearMiss { rule: locations.entry(section, number), why: shortened(reason) })))
+    let targets = rule.access.iter().flat_map(|access| &access.destinations);
+    let breadth =
+        targets.map(|(alias, ports)| 2 * u8::from(*alias == Alias::Any) + u8::from(ports.contains(&Ports::ALL)));
+    Ok(Some((
+        Distance { mismatch: rank, breadth: breadth.min().unwrap_or_default() },
+        NearMiss { rule: locations.entry(section, number), why: shortened(reason) },
+    )))
 }
 
 fn unique(mut texts: Vec<String>) -> String {
