@@ -34,6 +34,9 @@ enum Command {
         /// Let the recipients use the node as an exit node
         #[arg(long)]
         exit_node: bool,
+        /// Share only these ports, such as 443,8000-8099
+        #[arg(long, value_name = "strings", value_delimiter = ',')]
+        ports: Vec<String>,
     },
     /// Give a user's nodes access to a node that another tailnet has shared
     Accept {
@@ -57,9 +60,13 @@ enum Command {
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     let client = context.client()?;
     match group.command {
-        Command::Create { node, reusable, exit_node } => {
+        Command::Create { node, reusable, exit_node, ports } => {
             let node = nodes::lookup::id_of(context, &node).await?.to_string();
-            let body = json!({"nodeId": node, "isMultiUse": reusable, "allowsExitNode": exit_node});
+            let mut body = json!({"nodeId": node, "isMultiUse": reusable, "allowsExitNode": exit_node});
+            // Release 0.4.0 rejects the field.
+            if !ports.is_empty() {
+                body["ports"] = ports.into();
+            }
             let share: SentShare = client.send("sharing the node", V1::createShare, &body).await?;
             context.show(share.code.clone().unwrap_or_default(), &share)?;
             if context.is_on_screen() {

@@ -17,6 +17,9 @@ pub struct Offer {
     pub full_name: String,
     pub os: String,
     pub allows_exit_node: bool,
+    pub ports: Vec<(u16, u16)>,
+    pub tailnet: String,
+    pub is_open: bool,
     /// The ID and the login name of the user who created the invitation.
     pub sharer: Option<(UserId, String)>,
 }
@@ -51,6 +54,9 @@ impl Cluster {
                 full_name: state.domain_name(node).unwrap_or_else(|| node.given_name.clone()),
                 os: node.hostinfo.os.clone(),
                 allows_exit_node: share.terms.allows_exit_node,
+                ports: share.terms.ports.clone(),
+                tailnet: state.tailnet_name().into(),
+                is_open: share.is_open(self.now()),
                 sharer: share.terms.sharer.and_then(|id| Some((id, login_name(state.user(id)?).to_owned()))),
             })
         };

@@ -10,7 +10,9 @@ use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::{Principal, now};
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::shares::{finish, invite, node_name, not_found, redeem, secrets};
+use quorumscale_admin::shares::{
+    finish, invite, node_name, not_found, parse_ports, preview, redeem, secrets, show_ports,
+};
 use quorumscale_admin::{WriteContext, formats};
 use quorumscale_cluster::tailnets::Offer;
 use quorumscale_policy::sharing::Reason;
@@ -30,6 +32,14 @@ pub(crate) fn operations() -> Vec<Operation> {
         operation!(V1::acceptShare, post, "/shares/accept", "Accepts another tailnet's invitation", accept)
             .audits(&["share.accept"])
             .errors(&[404, 409]),
+        Operation::post(
+            "/shares/preview",
+            "previewShare",
+            "Shows the node and the sender of an invitation",
+            show_offer,
+        )
+        .changes_nothing()
+        .errors(&[404, 409]),
         operation!(V1::endShare, delete, "/shares/{id}", "Ends a share, from either side", end)
             .audits(&["share.revoke", "share.leave"])
             .errors(&[404]),
@@ -55,6 +65,9 @@ pub struct SentShare {
     pub node: String,
     pub is_multi_use: bool,
     pub allows_exit_node: bool,
+    /// Empty if the share is not limited to some ports.
+    #[serde(default)]
+    pub ports: Vec<String>,
     pub created_at: String,
     /// When the invitation can no longer be accepted. Accepted shares don't expire.
     pub expires_at: String,
@@ -107,6 +120,27 @@ struct NewShare {
     is_multi_use: bool,
     #[serde(default)]
     allows_exit_node: bool,
+    /// The TCP and UDP ports to share, such as `443` or `8000-8099`. The default is all ports.
+    #[serde(default)]
+    #[schemars(length(max = 32), inner(regex(pattern = "^[0-9]{1,5}(-[0-9]{1,5})?$")))]
+    ports: Vec<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ShareCode {
+    /// The invitation's code or link.
+    code: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ShareOffer {
+    node: String,
+    tailnet: String,
+    /// The login name of the user who created the invitation.
+    sender: Option<String>,
+    ports: Vec<String>,
+    allows_exit_node: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -128,6 +162,7 @@ impl SentShare {
             node: node_name(view, share.terms.node),
             is_multi_use: share.terms.is_multi_use,
             allows_exit_node: share.terms.allows_exit_node,
+            ports: show_ports(&share.terms.ports),
             created_at: share.created.to_string(),
             expires_at: (share.created + INVITATION_LIFETIME).to_string(),
             is_open: share.is_open(now(&options.cluster, view)),
@@ -216,12 +251,27 @@ async fn create(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ctx: WriteContext,
-    Body(NewShare { node_id, is_multi_use, allows_exit_node }): Body<NewShare>,
+    Body(NewShare { node_id, is_multi_use, allows_exit_node, ports }): Body<NewShare>,
 ) -> Result<Json<SentShare>, OperationError> {
     let (node, sharer) = (id("invalid node id", &node_id)?, principal.user(&options.cluster.view()));
-    let terms = Terms { node, is_multi_use, allows_exit_node, email: String::new(), sharer };
+    let ports = ports.iter().map(|text| parse_ports(text)).collect::<Result<_, _>>()?;
+    let terms = Terms { node, is_multi_use, allows_exit_node, email: String::new(), sharer, ports };
     let (view, shares) = invite(&options, ctx, vec![terms]).await?;
     Ok(Json(SentShare::of(&options, &principal, &view, shares.first().ok_or_else(|| not_found(""))?)))
+}
+
+async fn show_offer(
+    State(options): State<Arc<Options>>,
+    Body(ShareCode { code }): Body<ShareCode>,
+) -> Result<Json<ShareOffer>, OperationError> {
+    let Offer { full_name: node, tailnet, sharer, ports, allows_exit_node, .. } = preview(&options, &code).await?;
+    Ok(Json(ShareOffer {
+        node,
+        tailnet,
+        sender: sharer.map(|(_, name)| name),
+        ports: show_ports(&ports),
+        allows_exit_node,
+    }))
 }
 
 async fn accept(

@@ -116,3 +116,23 @@ pub fn secrets(options: &Options, principal: &Principal, view: &View, share: &Sh
     let url = format!("{}/console/#/shares/accept/{code}", options.server_url.get().trim_end_matches('/'));
     Some((code, url))
 }
+
+/// Returns the share behind an open invitation, without accepting it.
+pub async fn preview(options: &Options, code: &str) -> Result<Offer, OperationError> {
+    let offer = options.cluster.open_share(code).await?.filter(|offer| offer.is_open);
+    offer.ok_or_else(|| OperationError::refused("reading the invitation", &sharing::invalid_invitation()))
+}
+
+pub fn parse_ports(text: &str) -> Result<(u16, u16), OperationError> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    let range =
+        first.trim().parse().ok().zip(last.trim().parse().ok()).filter(|(first, last)| (1..=*last).contains(first));
+    range.ok_or_else(|| OperationError::bad_request(format!("{text:?} is not a port or a range: use 443 or 8000-8099")))
+}
+
+pub fn show_ports(ranges: &[(u16, u16)]) -> Vec<String> {
+    ranges
+        .iter()
+        .map(|(first, last)| if first == last { first.to_string() } else { format!("{first}-{last}") })
+        .collect()
+}

@@ -137,7 +137,14 @@ fn tailnets(state: &State, node: NodeId) -> Vec<Envelope> {
     };
     let auth_id: AuthId = "hskey-authreq-00000000000000000000ac3e".parse().unwrap();
     let login = PendingLogin { id: auth_id.clone(), created: state.clock(), deadline: state.clock() + DAY, ..login };
-    let terms = Terms { node, is_multi_use: false, allows_exit_node: false, email: String::new(), sharer: None };
+    let terms = Terms {
+        node,
+        is_multi_use: false,
+        allows_exit_node: false,
+        email: String::new(),
+        sharer: None,
+        ports: Vec::new(),
+    };
     let received = ReceivedShare { share: 1, user: UserId(id.id_base() + 1), node, name: "shared.example.com".into() };
     vec![
         manage(TailnetEdit::Create(Box::new(new))),

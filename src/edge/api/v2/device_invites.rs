@@ -178,6 +178,7 @@ async fn create(
         allows_exit_node: allow_exit_node,
         email,
         sharer,
+        ports: Vec::new(),
     };
     let (view, created) = invite(&options, ctx, all.into_iter().map(terms).collect()).await?;
     send(&options, &principal, &view, created.iter().filter(|share| !share.terms.email.is_empty()).collect()).await?;

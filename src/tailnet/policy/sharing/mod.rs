@@ -88,6 +88,19 @@ pub(crate) enum Traffic {
     Internet,
 }
 
+impl Traffic {
+    /// Returns the part that is for these ranges of ports, or everything if there are none.
+    fn within(self, ranges: &[(u16, u16)]) -> Option<Self> {
+        let (Self::Packets { protocol, ports }, false) = (&self, ranges.is_empty()) else { return Some(self) };
+        let common = ports.iter().flat_map(|it| {
+            ranges.iter().map(|(first, last)| Ports { first: it.first.max(*first), last: it.last.min(*last) })
+        });
+        let ports: Arc<[_]> = common.filter(|it| it.first <= it.last).collect();
+        (!ports.is_empty() && protocol.is_none_or(super::parse::has_ports))
+            .then_some(Self::Packets { protocol: *protocol, ports })
+    }
+}
+
 impl Permit {
     /// Returns true if packets of this IP protocol may reach a port. Any port also allows pings.
     pub fn allows(&self, number: u8, port: u16) -> bool {
@@ -185,7 +198,7 @@ impl Search {
         }
     }
 
-    /// An invitation opens all ports, unless the policy has rules for `autogroup:shared`.
+    /// An invitation opens its ports, unless the policy has rules for `autogroup:shared`.
     fn add_invitations(&mut self, from: Side, to: Side) {
         if from.state.received_shares().all(|received| to.state.share(received.share).is_none()) {
             return;
@@ -207,7 +220,9 @@ impl Search {
             let by_rules =
                 allowed.iter().filter(|(nodes, _)| nodes.contains(&node)).map(|(_, traffic)| traffic.clone());
             let internet = share.terms.allows_exit_node.then_some(Traffic::Internet);
-            for traffic in everything.into_iter().chain(by_rules).chain(internet) {
+            for traffic in
+                everything.into_iter().chain(by_rules).filter_map(|it| it.within(&share.terms.ports)).chain(internet)
+            {
                 self.add(&sources, node, &Permit { reason: Reason::Invitation(share.id), traffic });
             }
         }

@@ -80,6 +80,7 @@ impl FeatureEdit {
     /// See [`Command::format`](crate::Command::format). A variant that a feature adds in a later release needs its own arm.
     pub(crate) fn format(&self) -> u32 {
         match self {
+            Self::Share(sharing::ShareEdit::Invite(all)) if all.iter().any(|terms| !terms.ports.is_empty()) => 12,
             Self::Trash(_)
             | Self::Restoration(_)
             | Self::Tailnet(_)

@@ -49,6 +49,9 @@ pub struct Terms {
     pub allows_exit_node: bool,
     pub email: String,
     pub sharer: Option<UserId>,
+    /// The first and last of each range of ports that the share is limited to. Empty for all ports.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<(u16, u16)>,
 }
 
 /// An invitation that a user of this tailnet has accepted.

@@ -61,7 +61,14 @@ fn provision(world: &mut World, name: &str, replaces: Option<(u64, u64)>, member
 }
 
 fn share(world: &mut World, node: NodeId) {
-    let terms = Terms { node, is_multi_use: false, allows_exit_node: false, email: String::new(), sharer: None };
+    let terms = Terms {
+        node,
+        is_multi_use: false,
+        allows_exit_node: false,
+        email: String::new(),
+        sharer: None,
+        ports: Vec::new(),
+    };
     world.edit(FeatureEdit::Share(ShareEdit::Invite(vec![terms]))).unwrap();
 }
 

@@ -30,7 +30,8 @@ const V1: &Rules = &[
         releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
         removeNameservers setBaseDomain changeSettings"),
-    (Admin, "", "enableHttps disableHttps listEmails \
+    (Admin, "", "previewShare \
+        enableHttps disableHttps listEmails \
         listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
         mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \
         restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \
