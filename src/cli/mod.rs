@@ -37,6 +37,7 @@ mod federated_identities;
 mod funnel;
 mod generate;
 mod go_format;
+mod groups;
 mod help;
 mod https;
 mod id_tokens;
@@ -171,6 +172,9 @@ enum Command {
     Auth(auth::Group),
     /// Manage the access policy
     Policy(policy::Group),
+    /// Manage groups of users
+    #[command(subcommand, visible_alias = "group")]
+    Groups(groups::Command),
     /// Run an SSH session recorder on this node
     ///
     /// The node must run tailscaled, and have a tag that an SSH rule lists as its "recorder". The recorder needs no
@@ -243,6 +247,7 @@ const EXAMPLES: &[&[&str]] = &[
     federated_identities::EXAMPLES,
     funnel::EXAMPLES,
     generate::EXAMPLES,
+    groups::EXAMPLES,
     id_tokens::EXAMPLES,
     import::EXAMPLES,
     join::EXAMPLES,
@@ -325,6 +330,9 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Auth(group) => auth::run(context, group).await,
         Command::Recordings(group) => recordings::run(context, group).await,
         Command::Policy(group) => policy::run(context, group).await,
+        Command::Groups(command) => {
+            groups::run(context, command).await.map_err(|error| error.suggest_upgrade("\"groups\""))
+        }
         Command::Dns(group) => dns::run(context, group).await,
         Command::Settings(group) => settings::run(context, group).await,
         Command::Addresses(group) => addresses::run(context, group).await,

@@ -139,6 +139,7 @@ fn check_ignored(path: &[&str], ignored: &[String], has_operands: bool) -> Resul
     let Some(argument) = ignored.iter().find(|argument| !argument.is_empty()) else { return Ok(()) };
     let fix = match path {
         ["nodes", "approve-routes" | "reject-routes"] => "list the routes after --routes, separated by commas",
+        ["groups", "delete"] => "this deletes the whole group, so use \"groups remove-members\" for its users",
         ["lock", "allow-init"] => "select the node with --node, or withdraw the consent with --revoke",
         ["recorder"] => "use \"recordings status\" or \"recordings list\", or remove it to run a recorder",
         ["nodes", "tag"] => "list the tags after --tags, separated by commas",

@@ -156,6 +156,7 @@ pub fn operations() -> Permitted {
         admin(diagnose::operations()),
         admin(connectivity::operations()),
         group(policy::operations(), ReadPolicy, ManagePolicy),
+        group(policy::groups::operations(), ReadPolicy, ManagePolicy),
         group(policy::history::operations(), ReadPolicy, ManagePolicy),
         group(policy::explain::operations(), ReadPolicy, ReadPolicy),
         group(policy::recording::operations(), ReadRecording, ManagePolicy),

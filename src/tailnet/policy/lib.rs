@@ -139,6 +139,7 @@ pub use posture::{PUBLIC_ADDRESS, reported_attributes};
 pub use recording::{NO_RECORDER_MESSAGE, RECORDER_PORT, RecorderAction, RuleRecording, SessionRecording};
 pub use source::SourceList;
 pub use ssh::{NO_RECORDER_URL, SshAnswer};
+pub use users::user_named;
 pub use view::{PolicyView, RulesId, ViewerClass};
 pub use wire_filter::PacketFilter;
 

@@ -46,6 +46,11 @@ impl UserToken {
     }
 }
 
+/// Returns the user that a policy means by a name, with or without its trailing `@`.
+pub fn user_named<'s>(state: &'s State, name: &str) -> Option<&'s User> {
+    state.user(UserToken(name.into()).resolve(state)?.id).map(AsRef::as_ref)
+}
+
 /// Returns the user that `text` (without a trailing `@`) matches best, or `None` if there is a tie.
 pub(super) fn find<'p, P: std::borrow::Borrow<PolicyUser>>(text: &str, users: &'p [P]) -> Option<&'p PolicyUser> {
     let users = users.iter().map(std::borrow::Borrow::borrow);

@@ -57,6 +57,11 @@ impl PolicyView {
         self.policy.names.groups.contains_key(name)
     }
 
+    #[doc(hidden)]
+    pub fn defined_groups(&self) -> impl Iterator<Item = &String> {
+        self.policy.names.groups.keys()
+    }
+
     fn groups_by_user(&self) -> GroupsByUser {
         let names = &self.policy.names;
         let aliases = || names.groups.keys().cloned().map(Alias::Group);

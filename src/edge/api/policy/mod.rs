@@ -1,6 +1,7 @@
 //! Reads, validates and sets the policy.
 
 pub mod explain;
+pub mod groups;
 pub mod history;
 pub mod recording;
 

@@ -1,5 +1,6 @@
 //! Sets the policy, or restores an earlier version.
 
+pub mod groups;
 pub mod validation;
 pub mod workers;
 

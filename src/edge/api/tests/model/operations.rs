@@ -16,7 +16,8 @@ const V1: &Rules = &[
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
-    (Auditor, "", "getHttps \
+    (Auditor, "", "listGroups \
+        getHttps \
         listAccessRequests listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients listTailnets getTailnetUsage listShares \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
@@ -26,7 +27,8 @@ const V1: &Rules = &[
         listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
         explainRoute explainService explainTag previewRules listPolicies getPolicyVersion diffPolicies getPolicy \
         checkPolicy getSessionRecording listServices getService getDns listSettings listUserRoles searchUsers"),
-    (NetworkAdmin, "", "approveRoutes rejectRoutes setApprovedRoutes setNodeAddresses reserveAddresses \
+    (NetworkAdmin, "", "changeGroup deleteGroup \
+        approveRoutes rejectRoutes setApprovedRoutes setNodeAddresses reserveAddresses \
         releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
         removeNameservers setBaseDomain changeSettings"),

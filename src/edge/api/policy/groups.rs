@@ -1,0 +1,57 @@
+//! Groups of users.
+
+use crate::Options;
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::request::ReadState;
+use crate::route::operation;
+use crate::types::Empty;
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_admin::auth::Permission;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::policy::groups::{self, GroupChange, Groups};
+use quorumscale_admin::{RequestAuthor, WriteContext};
+use std::sync::Arc;
+
+pub fn operations() -> Vec<Operation> {
+    vec![
+        operation!(V1::listGroups, get, "/groups", "Lists the groups and their members", list)
+            .needs(Permission::ReadTailnet),
+        operation!(
+            V1::changeGroup,
+            patch,
+            "/groups/{name}",
+            "Creates a group in the policy, or changes its members",
+            change
+        )
+        .audits(&["policy.set"])
+        .errors(&[409, 412]),
+        operation!(V1::deleteGroup, delete, "/groups/{name}", "Deletes a group from the policy", delete)
+            .audits(&["policy.set"])
+            .errors(&[409, 412]),
+    ]
+}
+
+async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<Groups> {
+    Json(groups::all(&options, &view))
+}
+
+async fn change(
+    State(options): State<Arc<Options>>,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    Path(name): Path<String>,
+    Body(change): Body<GroupChange>,
+) -> Result<Json<Empty>, OperationError> {
+    groups::edit(&options, author, ctx, &name, Some(change)).await.map(|()| Json(Empty {}))
+}
+
+async fn delete(
+    State(options): State<Arc<Options>>,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    Path(name): Path<String>,
+) -> Result<Json<Empty>, OperationError> {
+    groups::edit(&options, author, ctx, &name, None).await.map(|()| Json(Empty {}))
+}

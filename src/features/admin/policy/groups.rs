@@ -1,0 +1,132 @@
+//! Lists groups, and edits those in the policy without disturbing its comments.
+
+use super::validation::refused;
+use super::workers::WRITES;
+use crate::error::OperationError;
+use crate::{Options, RequestAuthor, WriteContext};
+use jsonc_parser::cst::{CstArray, CstRootNode};
+use quorumscale_policy::user_named;
+use quorumscale_state::{State as View, User};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct Groups {
+    pub groups: Vec<Group>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Group {
+    pub name: String,
+    /// False if an identity provider manages the group.
+    pub in_policy: bool,
+    /// The members' names by user ID.
+    pub members: BTreeMap<String, String>,
+}
+
+/// Users are given by name or email address.
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default)]
+pub struct GroupChange {
+    /// Whether the group is new.
+    pub create: bool,
+    pub add: Vec<String>,
+    pub remove: Vec<String>,
+}
+
+pub fn all(options: &Options, view: &View) -> Groups {
+    let policy = options.policies.in_force(view);
+    let mut members: BTreeMap<_, _> = policy.defined_groups().map(|name| (name, BTreeMap::new())).collect();
+    for user in view.users() {
+        policy
+            .groups_of(user)
+            .for_each(|name| _ = members.entry(name).or_default().insert(user.id.to_string(), user.name.clone()));
+    }
+    let groups = members.into_iter().map(|(name, members)| Group {
+        name: name.clone(),
+        in_policy: policy.defines_group(name),
+        members,
+    });
+    Groups { groups: groups.collect() }
+}
+
+/// Changes a group, or deletes it if `change` is `None`.
+pub async fn edit(
+    options: &Options,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    name: &str,
+    change: Option<GroupChange>,
+) -> Result<(), OperationError> {
+    let (name, view) = (format!("group:{}", name.trim_start_matches("group:")), options.cluster.linearizable().await?);
+    if ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
+        return Ok(());
+    }
+    let (version, action) = (view.policy_version(), format!("changing {name}"));
+    let text = WRITES.run(options, view, move |view, _| rewrite(view, &name, change.as_ref())).await??;
+    let saved = super::set(options, author, ctx, text, Some(&|view: &View| view.policy_version() == version)).await?;
+    saved.map(drop).map_err(|error| refused(&action, &error))
+}
+
+fn rewrite(view: &View, name: &str, change: Option<&GroupChange>) -> Result<String, OperationError> {
+    let root = CstRootNode::parse(view.policy().map_or("", |policy| &policy.text), &Default::default());
+    let root = root.map_err(|_| OperationError::conflict("cannot edit this policy: change its groups in the text"))?;
+    let sections = root.object_value_or_set();
+    let mut names = sections.properties().into_iter().filter_map(|it| it.name()?.decoded_value().ok());
+    let groups =
+        sections.object_value_or_set(&names.find(|it| it.eq_ignore_ascii_case("groups")).unwrap_or("groups".into()));
+    let creates = change.is_some_and(|change| change.create);
+    match (groups.get(name), change) {
+        (None, _) if view.users().any(|user| user.access.groups.iter().any(|it| it == name)) => {
+            return Err(OperationError::conflict(format!("{name} comes from an identity provider: change it there")));
+        }
+        (Some(_), _) if creates => {
+            return Err(OperationError::conflict(format!("{name} already exists: add members to it")));
+        }
+        (Some(group), None) => group.remove(),
+        (group, Some(change)) if creates || group.is_some() => {
+            change.apply(view, name, &groups.array_value_or_set(name))?
+        }
+        _ => return Err(OperationError::not_found(format!("there is no {name}: see \"quorumscale groups list\""))),
+    }
+    Ok(root.to_string())
+}
+
+impl GroupChange {
+    fn apply(&self, view: &View, group: &str, list: &CstArray) -> Result<(), OperationError> {
+        // One user can be listed under several names.
+        let canonical = |text: &str| user_named(view, text).map_or(text.into(), |user| entry_for(view, user));
+        let (removed, mut listed) = (BTreeSet::from_iter(self.remove.iter().map(|it| canonical(it))), BTreeSet::new());
+        for element in list.elements() {
+            let entry = canonical(&element.as_string_lit().and_then(|it| it.decoded_value().ok()).unwrap_or_default());
+            if removed.contains(&entry) {
+                element.remove();
+            }
+            listed.insert(entry);
+        }
+        if let Some(entry) = removed.difference(&listed).next() {
+            return Err(OperationError::conflict(format!(
+                "{group} does not list {entry:?}: see \"quorumscale groups list\", or \"access list\" for temporary members"
+            )));
+        }
+        for text in &self.add {
+            let unknown = || {
+                OperationError::not_found(format!("no single user is named {text:?}: see \"quorumscale users list\""))
+            };
+            let entry = entry_for(view, user_named(view, text).ok_or_else(unknown)?);
+            if listed.insert(entry.clone()) {
+                list.append(entry.into());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns a name that means only this user in a policy.
+fn entry_for(view: &View, user: &User) -> String {
+    let is_unique = |name: &&String| user_named(view, name).is_some_and(|found| found.id == user.id);
+    let name = [&user.email, &user.name].into_iter().find(is_unique).unwrap_or(&user.provider_id);
+    if name.contains('@') { name.clone() } else { format!("{name}@") }
+}
