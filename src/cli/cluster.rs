@@ -8,7 +8,7 @@ mod events;
 mod invitations;
 mod recover;
 mod show;
-mod snapshot;
+pub(super) mod snapshot;
 mod stateful_set;
 mod upgrade;
 
@@ -33,9 +33,9 @@ pub(super) const EXAMPLES: &[&str] = &[
     "cluster transfer-leader 2",
     "cluster upgrade hold",
     "cluster upgrade finish",
-    "cluster snapshot save backup.snapshot --passphrase-file passphrase",
-    "cluster snapshot inspect backup.snapshot --passphrase-file passphrase",
-    "cluster snapshot restore backup.snapshot --passphrase-file passphrase",
+    "backup save backup.snapshot --passphrase-file passphrase",
+    "backup inspect backup.snapshot --passphrase-file passphrase",
+    "backup restore backup.snapshot --passphrase-file passphrase",
 ];
 
 /// The timeout for adding a replica, which first has to copy all data.
@@ -131,7 +131,7 @@ enum Command {
     /// cluster.previous_secret_path.
     RotateSecret,
     /// Save, inspect and restore backups
-    #[command(visible_alias = "snapshots")]
+    #[command(alias = "snapshots", hide = true)]
     Snapshot(snapshot::Group),
     /// Rebuild the cluster from a surviving replica after permanently losing the majority
     ///

@@ -49,8 +49,18 @@ impl Context<'_> {
             cli.api_key.clone_from(key);
         }
         let roots = self.environment.env.get("SSL_CERT_FILE").map(PathBuf::from);
-        Client::new(&self.program, config.unix_socket, &cli, roots.as_deref())?
-            .in_tailnet(self.globals.tailnet.as_deref())
+        let mut client = Client::new(&self.program, config.unix_socket, &cli, roots.as_deref())?;
+        let has_file = |directory: &PathBuf| {
+            ["yaml", "yml", "json"].iter().any(|it| directory.join("config").with_extension(it).exists())
+        };
+        client.connector.is_configured = self.globals.config.is_some()
+            || self.environment.directories.iter().any(has_file)
+            || self
+                .environment
+                .env
+                .keys()
+                .any(|name| name.starts_with("HEADSCALE_") || name.starts_with("QUORUMSCALE_"));
+        client.in_tailnet(self.globals.tailnet.as_deref())
     }
 
     /// Returns the prefix that a suggested command needs to reach the same server.

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] = &[
     "dns records add --name wiki --type A --value 100.64.0.7",
-    "dns records remove --name wiki",
+    "dns records delete --name wiki",
     "dns nameservers add 10.0.0.53 --domain corp.example.com",
-    "dns nameservers remove --domain corp.example.com",
+    "dns nameservers delete --domain corp.example.com",
     "dns set-domain net.example.com",
 ];
 
@@ -60,7 +60,7 @@ enum Records {
         any_domain: bool,
     },
     /// Remove DNS records by name, optionally filtered by type or value
-    #[command(visible_aliases = ["rm", "delete"])]
+    #[command(name = "delete", visible_alias = "rm")]
     Remove(Record),
 }
 
@@ -91,7 +91,7 @@ enum Nameservers {
         use_with_exit_node: bool,
     },
     /// Remove a name server, or all name servers for a domain
-    #[command(visible_aliases = ["rm", "delete"])]
+    #[command(name = "delete", visible_alias = "rm")]
     Remove(Nameserver),
 }
 

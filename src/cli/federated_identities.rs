@@ -63,7 +63,7 @@ struct Create {
     #[arg(short, long, value_name = "stringArray", required = true, help = SCOPE_HELP)]
     scope: Vec<String>,
     /// Tag that the identity can assign (repeatable); required for the auth_keys and devices:core scopes
-    #[arg(short, long, value_name = "stringArray")]
+    #[arg(short, long, value_name = "stringArray", value_delimiter = ',')]
     tag: Vec<String>,
     /// Description of the identity
     #[arg(short, long, value_name = "string")]

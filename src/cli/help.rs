@@ -46,7 +46,7 @@ fn render(command: &Command, path: &str, globals: &[Arg], is_root: bool) -> Stri
         let examples: String = examples::of(names).map(|example| format!("  {program} {example}\n")).collect();
         text += &if examples.is_empty() { examples } else { format!("\nExamples:\n{examples}") };
     }
-    text += &list_of_commands(&subcommands);
+    text += &if is_root { commands_by_task(command) } else { list_of_commands(&subcommands) };
     let help_line = (Some('h'), "help".to_owned(), String::new(), format!("help for {}", command.get_name()));
     let is_global = |arg: &&Arg| globals.iter().any(|global| global.get_id() == arg.get_id());
     let own = command.get_arguments().filter(|arg| is_root || !is_global(arg));
@@ -99,6 +99,14 @@ pub(super) fn own_flags(command: &Command) -> Vec<Flag> {
     command.get_arguments().filter(|arg| !arg.is_global_set()).filter_map(flag).collect()
 }
 
+fn commands_by_task(root: &Command) -> String {
+    let width = root.get_subcommands().map(|sub| sub.get_name().len()).max().unwrap_or_default();
+    let line = |name| Some(format!("  {name:width$} {}\n", root.find_subcommand(name)?.get_about()?));
+    super::TASKS
+        .map(|(title, names)| format!("\n{title}:\n{}", names.split(' ').filter_map(line).collect::<String>()))
+        .concat()
+}
+
 fn list_of_commands(subcommands: &[&Command]) -> String {
     let Some(width) = subcommands.iter().map(|sub| sub.get_name().len()).max() else { return String::new() };
     let width = width.max(11);
@@ -127,7 +135,7 @@ fn flag(arg: &Arg) -> Option<Flag> {
         "int" | "uint" if !default.is_empty() && default != "0" => description += &format!(" (default {default})"),
         _ => {}
     }
-    Some((arg.get_short(), long.to_owned(), kind, description))
+    Some((arg.get_short(), super::spellings::preferred(long).to_owned(), kind, description))
 }
 
 fn flags(title: &str, mut flags: Vec<Flag>) -> String {

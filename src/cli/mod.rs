@@ -17,6 +17,7 @@
 mod access;
 mod addresses;
 mod apikeys;
+mod approvals;
 mod args;
 mod audit;
 mod auth;
@@ -67,6 +68,7 @@ mod services;
 mod settings;
 mod setup;
 mod shares;
+mod spellings;
 mod suggest;
 mod table;
 mod tags;
@@ -164,6 +166,8 @@ enum Command {
     Lock(lock::Group),
     /// Restore or erase deleted nodes, users and services
     Trash(trash::Group),
+    /// List everything that is waiting for approval, with the command that approves it
+    Approvals,
     /// Decide requests for temporary access
     Access(access::Group),
     /// Let an identity provider provision users and groups
@@ -200,8 +204,11 @@ enum Command {
     /// Share nodes with other tailnets on this cluster
     #[command(visible_alias = "share")]
     Shares(shares::Group),
-    /// Manage replicas and backups
+    /// Manage replicas
     Cluster(cluster::Group),
+    /// Save, inspect and restore backups
+    #[command(visible_alias = "backups")]
+    Backup(cluster::snapshot::Group),
     /// Import data from another control server
     Import(import::Group),
     /// Generate a shell completion script
@@ -224,11 +231,26 @@ impl Command {
         match self {
             Cluster(group) => group.is_status(),
             Debug(group) => group.uses_the_api(),
-            Setup(_) | Join(_) | Serve(_) | Configtest | Check(_) | Generate(_) | Recorder(_) | Tailnets(_) => false,
+            Setup(_) | Join(_) | Backup(_) | Serve(_) | Configtest | Check(_) | Generate(_) | Recorder(_)
+            | Tailnets(_) => false,
             _ => true,
         }
     }
 }
+
+/// The sections of the top-level help.
+const TASKS: [(&str, &str); 7] = [
+    ("Get started", "setup console join import"),
+    ("People and access", "users groups policy approvals access diagnose audit scim"),
+    ("Nodes and network", "nodes preauthkeys auth dns services funnel shares connectivity addresses trash"),
+    (
+        "Security and automation",
+        "apikeys oauth-clients federated-identities id-tokens webhooks lock recordings recorder",
+    ),
+    ("Servers", "cluster backup settings tailnets serve health"),
+    ("Configuration and debugging", "configtest check generate debug"),
+    ("Other commands", "completion version help"),
+];
 
 const EXAMPLES: &[&[&str]] = &[
     access::EXAMPLES,
@@ -341,6 +363,8 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         }
         Command::Shares(group) => shares::run(context, group).await.map_err(|error| error.suggest_upgrade("sharing")),
         Command::Cluster(group) => cluster::run(context, group).await,
+        Command::Backup(group) => cluster::snapshot::run(context, group).await,
+        Command::Approvals => approvals::run(context).await,
         Command::Import(group) => import::run(context, group).await,
         _ => unreachable!("dispatch runs the local commands"),
     }

@@ -56,7 +56,7 @@ struct Create {
     #[arg(short, long, value_name = "stringArray", help = SCOPE_HELP)]
     scope: Vec<String>,
     /// Tag that the client can assign (repeatable); required for the auth_keys and devices:core scopes
-    #[arg(short, long, value_name = "stringArray")]
+    #[arg(short, long, value_name = "stringArray", value_delimiter = ',')]
     tag: Vec<String>,
     /// Description of the client
     #[arg(short, long, value_name = "string", default_value = "")]
@@ -79,7 +79,7 @@ pub(super) struct Changes {
     #[arg(short, long, value_name = "stringArray")]
     scope: Vec<String>,
     /// Tag that can be assigned (repeatable); replaces all current tags
-    #[arg(short, long, value_name = "stringArray")]
+    #[arg(short, long, value_name = "stringArray", value_delimiter = ',')]
     tag: Vec<String>,
     /// Remove all tags
     #[arg(long, conflicts_with = "tag")]

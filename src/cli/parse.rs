@@ -37,7 +37,7 @@ pub(super) fn command(program: &str) -> Command {
 }
 
 fn declared(program: &str) -> Command {
-    Cli::command().name(program.to_owned()).bin_name(program.to_owned())
+    super::spellings::accept_all(Cli::command()).name(program.to_owned()).bin_name(program.to_owned())
 }
 
 /// Empties the groups that the command line does not name. Parsing copies the tree up to three times.

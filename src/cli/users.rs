@@ -27,7 +27,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "users create alice --email alice@example.com",
     "users list --name alice",
     "users list --role admin --status active",
-    "users destroy --name bob",
+    "users delete --name bob",
     "users rename --name carol --new-name caroline",
     "users disable --name alice",
     "users enable --name alice",
@@ -59,7 +59,7 @@ enum Command {
     #[command(visible_aliases = ["ls", "show"])]
     List(Filter),
     /// Delete a user
-    #[command(visible_alias = "delete")]
+    #[command(name = "delete")]
     Destroy(Destroy),
     /// Rename a user
     #[command(visible_alias = "mv")]

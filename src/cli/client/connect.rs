@@ -48,6 +48,13 @@ impl Connector {
                     let (program, path) = (self.program.clone(), path.display().to_string());
                     return Err(RequestError::SocketDenied { program, path });
                 }
+                Err(error)
+                    if Instant::now() + wait >= deadline
+                        && error.kind() == std::io::ErrorKind::NotFound
+                        && !self.is_configured =>
+                {
+                    return Err(RequestError::NotSetUp(self.program.clone()));
+                }
                 Err(error) if Instant::now() + wait >= deadline => {
                     let (program, path) = (self.program.clone(), path.display().to_string());
                     return Err(RequestError::SocketUnreachable { program, path, error });

@@ -22,6 +22,10 @@ pub(in crate::cli) enum RequestError {
          unix_socket"
     )]
     SocketUnreachable { program: String, path: String, error: io::Error },
+    #[error(
+        "no server is set up on this machine. Run \"sudo {0} setup\" to create one, or reach an existing one with -c FILE or --server URL"
+    )]
+    NotSetUp(String),
     #[error("cannot connect to {authority}: {error}")]
     Connect { authority: String, error: io::Error },
     /// Existing scripts for Headscale may still use this port.

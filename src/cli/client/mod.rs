@@ -37,7 +37,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// Sends requests to servers.
 pub(super) struct Client {
     target: Target,
-    connector: Connector,
+    pub connector: Connector,
     /// The timeout for one server's response.
     timeout: Duration,
     tailnet: Option<HeaderValue>,

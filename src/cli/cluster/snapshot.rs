@@ -22,7 +22,7 @@ const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Args)]
-pub(super) struct Group {
+pub(in crate::cli) struct Group {
     #[command(subcommand)]
     command: Command,
 }
@@ -86,7 +86,7 @@ impl File {
     }
 }
 
-pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
+pub(in crate::cli) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::Save { file, stale } => save(context, &file, stale).await,
         Command::Inspect { file, source } => {

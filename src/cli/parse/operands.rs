@@ -22,7 +22,7 @@ const ARGUMENTS: &str = "arguments";
 pub(in crate::cli) fn flags(path: &[&str], command: &Command) -> Vec<&'static str> {
     match path {
         ["check", _] | ["policy", "set" | "check" | "test"] => vec!["file"],
-        ["dns", "records", "add" | "remove"] | ["debug", "create-node"] => vec!["name"],
+        ["dns", "records", "add" | "delete"] | ["debug", "create-node"] => vec!["name"],
         ["lock", "allow-init"] => vec!["node"],
         ["nodes", "register"] => vec!["key"],
         ["nodes", "set-owner"] => vec!["identifier", "user"],
@@ -105,7 +105,11 @@ fn as_arguments(command: Command, path: &[&str], flags: &[&str]) -> Command {
     command.mut_args(|arg| {
         let Some(index) = order.iter().position(|id| id == arg.get_id()) else { return arg };
         let Some(name) = arg.get_long().map(|long| placeholder(&arg, long)) else { return arg.index(index + 1) };
-        let arg = arg.long(Resettable::Reset).short(Resettable::Reset).default_value(Resettable::Reset);
+        let arg = arg
+            .long(Resettable::Reset)
+            .alias(Resettable::Reset)
+            .short(Resettable::Reset)
+            .default_value(Resettable::Reset);
         arg.index(index + 1).value_name(name).required(true).action(ArgAction::Set).allow_hyphen_values(false)
     })
 }

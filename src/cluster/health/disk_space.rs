@@ -50,7 +50,7 @@ impl DiskSpace {
         if self.gone.load(Ordering::Relaxed) {
             return Some(
                 "its data directory is missing, and the only copy of the data is in memory: before stopping it, run \
-                 \"cluster snapshot save FILE --stale\", then restore that backup"
+                 \"backup save FILE --stale\", then restore that backup"
                     .into(),
             );
         }

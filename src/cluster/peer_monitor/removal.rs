@@ -61,7 +61,7 @@ pub fn set_replaced(node: &RaftNode, quorum: &Quorum) {
     let marker = removal_marker(&node.options().data_dir);
     let notice = format!(
         "{REPLACED} the clients' address, so replica {} no longer serves clients. Its data may be newer than the \
-         backup: save it with \"cluster snapshot save FILE --stale\", then stop this replica. To return to this \
+         backup: save it with \"backup save FILE --stale\", then stop this replica. To return to this \
          cluster instead, stop the restored one, delete {} on each replica, and restart them",
         node.id(),
         marker.display()

@@ -182,7 +182,7 @@ impl Bootstrap {
             "replica {} has lost its data: {} is empty, but cluster.initial_state indicates an existing cluster. If \
              the data is on another disk, mount it. If other replicas are running, run \"quorumscale cluster \
              invite\" on one of them, then run the printed command here with --force. If you have a backup, run \
-             \"quorumscale cluster snapshot restore FILE\" here. To start over with no users or nodes, run \
+             \"quorumscale backup restore FILE\" here. To start over with no users or nodes, run \
              \"quorumscale setup --force\"",
             self.node.id(),
             data_dir.display()

@@ -51,7 +51,7 @@ pub(super) enum Obstacle {
     NotFirst,
     #[error(
         "all pods are empty, and cluster.stateful_set.bootstrap_until does not permit a new cluster. If the volumes \
-         still exist, reattach them. To restore a backup, run \"quorumscale cluster snapshot restore\" in one pod. To \
+         still exist, reattach them. To restore a backup, run \"quorumscale backup restore\" in one pod. To \
          start with no users or nodes, run \"quorumscale cluster bootstrap\" in pod 0"
     )]
     NoCluster,

@@ -75,7 +75,7 @@ impl fmt::Debug for EncryptionKey {
 pub enum BackupError {
     #[error("{path}: {source}")]
     Io { path: PathBuf, source: std::io::Error },
-    #[error("{0} is not a backup file: create one with \"cluster snapshot save\"")]
+    #[error("{0} is not a backup file: create one with \"backup save\"")]
     NotOne(PathBuf),
     /// The file does not contain a key.
     #[error(

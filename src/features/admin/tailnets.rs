@@ -83,9 +83,7 @@ pub async fn export(
     id: TailnetId,
 ) -> Result<(PackedTailnet, Sensitive<[u8; 32]>), OperationError> {
     let state = root.hosted(id).cloned().ok_or_else(|| {
-        OperationError::conflict(
-            "the default tailnet cannot be exported alone: use \"quorumscale cluster snapshot save\"",
-        )
+        OperationError::conflict("the default tailnet cannot be exported alone: use \"quorumscale backup save\"")
     })?;
     let failed = || OperationError::new(ErrorKind::Internal, "exporting the tailnet failed; see the log");
     let key = options.cluster.tailnets().and_then(|tailnets| tailnets.key_of(&state)).ok_or_else(failed)?;

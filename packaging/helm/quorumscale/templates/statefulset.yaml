@@ -83,7 +83,7 @@ spec:
             {{- end }}
             {{- $s3 := .Values.backup.s3 }}
             {{- if $s3.url }}
-            # The server reads the QUORUMSCALE_ variables, and "cluster snapshot restore" reads the AWS_ variables.
+            # The server reads the QUORUMSCALE_ variables, and "backup restore" reads the AWS_ variables.
             {{- range $key := list "access-key-id" "secret-access-key" }}
             {{- range list "QUORUMSCALE_CLUSTER_BACKUP_S3" "AWS" }}
             - name: {{ . }}_{{ $key | replace "-" "_" | upper }}

@@ -96,7 +96,7 @@ pub fn operations() -> Vec<Operation> {
             .audits(&["backup.take"])
             .needs(Permission::TakeBackups)
             .description(
-                "The file has the same format as the output of `cluster snapshot save`, and is verified before it is \
+                "The file has the same format as the output of `backup save`, and is verified before it is \
                  sent.",
             ),
     ];

@@ -146,7 +146,7 @@ function downloadBackup() {
       if (passphrase !== confirmation) throw new Error("The passphrases do not match.");
       const name = `quorumscale-${new Date().toISOString().slice(0, 10)}.snapshot`;
       saveFile(name, await download("/cluster/snapshot", { passphrase }));
-      notify(`The backup was downloaded. To see its contents, run "quorumscale cluster snapshot inspect ${name}".`);
+      notify(`The backup was downloaded. To see its contents, run "quorumscale backup inspect ${name}".`);
     },
   );
 }

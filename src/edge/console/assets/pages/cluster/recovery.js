@@ -37,7 +37,7 @@ function podSteps() {
 
 function serviceSteps() {
   const steps = [
-    ["Save a backup on each survivor.", "sudo quorumscale cluster snapshot save survivor.snapshot --stale"],
+    ["Save a backup on each survivor.", "sudo quorumscale backup save survivor.snapshot --stale"],
     ["Stop one survivor.", "sudo systemctl stop quorumscale"],
     // The command refuses to run as root, because the service could not open the files that it creates.
     ["Turn it into a new cluster.", "sudo runuser -u quorumscale -- quorumscale cluster recover"],
