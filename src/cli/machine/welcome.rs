@@ -147,7 +147,11 @@ fn is_settled(status: &ClusterStatus) -> bool {
 
 fn warnings(status: &ClusterStatus) -> String {
     let Some(access) = &status.client_access else { return String::new() };
-    let single = access.single_point_of_failure.iter().map(|text| format!("\nSingle point of failure: {text}\n"));
+    let single = access
+        .single_point_of_failure
+        .iter()
+        .filter(|_| status.members.len() > 1)
+        .map(|text| format!("\nSingle point of failure: {text}\n"));
     access.virtual_ip_problems.iter().map(|problem| format!("\nWarning: {problem}\n")).chain(single).collect()
 }
 
@@ -193,15 +197,15 @@ fn next_steps(status: &ClusterStatus, url: &str, has_users: bool, program: &str)
     let first_client = match has_users {
         true => String::new(),
         false => format!(
-            "Create a user:\n    {program} users create NAME\nOn the first client, run this and open the link that it \
+            "Create your account:\n    {program} users invite NAME --role admin\nOn the first client, run this and open the link that it \
              prints:\n    sudo tailscale up --login-server {url}\n"
         ),
     };
     match voters {
         1 => format!(
             "\nThe server is running at {url}.\n\n{first_client}To manage the tailnet in a browser:\n    {program} \
-             console\n\nAdd two more replicas so that the cluster can tolerate a failure. To get the join command \
-             for the next one, run:\n    {program} cluster invite"
+             console\n\nOne server is enough to start. To survive its loss, add two more at a shared address \
+             (docs/guides/client-access.md):\n    {program} cluster invite"
         ),
         2 => format!(
             "\nReplica {id} is one of 2 voters. Add a third, because a cluster of two cannot accept writes while \

@@ -16,22 +16,13 @@ pub(super) const LOAD_BALANCER: &str = "cluster.load_balancer";
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(700);
 
 const MENU: &str = "\
-After a restart, a client knows only the URL that it logged in with. To survive the loss of a
-replica, that URL has to lead to all of them. How will clients reach the cluster?
+How will clients reach this server? They keep the URL that they log in with.
 
-  1. Virtual IP     an unused address on this subnet, which moves to a healthy replica
-  2. DNS name       a public name with an address record for each replica
-  3. Load balancer  your own, in front of all replicas
-  4. Decide later   this machine's address, which is a single point of failure
+  1. Virtual IP     an unused address on this subnet, which further servers can share
+  2. DNS name       a name with HTTPS, which further servers can share
+  3. Load balancer  your own
+  4. This address   the quickest start on a private network
 ";
-
-const CHOICES: &str = "\
-Clients will use this machine's address. After a restart, a client knows only the URL that it logged in with, so a
-cluster that survives the loss of this machine needs one address for all replicas. Choose one before clients log in:
-  a virtual IP on this subnet   --virtual-ip ADDRESS
-  a DNS name for all replicas   --server-url https://NAME
-  a load balancer               --load-balancer --server-url URL
-Run setup again with --force and those flags, or see docs/guides/client-access.md.";
 
 /// The URL that clients log in to, and how it is routed to the replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,14 +117,11 @@ impl EntryPoint {
                  check.",
                 SocketAddr::new(address, url.port())
             ),
-            Route::Direct if !self.is_shared(address) => CHOICES.into(),
+            Route::Direct if !self.is_shared(address) => format!("Clients will use this machine's address, {url}."),
             Route::Direct if url.ip().is_some() => {
                 format!("All replicas share {url}. That is not this machine's address, so forward it to {address}.")
             }
-            Route::Direct => format!(
-                "All replicas share {url}. Give {} an address record for this machine and for each further replica.",
-                url.host()
-            ),
+            Route::Direct => format!("Clients will use {url}. Give {} an address record for this machine.", url.host()),
         }
     }
 
