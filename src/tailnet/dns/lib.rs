@@ -17,6 +17,7 @@ mod extra_records;
 mod lookup;
 mod managed;
 mod nameserver;
+pub mod overrides;
 pub mod provider;
 mod reverse;
 mod unasked_records;

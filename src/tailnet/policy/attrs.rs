@@ -30,9 +30,12 @@ impl Policy {
         self.attrs.iter().flat_map(|entry| &entry.attributes).any(|name| name == SUGGEST_EXIT_NODE)
     }
 
-    /// Returns whether the policy can assign an attribute to any node.
+    /// Returns whether the policy can assign an attribute or a DNS profile to any node.
     pub(super) fn assigns_attributes(&self) -> bool {
-        !self.attrs.is_empty() || self.randomize_client_port || self.disable_ipv4
+        !self.attrs.is_empty()
+            || !self.options.dns.targets.is_empty()
+            || self.randomize_client_port
+            || self.disable_ipv4
     }
 
     /// Returns whether the policy can assign an attribute that affects how a node appears to its peers.

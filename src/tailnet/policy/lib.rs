@@ -75,6 +75,7 @@ mod custom_attribute_tests;
 mod diagnostic_tests;
 mod diagnostics;
 mod diff;
+mod dns_profiles;
 mod document_rules;
 mod errors;
 pub mod explain;

@@ -6,10 +6,11 @@ use quorumscale_tailcfg::{DerpMap, DerpRegion};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// `derpMap`, `extraDNSRecords` and `OneCGNATRoute`.
+/// `derpMap`, `dns`, `extraDNSRecords` and `OneCGNATRoute`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NetworkOptions {
     pub(super) relays: RelayChanges,
+    pub(super) dns: super::dns_profiles::DnsProfiles,
     pub(super) dns_records: Vec<(DnsName, IpAddr)>,
     /// Whether macOS clients use one route for the whole tailnet. `None` leaves the choice to each client.
     pub(super) one_cgnat_route: Option<bool>,

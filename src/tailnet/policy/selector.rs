@@ -232,6 +232,7 @@ impl Selectors {
 
     /// Assigns numbers to the selectors for the targets of `nodeAttrs`.
     pub fn add_attributes(&mut self, policy: &Policy) {
+        policy.options.dns.targets.iter().for_each(|(alias, _)| self.add_name(alias, &policy.names));
         policy.attrs.iter().flat_map(|entry| &entry.targets).for_each(|alias| self.add_name(alias, &policy.names));
     }
 }

@@ -298,7 +298,7 @@ impl PolicyView {
     }
 
     /// Returns true if a target of `nodeAttrs` includes a node with these bits.
-    fn is_target(&self, alias: &Alias, bits: &BitSet) -> bool {
+    pub(super) fn is_target(&self, alias: &Alias, bits: &BitSet) -> bool {
         self.classes.program.selectors.includes(alias, &self.policy.names)(bits)
     }
 

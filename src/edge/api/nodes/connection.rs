@@ -31,6 +31,9 @@ pub struct NodeConnection {
     /// The settings of a plain WireGuard peer. Absent for other nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     wireguard: Option<PeerSettings>,
+    /// The entry of the policy's `dns` section that applies to the node. Absent if none does.
+    #[serde(default, rename = "dnsProfile", skip_serializing_if = "Option::is_none")]
+    dns_profile: Option<String>,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -81,6 +84,7 @@ pub(crate) async fn show(
     let outdated = view.outdated_policy_warning(&(&*options.cluster.outdated_nodes() & &[id].into()));
 
     Ok(Json(NodeConnection {
+        dns_profile: options.policies.in_force(&view).dns_profile(id).map(|profile| profile.name.clone()),
         messages: client_messages.warnings.values().map(ToString::to_string).collect(),
         warnings: [
             super::wireguard::warnings::of(&view, local.as_deref(), &[node]),

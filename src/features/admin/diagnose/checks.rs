@@ -35,6 +35,11 @@ pub fn name(context: &Context, question: &Question, destination: &Destination) -
     vec![problem.unwrap_or_else(|| Stage::Name.passed(format!("{host} is {address}.")))]
 }
 
+pub fn dns_profile(context: &Context) -> Option<Finding> {
+    let profile = context.policy.dns_profile(context.source.id)?;
+    Some(Stage::Name.passed(format!("{} uses the DNS profile {:?}.", context.source.given_name, profile.name)))
+}
+
 /// Checks key expiry, device approval, users and tailnet lock.
 pub fn access(context: &Context, nodes: &[&Node]) -> Vec<Finding> {
     let problems = nodes.iter().filter_map(|node| Some(lack_of_access(context, node)?.at(node)));

@@ -38,6 +38,7 @@ impl Plan {
             Err(_) if context.member.is_some() && !context.has_access(source) => (None, Vec::new()),
             Err(finding) => (None, vec![finding]),
         };
+        findings.extend(checks::dns_profile(context));
         let hop = destination.as_ref().and_then(Destination::hop).filter(|hop| hop.id != source.id);
         let nodes: Vec<&Node> = [Some(source), hop].into_iter().flatten().map(Arc::as_ref).collect();
         findings.extend(checks::access(context, &nodes));

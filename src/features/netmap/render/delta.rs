@@ -86,7 +86,8 @@ impl Renderer {
         }
         let connectors_may_differ = state.app_connectors().next().is_some()
             && (may_differ || changes.tailnet_lock || changes.nodes.values().any(|change| change.key));
-        if changes.dns || with_dns || own_changed || options_changed || connectors_may_differ {
+        let profile_may_differ = may_differ && context.policy.has_dns_profiles();
+        if changes.dns || profile_may_differ || with_dns || own_changed || options_changed || connectors_may_differ {
             self.add_dns(&context, with_dns, sent, &mut message);
         }
         if may_differ || sent.are_messages_due() {

@@ -49,9 +49,13 @@ impl DnsConfigCache {
         }
         let cached = self.cached(state, context.policy.options());
         let connectors = context.policy.connector_resolvers(state, node);
+        let profile = context.policy.dns_profile(node.id);
         let render = || {
             let profiles = ResolverProfiles::of(context.attributes().keys().map(String::as_str));
-            let mut config = quorumscale_dns::config(&cached.merged, state, node, &profiles);
+            let mut config = match profile {
+                Some(own) => own.overrides.config(&cached.merged, state, node, &profiles),
+                None => quorumscale_dns::config(&cached.merged, state, node, &profiles),
+            };
             let resolver = |address| Resolver { addr: format!("http://{address}/dns-query"), use_with_exit_node: true };
             for (domain, addresses) in &connectors {
                 config.routes.insert(domain.to_string(), addresses.iter().map(resolver).collect());
@@ -62,7 +66,8 @@ impl DnsConfigCache {
             }
             to_json(&config)
         };
-        let is_common = connectors.is_empty() && context.guests.is_none() && !cached.merged.differs_by_node();
+        let is_common =
+            profile.is_none() && connectors.is_empty() && context.guests.is_none() && !cached.merged.differs_by_node();
         let config = if is_common { cached.json.get_or_init(render).clone() } else { render() };
         let domains = (cached.merged.certificates != Certificates::Nowhere).then(|| certificate_domains(context));
         // Append the viewer-specific fields without rendering the shared part again.

@@ -45,6 +45,12 @@ impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
         }
     }
 
+    /// Takes a field that the releases before a command format reject, even if it is `null`.
+    pub fn take_since(&mut self, format: u32, name: &'static str) -> Option<&'v Value<'a>> {
+        self.position(name).inspect(|at| self.document.needs_format(format, self.members[*at].1, name));
+        self.take(name)
+    }
+
     /// Takes a string field and its location.
     pub fn text(&mut self, name: &'static str) -> Option<(&'v str, &'v Value<'a>)> {
         self.typed(name, "a string", |value| Some((value.as_string_lit()?.value.as_ref(), value)))

@@ -8,6 +8,7 @@ mod attr_config;
 mod attrs;
 mod connectors;
 mod derp_map;
+mod dns;
 mod expansion;
 mod external;
 mod fields;
@@ -134,7 +135,7 @@ fn sections<'a>(
     }
     policy.randomize_client_port = sections.flag("randomizeClientPort");
     policy.disable_ipv4 = sections.flag("disableIPv4");
-    policy.options = Arc::new(network_options::options(document, &mut sections));
+    policy.options = Arc::new(network_options::options(document, &names, &mut sections));
     sections.ignore("services", "define services with \"services create\" or the API");
     sections.finish();
     let postures = policy.rules.iter().flatten().map(|rule| &rule.postures);

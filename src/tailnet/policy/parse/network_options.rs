@@ -9,7 +9,11 @@ use quorumscale_state::DnsName;
 use std::net::IpAddr;
 
 /// Takes the network options from a policy's `sections`.
-pub(super) fn options<'a>(document: &Document<'a>, sections: &mut Fields<'_, '_, 'a>) -> NetworkOptions {
+pub(super) fn options<'a>(
+    document: &Document<'a>,
+    names: &super::Names,
+    sections: &mut Fields<'_, '_, 'a>,
+) -> NetworkOptions {
     let relays = sections.take("derpMap").and_then(|value| derp_map::derp_map(document, value));
     let records = sections.take("extraDNSRecords").map(|value| document.list(value, "\"extraDNSRecords\""));
     let dns_records = records.into_iter().flatten().filter_map(|value| record(document, value)).collect();
@@ -20,7 +24,8 @@ pub(super) fn options<'a>(document: &Document<'a>, sections: &mut Fields<'_, '_,
         "mac-never" => Some(Some(false)),
         _ => None,
     });
-    NetworkOptions { relays: relays.unwrap_or_default(), dns_records, one_cgnat_route: one_cgnat_route.flatten() }
+    let dns = super::dns::profiles(document, names, sections);
+    NetworkOptions { dns, relays: relays.unwrap_or_default(), dns_records, one_cgnat_route: one_cgnat_route.flatten() }
 }
 
 fn record<'a>(document: &Document<'a>, entry: &Value<'a>) -> Option<(DnsName, IpAddr)> {

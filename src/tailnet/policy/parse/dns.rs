@@ -1,0 +1,112 @@
+//! Parses the `dns` section.
+
+use super::super::alias::{Alias, AliasError, Names, UndefinedName};
+use super::super::dns_profiles::{DnsProfile, DnsProfiles};
+use super::super::hujson::Document;
+use super::fields::Fields;
+use super::names::resolve;
+use jsonc_parser::ast::Value;
+use quorumscale_dns::overrides::Overrides;
+use quorumscale_dns::{doh_fault, is_nameserver};
+use quorumscale_state::{DnsName, JOIN_RULES_FORMAT};
+
+/// A node's map compares it with each target.
+const MAX_TARGETS: usize = 500;
+/// The limits on each list in a profile, and on each text.
+const MAX_ITEMS: usize = 32;
+const MAX_TEXT: usize = 256;
+/// The kinds of targets with an example of each, in order of precedence.
+const TARGETS: [(&str, &str); 4] =
+    [("nodes", "100.64.0.7"), ("users", "ann@"), ("groups", "group:kids"), ("tags", "tag:office")];
+
+pub(super) fn profiles<'a>(document: &Document<'a>, names: &Names, sections: &mut Fields<'_, '_, 'a>) -> DnsProfiles {
+    let mut all = DnsProfiles::default();
+    let Some(section) = sections.take_since(JOIN_RULES_FORMAT, "dns") else { return all };
+    for (position, entry) in document.list(section, "\"dns\"").iter().enumerate() {
+        let Some(mut fields) = Fields::of(document, entry, "an entry of \"dns\"") else { continue };
+        let before = (all.targets.len(), document.error_count());
+        for (kind, (field, _)) in TARGETS.iter().enumerate() {
+            let found = fields
+                .texts(field)
+                .into_iter()
+                .filter_map(|it| resolve(document, names, it, |names, text| target(names, kind, text)));
+            all.targets.extend(found.map(|alias| (alias, all.profiles.len())));
+        }
+        if before == (all.targets.len(), document.error_count()) {
+            document.error(entry, "dns: the profile needs \"groups\", \"users\", \"tags\" or \"nodes\"");
+        }
+        let name = fields.typed("name", "a short text", |it| {
+            Some(it.as_string_lit()?.value.to_string()).filter(|it| it.len() <= MAX_TEXT)
+        });
+        all.profiles.push(DnsProfile {
+            name: name.unwrap_or(format!("dns[{position}]")),
+            overrides: overrides(document, fields),
+        });
+        if all.targets.len() > MAX_TARGETS {
+            document.error(
+                entry,
+                format_args!("dns: the profiles have more than {MAX_TARGETS} targets: use groups or tags"),
+            );
+            break;
+        }
+    }
+    all.targets.sort_by_key(|(alias, _)| kind_of(alias));
+    all
+}
+
+/// Returns an index into [`TARGETS`].
+fn kind_of(alias: &Alias) -> Option<usize> {
+    match alias {
+        Alias::Host(..) | Alias::Net(_) => Some(0),
+        Alias::User(_) => Some(1),
+        Alias::Group(_) | Alias::Member | Alias::UsersOf(_) => Some(2),
+        Alias::Tag(_) | Alias::Tagged => Some(3),
+        _ => None,
+    }
+}
+
+fn target(names: &Names, kind: usize, text: &str) -> Result<Alias, String> {
+    let (field, example) = TARGETS[kind];
+    match names.alias(text) {
+        Ok(alias) if kind_of(&alias) == Some(kind) => Ok(alias),
+        Ok(_) => Err(format!("dns: {text:?} does not belong in {field:?}, which takes values such as {example:?}")),
+        Err(AliasError::NotFound(kind)) => Err(format!("dns: {}", UndefinedName::new(kind, text))),
+        Err(AliasError::Invalid(error)) => Err(format!("dns: {error}")),
+    }
+}
+
+fn overrides<'a>(document: &Document<'a>, mut fields: Fields<'_, '_, 'a>) -> Overrides {
+    let list = |value: &Value<'a>, parse: fn(&str) -> Result<String, String>| -> Vec<String> {
+        let texts = limited(document, value, document.strings(value, "a list in \"dns\""));
+        texts.into_iter().filter_map(|(text, span)| document.ok(span, parse(text))).collect()
+    };
+    let split = fields.take("split").map(|value| limited(document, value, document.members(value, "\"split\"")));
+    let route =
+        |(name, servers): (String, &Value<'a>)| Some((document.ok(servers, domain(&name))?, list(servers, nameserver)));
+    let overrides = Overrides {
+        nameservers: fields.take("nameservers").map(|value| list(value, nameserver)),
+        override_local_dns: fields
+            .typed("overrideLocalDNS", "true or false", |value| Some(value.as_boolean_lit()?.value)),
+        split: split.map(|routes| routes.into_iter().filter_map(route).collect()),
+        search_domains: fields.take("searchDomains").map(|value| list(value, domain)),
+        use_with_exit_node: fields.flag("useWithExitNode"),
+    };
+    fields.finish();
+    overrides
+}
+
+fn limited<T>(document: &Document, span: &Value, items: Vec<T>) -> Vec<T> {
+    let items = Some(items).filter(|it| it.len() <= MAX_ITEMS);
+    document.ok(span, items.ok_or_else(|| format!("dns: list at most {MAX_ITEMS} values here"))).unwrap_or_default()
+}
+
+fn nameserver(text: &str) -> Result<String, String> {
+    if text.len() > MAX_TEXT || !is_nameserver(text) {
+        return Err(format!("dns: \"{text:.MAX_TEXT$}\" is not a name server: use IP, IP:PORT or an https:// URL"));
+    }
+    doh_fault(text).map_or(Ok(text.into()), |fault| Err(format!("dns: {text:?}: {fault}")))
+}
+
+fn domain(text: &str) -> Result<String, String> {
+    text.parse::<DnsName>().map(|name| name.to_string()).map_err(|error| format!("dns: {error}"))
+}
