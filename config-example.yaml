@@ -301,6 +301,19 @@ node:
   ephemeral:
     # How long an ephemeral node can be offline before it is deleted.
     inactivity_timeout: 120s
+  # offline_alerts:
+  #   # The tags and names of the nodes that cause an alert when they go offline. Default: none.
+  #   nodes: ["tag:server"]
+  #   # How long a node must be offline before the alert.
+  #   delay: 5m
+  #   # The addresses that receive these alerts, in addition to webhooks. Default: none.
+  #   emails: [oncall@example.com]
+  # cleanup:
+  #   # The tags and users whose absent nodes are moved to the trash. autogroup:member means all
+  #   # users. Default: none.
+  #   owners: ["tag:ci"]
+  #   # How long such a node must be absent. Only time during which the cleanup was on counts.
+  #   after: 90d
   routes:
     ha:
       # How often redundant subnet routers are probed. A router that does not respond loses its

@@ -10,6 +10,7 @@ mod labels;
 mod list;
 pub(super) mod lookup;
 mod membership;
+mod offline;
 mod pending;
 mod routes;
 mod show;
@@ -48,6 +49,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "nodes delete -i phone",
     "nodes restore phone",
     "nodes stranded",
+    "nodes absent --owners autogroup:member --after 30d",
     "nodes tag -i 3 -t tag:server",
     "nodes approve-routes -i gateway -r 10.0.0.0/8",
     "nodes approve-routes -i gateway --add -r 0.0.0.0/0",
@@ -114,6 +116,8 @@ enum Command {
     },
     /// List the clients that have to log in again after the cluster was restored from a backup
     Stranded,
+    /// List the offline nodes that the cleanup would move to the trash, and when
+    Absent(offline::Absent),
     /// Replace a node's tags
     #[command(visible_aliases = ["tags", "t"])]
     Tag(edit::Tag),
@@ -166,6 +170,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             super::trash::restore(context, &[format!("node:{}", name.trim_start_matches("node:"))]).await
         }
         Command::Stranded => membership::stranded(context).await,
+        Command::Absent(args) => offline::absent(context, &args).await,
         Command::Expire(args) => expire::run(context, &args).await,
         Command::Rename(args) => edit::rename(context, &args).await,
         Command::SetIp(args) => edit::set_ip(context, &args).await,

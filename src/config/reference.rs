@@ -131,9 +131,20 @@ fn is_own(path: &str) -> bool {
         || ["oidc.roles.", "oidc.refresh_", "oidc.providers"].iter().any(|start| path.starts_with(start))
         || path.starts_with("funnel.")
         || path.starts_with("limits.")
-        || ["access_requests.", "outbound.", "quotas.", "recordings.", "smtp.", "trash.", "upgrade.", "users."]
-            .iter()
-            .any(|start| path.starts_with(start))
+        || [
+            "access_requests.",
+            "node.cleanup.",
+            "node.offline_alerts.",
+            "outbound.",
+            "quotas.",
+            "recordings.",
+            "smtp.",
+            "trash.",
+            "upgrade.",
+            "users.",
+        ]
+        .iter()
+        .any(|start| path.starts_with(start))
 }
 
 /// Returns the expected type of every key that the server reads.

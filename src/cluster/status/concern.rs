@@ -46,6 +46,8 @@ pub enum Concern {
     Nodes,
     /// The tailnet lacks the data of the Headscale database that the configuration names.
     NotImported,
+    /// Offline alerts or the cleanup of absent nodes cannot do what their settings ask for.
+    OfflineNodes,
     OidcRefresh,
     /// A note from a program that embeds this crate.
     Other,

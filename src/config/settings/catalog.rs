@@ -116,6 +116,23 @@ catalog! {
         TAILDROP_ENABLED: Boolean = "taildrop.enabled", Value("true"),
             "Lets clients send files to each other (Taildrop).";
     }
+    "Offline nodes" for Admin {
+        NODE_OFFLINE_ALERTS_NODES: List = "node.offline_alerts.nodes", Unset,
+            "The tags and names of the nodes that cause an alert when they go offline.",
+            accepts Items(200, "");
+        NODE_OFFLINE_ALERTS_DELAY: Expiry = "node.offline_alerts.delay", Value("5m"),
+            "How long a node must be offline before the alert.",
+            accepts Range(1, 7 * DAY);
+        NODE_OFFLINE_ALERTS_EMAILS: List = "node.offline_alerts.emails", Unset,
+            "The addresses that receive these alerts, in addition to webhooks.",
+            accepts Items(10, "@");
+        NODE_CLEANUP_OWNERS: List = "node.cleanup.owners", Unset,
+            "The tags and users whose absent nodes are moved to the trash. autogroup:member means all users.",
+            accepts Items(200, "");
+        NODE_CLEANUP_AFTER: Expiry = "node.cleanup.after", Value("90d"),
+            "How long such a node must be absent. Only time during which the cleanup was on counts.",
+            accepts Range(DAY, 3650 * DAY);
+    }
     "Policy" for Features {
         POLICY_MANAGED_EXTERNALLY: Boolean = "policy.managed_externally", Value("false"),
             "Warns in the console's policy editor that another tool, such as Terraform, manages the policy.",

@@ -63,6 +63,8 @@ pub(crate) enum Accepts {
     Any,
     /// The lowest and highest number, or duration in seconds.
     Range(u64, u64),
+    /// The length of a list, and a text that each item contains.
+    Items(usize, &'static str),
     /// The names of groups that the policy defines.
     PolicyGroups,
 }
@@ -70,6 +72,12 @@ pub(crate) enum Accepts {
 /// Validates the settings that declare what they accept.
 pub(crate) fn check(reader: &mut Reader) {
     for (Setting { key, kind, .. }, accepts) in super::catalog::DECLARED {
+        if let Accepts::Items(limit, _) = accepts
+            && reader.list(key).len() > *limit
+        {
+            reader.problem(key, "", format_args!("must have at most {limit} items"));
+            continue;
+        }
         match kind {
             Kind::Boolean => _ = reader.flag(key),
             Kind::List => reader.list(key).iter().for_each(|item| check_text(reader, key, *kind, *accepts, item)),
@@ -96,6 +104,7 @@ fn check_text(reader: &mut Reader, key: &str, kind: Kind, accepts: Accepts, text
         {
             "a group in the policy without \"@\", such as group:oncall".into()
         }
+        (_, Accepts::Items(_, part)) if !text.contains(part) => format!("written with {part:?}"),
         (Kind::Number, _) if number.is_none() => "a number".into(),
         _ if is_duration && number.is_none() => "a duration such as 30d, or 0".into(),
         _ => return,

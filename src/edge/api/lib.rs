@@ -152,6 +152,7 @@ pub fn operations() -> Permitted {
         group(nodes::operations(), ReadTailnet, ManageNodes),
         group(nodes::machines::operations(), ReadNodes, ManageNodes),
         group(nodes::defaults::operations(), ReadTailnet, ManageNodes),
+        group(nodes::offline::operations(), ReadTailnet, EditNodes),
         admin(nodes::logins::operations()),
         admin(diagnose::operations()),
         admin(connectivity::operations()),

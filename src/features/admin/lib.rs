@@ -8,6 +8,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod absence;
 pub mod access;
 pub mod accounts;
 pub mod addresses;

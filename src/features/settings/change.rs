@@ -18,7 +18,14 @@ use std::collections::BTreeMap;
 const MAX_ATTEMPTS: usize = 200;
 
 /// The settings that only work if every replica applies them.
-const NEW_IN_FORMAT_12: &[&str] = &["cluster.manage_dns_records", "dns.certificates.", "dns.challenge.", "smtp.oauth."];
+const NEW_IN_FORMAT_12: &[&str] = &[
+    "cluster.manage_dns_records",
+    "dns.certificates.",
+    "dns.challenge.",
+    "node.cleanup.",
+    "node.offline_alerts.",
+    "smtp.oauth.",
+];
 
 /// A set of changes that is applied atomically.
 #[derive(Clone, Debug, Default)]

@@ -122,7 +122,7 @@ fn find(view: &State, kind: AlertKind, now: Time) -> Box<dyn Iterator<Item = Con
         }
         // These are events rather than conditions.
         ReplicaDown | ReplicaBack | QuorumLost | QuorumRestored | ClockCorrected | BackupFailed | UserNeedsApproval
-        | UserApproved => Box::new(std::iter::empty()),
+        | UserApproved | NodeOffline | NodeOnline => Box::new(std::iter::empty()),
     }
 }
 

@@ -38,6 +38,8 @@ fn describe_alert(alert: &Alert, quote: fn(&str) -> String) -> String {
                 field("expiration")
             )
         }
+        NodeOffline => format!("Node {node} is offline"),
+        NodeOnline => format!("Node {node} is back online"),
         RouteUnavailable => format!("Route {} has no healthy router", field("route")),
         ServiceUnavailable => format!("Service {} has no healthy host", field("service")),
         LoginNeedsApproval => format!("A login from {node} is waiting for approval"),

@@ -172,6 +172,7 @@ impl Site {
         let hub = client_settings::start_hub(sources, clients, &stop);
         hub.set_guests(common.sharing.guests(cluster.tailnet()));
         start_deliveries(&api, &local, &stop);
+        watch_absence(common, api.clone(), live.clone(), &stop);
         let (own, shared) = (live.clone(), common.live.clone());
         let dns_provider = Live::new(move || {
             let own = own.borrow().clone();
@@ -334,4 +335,12 @@ fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop:
         |api, _| quorumscale_admin::mail::delivery::run(api).boxed(),
     );
     run(|view| view.log_stream().is_some(), |api, _| quorumscale_log_stream::run(api.cluster, api.outbound));
+}
+
+fn watch_absence(common: &Common, api: quorumscale_api::Options, config: LiveConfig, stop: &CancellationToken) {
+    // By default 150 s, because the clients of a frozen replica take two minutes to leave it.
+    let (root, settle) = (common.tailnets.root().clone(), common.file.offline_grace * 15);
+    quorumscale_cluster::crashes::spawn_restarting(stop, &api.cluster.clone(), "offline alerts", move |_| {
+        quorumscale_admin::absence::run(api.clone(), root.clone(), config.clone(), settle)
+    });
 }

@@ -2,6 +2,7 @@
 //! exact rows that each entry writes.
 
 use super::*;
+use quorumscale_state::absence::AbsenceEdit;
 use quorumscale_state::joining::JoiningEdit;
 use quorumscale_state::outbox::{Delivery, Message, OutboxEdit, Topic};
 use quorumscale_state::restoration::RestorationEdit;
@@ -94,6 +95,18 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
             delivery: Delivery::Retrying("busy".into()),
         })),
         feature(FeatureEdit::Outbox(OutboxEdit::RetryNow)),
+        feature(FeatureEdit::Absence(AbsenceEdit::Observe {
+            cluster: "c".into(),
+            seconds: 900,
+            absent: state.nodes().map(|it| it.id).collect(),
+        })),
+        feature(FeatureEdit::Absence(AbsenceEdit::Alert {
+            offline: vec![],
+            online: vec![],
+            unwatched: vec![session.node],
+            emails: vec![],
+        })),
+        feature(FeatureEdit::Absence(AbsenceEdit::Delete { node: session.node, after: DAY, settings_version: 1 })),
         feature(FeatureEdit::Joining(JoiningEdit::ConfirmMap(session.node))),
         feature(FeatureEdit::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),

@@ -8,6 +8,7 @@ pub mod defaults;
 pub mod listing;
 pub mod logins;
 pub mod machines;
+pub mod offline;
 mod owner;
 pub(crate) mod peers;
 pub mod pending;

@@ -271,7 +271,7 @@ fn of_edit(edit: &FeatureEdit, state: &State) -> Rules {
         Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. }) => tailnet(Revocation).removing(true),
         Tailnet(TailnetEdit::Update { .. } | TailnetEdit::Delete { .. }) => cluster(Revocation),
         Trash(TrashEdit::Restore(_)) | Share(ShareEdit::Invite(_) | ShareEdit::Accept(_)) => tailnet(Deferrable),
-        Joining(_) | Outbox(_) | DelayWebhook { .. } | NodeNote { .. } => tailnet(Upkeep),
+        Absence(_) | Joining(_) | Outbox(_) | DelayWebhook { .. } | NodeNote { .. } => tailnet(Upkeep),
         Trash(TrashEdit::Purge(_) | TrashEdit::Empty | TrashEdit::SetLimits(_))
         | Share(ShareEdit::SetGuests { .. }) => tailnet(Revocation),
     }

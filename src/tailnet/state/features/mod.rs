@@ -5,11 +5,13 @@
 //! | [`joining`] | superseded logins, and clients that have missed the end of their login |
 //! | [`outbox`] | email that waits for delivery |
 //! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
+//! | [`absence`] | offline alerts, and the deletion of nodes that stay away |
 //! | [`restoration`] | restored clusters, and the clients that they don't know |
 //! | [`retired_relays`] | the relay regions that clients are about to lose |
 //! | [`sharing`] | the nodes that tailnets share |
 //! | [`trash`] | deleted resources |
 
+pub mod absence;
 pub mod joining;
 pub mod outbox;
 pub mod people;
@@ -35,6 +37,7 @@ pub enum FeatureEdit {
     Joining(joining::JoiningEdit),
     Usage(tailnets::usage::UsageReport),
     Outbox(outbox::OutboxEdit),
+    Absence(absence::AbsenceEdit),
     /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
     DelayWebhook {
         id: u64,
@@ -64,6 +67,7 @@ impl FeatureEdit {
             Self::Share(edit) => edit.apply(txn),
             Self::Joining(edit) => Ok(edit.apply(txn)),
             Self::Outbox(edit) => edit.apply(txn),
+            Self::Absence(edit) => edit.apply(txn),
             Self::Usage(report) => Ok(report.apply(txn)),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::NodeNote { node, note } => {
@@ -88,7 +92,7 @@ impl FeatureEdit {
             | Self::DelayWebhook { .. }
             | Self::NodeNote { .. } => 11,
             Self::People(edit) | Self::Salted { edit, .. } => edit.format(),
-            Self::Joining(_) | Self::Usage(_) | Self::Outbox(_) => 12,
+            Self::Joining(_) | Self::Usage(_) | Self::Absence(_) | Self::Outbox(_) => 12,
         }
     }
 
@@ -132,6 +136,7 @@ impl Features {
         if txn.has_join_rules() {
             table::lifecycle::follow_owners(txn);
             retired_relays::reconcile(txn);
+            absence::reconcile(txn);
             joining::stale_maps::reconcile(txn, cause.command);
         }
         Ok(())

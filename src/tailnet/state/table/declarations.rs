@@ -156,6 +156,10 @@ declare! {
     Primaries: Counted, Adjusted, unaudited(), [refers(Parent::Node, Handled, |_, node| vec![*node])];
     Sessions: Counted, Adjusted, unaudited(), [refers(Parent::Node, Handled, |id, _| vec![id.node])];
     DuplicateSessions: Counted, Adjusted, unaudited(), [part_of(Parent::Session, Cascade)];
+    OfflineAlerts: Exempt, Portable, unaudited(), [of_node(Cascade, Restored, Kept)];
+    // A restored node gets the full period again.
+    AbsentSince: Exempt, Local, unaudited(), [of_node(Cascade, Lost, Cleared)];
+    AbsenceClock: Exempt, Local, unaudited(), [];
     OnlineSince: Counted, Adjusted, unaudited(), [of_node(Handled, Lost, Kept)];
 
     // Logins and SSH checks

@@ -290,6 +290,9 @@ tables! {
     121 HourlyUsage hourly_usage: ByKey<(u64, u64), tailnets::usage::UsageRecord>, index::none, write_set::none;
     122 DailyUsage daily_usage: ByKey<(u64, u64), tailnets::usage::UsageRecord>, index::none, write_set::none;
     123 Outbox outbox: ByKey<String, outbox::Email>, outbox::reindex, write_set::none;
+    124 OfflineAlerts offline_alerts: ById<NodeId, ()>, index::none, write_set::none;
+    125 AbsentSince absent_since: ById<NodeId, u64>, index::none, write_set::none;
+    126 AbsenceClock absence_clock: Single<(), absence::ObservedTime>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -44,6 +44,8 @@ pub enum AlertKind {
     AccessNeedsApproval,
     UserNeedsApproval,
     UserApproved,
+    NodeOffline,
+    NodeOnline,
 }
 
 /// The conditions of one kind that one observer keeps track of. Each causes one alert when it begins.

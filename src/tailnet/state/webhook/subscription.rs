@@ -50,6 +50,9 @@ impl WebhookSubscription {
 
     /// Returns the first command format that has this name.
     pub(crate) fn format(&self) -> u32 {
+        if [AlertKind::NodeOffline, AlertKind::NodeOnline].iter().any(|kind| kind.name() == self.0) {
+            return 12;
+        }
         if alert_names().any(|name| name == self.0 && !USER_APPROVAL.contains(&name)) { 11 } else { 10 }
     }
 }

@@ -16,7 +16,8 @@ const V1: &Rules = &[
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
-    (Auditor, "", "listGroups \
+    (Auditor, "", "listAbsentNodes \
+        listGroups \
         getHttps \
         listAccessRequests listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients listTailnets getTailnetUsage listShares \

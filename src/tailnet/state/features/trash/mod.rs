@@ -159,6 +159,11 @@ pub fn limits(state: &State) -> TrashLimits {
     state.tables.trash_limits.get(&()).map(|limits| **limits).unwrap_or_default()
 }
 
+/// Returns true if a deleted node would be kept, without pushing anything out.
+pub fn has_room(state: &State) -> bool {
+    !limits(state).retention.is_zero() && state.indexes.features.trash.bytes < limits(state).max_bytes / 4 * 3
+}
+
 /// Returns when an item is purged. Jumps in cluster time don't count, so that a wrong clock cannot empty the trash.
 pub fn expiry(state: &State, item: &TrashItem) -> Time {
     end_of(state, item.deleted, limits(state).retention)

@@ -1,0 +1,32 @@
+//! The operations on nodes that are offline.
+
+use crate::Options;
+use crate::rest::body::OptionalBody;
+use crate::rest::operation::Operation;
+use crate::rest::query::Query;
+use crate::rest::request::{self, ReadState};
+use crate::route::operation;
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_admin::WriteContext;
+use quorumscale_admin::absence::cleanup::{self, CleanupPreview, CleanupQuery};
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{RequestAuthor, WriteContext};
+use std::sync::Arc;
+
+pub fn operations() -> Vec<Operation> {
+    vec![
+        operation!(V1::listAbsentNodes, get, "/absent-nodes", "Lists the nodes that the cleanup would delete", absent)
+            .errors(&[409])
+            .expensive(),
+    ]
+}
+
+async fn absent(
+    State(options): State<Arc<Options>>,
+    Query(query): Query<CleanupQuery>,
+    ReadState(view): ReadState,
+) -> Result<Json<CleanupPreview>, OperationError> {
+    cleanup::preview(&options, &view, &query).map(Json)
+}

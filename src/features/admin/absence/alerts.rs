@@ -1,0 +1,91 @@
+//! Reports nodes that stay offline, and their return.
+
+use super::Selection;
+use crate::{Options, mail};
+use quorumscale_config::key;
+use quorumscale_state::absence::{self, AbsenceEdit};
+use quorumscale_state::outbox::{Message, Topic};
+use quorumscale_state::{FeatureEdit, NodeId, State as View};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a node must be back before that is reported, and the time between reports, unless the delay is shorter.
+const PAUSE: Duration = Duration::from_secs(60);
+/// The number of nodes in one report, and of names in an email.
+const MAX_REPORTED: usize = 500;
+const MAX_NAMED: usize = 50;
+
+#[derive(Default)]
+pub struct Watch {
+    /// Since when each node has differed from its last report.
+    changed: BTreeMap<NodeId, Instant>,
+    last_report: Option<Instant>,
+}
+
+impl Watch {
+    pub async fn round(&mut self, options: &Options, may_report: bool) {
+        let (view, delay) = (options.cluster.view(), options.setting(key::NODE_OFFLINE_ALERTS_DELAY));
+        let selection = Selection::of_nodes(&view, &options.setting(key::NODE_OFFLINE_ALERTS_NODES));
+        let mut unwatched: BTreeSet<_> = absence::alerted(&view).collect();
+        let (before, mut offline, mut online) = (std::mem::take(&mut self.changed), Vec::new(), Vec::new());
+        for node in view.nodes().filter(|node| node.wireguard.is_none() && !node.ephemeral && selection.includes(node))
+        {
+            let is_online = view.is_online(node.id);
+            if is_online != unwatched.remove(&node.id) {
+                continue;
+            }
+            // The node may have connected and left between two rounds.
+            let seen = node.last_seen.filter(|_| !is_online).map(|time| options.cluster.now().since(time));
+            let since =
+                *self.changed.entry(node.id).or_insert(before.get(&node.id).copied().unwrap_or_else(Instant::now));
+            let (list, wait) = if is_online { (&mut online, delay.min(PAUSE)) } else { (&mut offline, delay) };
+            if since.elapsed().min(seen.unwrap_or(Duration::MAX)) >= wait && list.len() < MAX_REPORTED {
+                list.push(node.id);
+            }
+        }
+        let is_paused = self.last_report.is_some_and(|time| time.elapsed() < delay.min(PAUSE));
+        if !may_report || is_paused || offline.is_empty() && online.is_empty() && unwatched.is_empty() {
+            return;
+        }
+        let emails =
+            [emails(options, &view, &offline, "offline"), emails(options, &view, &online, "back online")].concat();
+        let reported = [&offline[..], &online].concat();
+        let edit = AbsenceEdit::Alert {
+            offline,
+            online,
+            unwatched: unwatched.into_iter().take(MAX_REPORTED).collect(),
+            emails,
+        };
+        match options.cluster.submit(Default::default(), FeatureEdit::Absence(edit)).await {
+            Ok(_) => {
+                reported.iter().for_each(|node| _ = self.changed.remove(node));
+                self.last_report = Some(Instant::now());
+            }
+            Err(error) => tracing::debug!(%error, "cannot queue an offline alert yet"),
+        }
+    }
+}
+
+/// Returns one message for each recipient, however many nodes there are.
+fn emails(options: &Options, view: &View, nodes: &[NodeId], state: &str) -> Vec<Message> {
+    let names: Vec<_> =
+        nodes.iter().take(MAX_NAMED).filter_map(|id| Some(view.node(*id)?.given_name.as_str())).collect();
+    let subject = match (&names[..], mail::mailer(options)) {
+        ([], _) | (_, None) => return Vec::new(),
+        ([name], _) => format!("{name} is {state}"),
+        _ => format!("{} machines are {state}", nodes.len()),
+    };
+    let more = if nodes.len() > MAX_NAMED { "\n  and more" } else { "" };
+    let text = format!(
+        "Now {state} in {}:\n\n  {}{more}\n\n{}\n",
+        view.base_domain(),
+        names.join("\n  "),
+        mail::console_url(options, "/machines")
+    );
+    options
+        .setting(key::NODE_OFFLINE_ALERTS_EMAILS)
+        .iter()
+        .flat_map(|to| mail::message(options, Topic::Notice, to, &subject, &text))
+        .collect()
+}

@@ -1,0 +1,91 @@
+//! Resolves the tags, nodes and users that the settings name.
+
+use crate::Options;
+use crate::error::OperationError;
+use quorumscale_config::key;
+use quorumscale_settings::Changes;
+use quorumscale_state::{Node, NodeId, Owner, State as View, Tag, UserId};
+use std::collections::BTreeSet;
+
+const NODES: &str = key::NODE_OFFLINE_ALERTS_NODES.name();
+const OWNERS: &str = key::NODE_CLEANUP_OWNERS.name();
+
+#[derive(Default)]
+pub struct Selection {
+    tags: BTreeSet<Tag>,
+    nodes: BTreeSet<NodeId>,
+    users: BTreeSet<UserId>,
+    has_all_users: bool,
+    /// Describes a name that matches nothing.
+    pub problem: Option<String>,
+}
+
+impl Selection {
+    pub fn of_nodes(view: &View, names: &[String]) -> Self {
+        let mut all = Self::default();
+        for name in names {
+            match (name.parse(), view.node_by_name(&name.to_lowercase()).filter(|node| node.wireguard.is_none())) {
+                (Ok(tag), _) => _ = all.tags.insert(tag),
+                (_, Some(node)) => _ = all.nodes.insert(node.id),
+                _ => {
+                    all.problem = Some(format!(
+                        "{NODES}: no Tailscale client is named {name:?}: use a node's current name, or a tag"
+                    ))
+                }
+            }
+        }
+        all
+    }
+
+    pub fn of_owners(view: &View, names: &[String]) -> Self {
+        let mut all = Self::default();
+        for name in names {
+            match name.parse().map_err(|_| quorumscale_policy::user_named(view, name)) {
+                _ if name == "autogroup:member" => all.has_all_users = true,
+                Ok(tag) => _ = all.tags.insert(tag),
+                Err(Some(user)) => _ = all.users.insert(user.id),
+                Err(None) => {
+                    all.problem = Some(format!(
+                        "{OWNERS}: no single user is named {name:?}: use a user, a tag or autogroup:member"
+                    ))
+                }
+            }
+        }
+        all
+    }
+
+    pub fn includes(&self, node: &Node) -> bool {
+        self.nodes.contains(&node.id)
+            || match &node.owner {
+                Owner::User(user) => self.has_all_users || self.users.contains(user),
+                Owner::Tags(tags) => !tags.is_disjoint(&self.tags),
+            }
+    }
+
+    /// Fails if a name is unknown. A tag is known if the policy defines it or a node has it.
+    pub fn checked(self, options: &Options, view: &View) -> Result<Self, OperationError> {
+        let policy = options.policies.in_force(view);
+        let is_used =
+            |tag: &Tag| view.nodes().any(|node| matches!(&node.owner, Owner::Tags(tags) if tags.contains(tag)));
+        let tag = self.tags.iter().find(|tag| !policy.defines_tag(tag) && !is_used(tag));
+        let problem = self
+            .problem
+            .clone()
+            .or(tag.map(|tag| format!("there is no {tag}: check its spelling, or add it to the policy")));
+        problem.map_or(Ok(self), |problem| Err(OperationError::conflict(problem)))
+    }
+}
+
+/// Refuses new settings that name something that doesn't exist.
+pub(crate) async fn check_names(options: &Options, changes: &Changes) -> Result<(), OperationError> {
+    let [nodes, owners] = [NODES, OWNERS].map(|key| {
+        changes.value(key).and_then(|it| serde_json::from_value::<Vec<String>>(it.clone()).ok()).unwrap_or_default()
+    });
+    if nodes.is_empty() && owners.is_empty() {
+        return Ok(());
+    }
+    let view = options.cluster.linearizable().await?;
+    options.settings.validate(&view, changes).map_err(crate::settings::refusal)?;
+    Selection::of_nodes(&view, &nodes).checked(options, &view)?;
+    Selection::of_owners(&view, &owners).checked(options, &view).map(drop)
+}
