@@ -118,6 +118,8 @@ enum Command {
     Stranded,
     /// List the offline nodes that the cleanup would move to the trash, and when
     Absent(offline::Absent),
+    /// Wake a node with Wake-on-LAN, through an online node on the same LAN
+    Wake(offline::Wake),
     /// Replace a node's tags
     #[command(visible_aliases = ["tags", "t"])]
     Tag(edit::Tag),
@@ -171,6 +173,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Stranded => membership::stranded(context).await,
         Command::Absent(args) => offline::absent(context, &args).await,
+        Command::Wake(args) => offline::wake(context, args).await,
         Command::Expire(args) => expire::run(context, &args).await,
         Command::Rename(args) => edit::rename(context, &args).await,
         Command::SetIp(args) => edit::set_ip(context, &args).await,

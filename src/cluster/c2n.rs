@@ -50,6 +50,8 @@ pub enum NodeQuery {
     PathPing(IpAddr),
     /// Pings a peer's client through the WireGuard tunnel. Packet filters don't apply to this ping.
     TunnelPing(IpAddr),
+    /// Broadcasts a Wake-on-LAN packet on the client's networks.
+    Wake(quorumscale_state::wake::MacAddress),
 }
 
 /// A client's successful response.
@@ -240,11 +242,12 @@ fn encode_request(node: NodeId, request: NodeQuery, time_limit: Duration) -> wir
         NodeQuery::C2n(C2nRequest::StartUpdate { force: true }) => (Kind::ForceUpdate, None),
         NodeQuery::Preferences => (Kind::Preferences, None),
         NodeQuery::Metrics => (Kind::Metrics, None),
-        NodeQuery::PathPing(target) => (Kind::PathPing, Some(target)),
-        NodeQuery::TunnelPing(target) => (Kind::TunnelPing, Some(target)),
+        NodeQuery::Wake(target) => (Kind::Wake, Some(target.to_string())),
+        NodeQuery::PathPing(target) => (Kind::PathPing, Some(target.to_string())),
+        NodeQuery::TunnelPing(target) => (Kind::TunnelPing, Some(target.to_string())),
     };
     let time_limit_ms = u64::try_from(time_limit.as_millis()).unwrap_or(u64::MAX);
-    let target = target.map(|target| target.to_string()).unwrap_or_default();
+    let target = target.unwrap_or_default();
     wire::NodeRequest { node: node.0, kind: kind.into(), time_limit_ms, target }
 }
 
@@ -260,6 +263,7 @@ fn decode_request(message: &wire::NodeRequest) -> Option<NodeQuery> {
         Kind::ForceUpdate => NodeQuery::C2n(C2nRequest::StartUpdate { force: true }),
         Kind::Preferences => NodeQuery::Preferences,
         Kind::Metrics => NodeQuery::Metrics,
+        Kind::Wake => NodeQuery::Wake(message.target.parse().ok()?),
         Kind::PathPing => NodeQuery::PathPing(message.target.parse().ok()?),
         Kind::TunnelPing => NodeQuery::TunnelPing(message.target.parse().ok()?),
     })

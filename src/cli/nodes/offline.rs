@@ -6,6 +6,7 @@ use crate::cli::relative_time;
 use crate::cli::table::{Table, sanitize};
 use clap::Args;
 use quorumscale_admin::absence::cleanup::CleanupPreview;
+use quorumscale_admin::nodes::wake::{WakeRequest, WakeResult};
 use quorumscale_api::route::V1;
 
 #[derive(Debug, Args)]
@@ -37,4 +38,27 @@ pub(super) async fn absent(context: &mut Context<'_>, args: &Absent) -> Result<(
         total => format!("{}\nAbsent nodes: {total}", table.render(context.terminal.style())),
     };
     context.show(text, &preview)
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Wake {
+    #[command(flatten)]
+    node: super::NodeSelector,
+    /// MAC address of the node; it is remembered
+    #[arg(long, value_name = "string", default_value = "")]
+    mac: String,
+    /// Name of the node that sends the packet (default: nodes on the same LAN)
+    #[arg(long, value_name = "string", default_value = "")]
+    via: String,
+}
+
+pub(super) async fn wake(context: &mut Context<'_>, Wake { node, mac, via }: Wake) -> Result<(), Error> {
+    let route = V1::wakeNode.at([&node.id(context).await?]);
+    let sent = context.client()?.send("waking the node", route, &WakeRequest { mac, via }).await;
+    let sent: WakeResult = sent.map_err(|error| error.suggest_upgrade("Wake-on-LAN"))?;
+    let text = format!(
+        "Sent through {}. If the node stays offline, enable Wake-on-LAN in its firmware.",
+        sent.senders.join(", ")
+    );
+    context.show(sanitize(&text), &sent)
 }

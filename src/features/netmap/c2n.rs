@@ -94,6 +94,7 @@ impl QueuedRequest {
             NodeQuery::C2n(C2nRequest::StartUpdate { force: true }) => "POST /update?force=true",
             NodeQuery::Preferences => "GET /debug/prefs",
             NodeQuery::Metrics => "GET /debug/metrics",
+            NodeQuery::Wake(address) => &format!("POST /wol?mac={address}"),
             NodeQuery::PathPing(target) => return ping::peer_message(&self.url, "disco", target, zstd),
             NodeQuery::TunnelPing(target) => return ping::peer_message(&self.url, "TSMP", target, zstd),
         };

@@ -106,7 +106,16 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
             unwatched: vec![session.node],
             emails: vec![],
         })),
-        feature(FeatureEdit::Absence(AbsenceEdit::Delete { node: session.node, after: DAY, settings_version: 1 })),
+        feature(FeatureEdit::Absence(AbsenceEdit::Delete {
+            node: session.node,
+            after: Duration::ZERO,
+            settings_version: state.settings_version(),
+        })),
+        feature(FeatureEdit::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
+        feature(FeatureEdit::Wake(quorumscale_state::wake::Wake {
+            node: session.node,
+            address: "00:00:5e:00:53:01".parse().ok(),
+        })),
         feature(FeatureEdit::Joining(JoiningEdit::ConfirmMap(session.node))),
         feature(FeatureEdit::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),

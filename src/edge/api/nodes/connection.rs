@@ -34,6 +34,9 @@ pub struct NodeConnection {
     /// The entry of the policy's `dns` section that applies to the node. Absent if none does.
     #[serde(default, rename = "dnsProfile", skip_serializing_if = "Option::is_none")]
     dns_profile: Option<String>,
+    /// The MAC address for Wake-on-LAN. Absent if it is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    mac: Option<String>,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -84,6 +87,7 @@ pub(crate) async fn show(
     let outdated = view.outdated_policy_warning(&(&*options.cluster.outdated_nodes() & &[id].into()));
 
     Ok(Json(NodeConnection {
+        mac: quorumscale_state::wake::addresses(&view, node).first().map(ToString::to_string),
         dns_profile: options.policies.in_force(&view).dns_profile(id).map(|profile| profile.name.clone()),
         messages: client_messages.warnings.values().map(ToString::to_string).collect(),
         warnings: [

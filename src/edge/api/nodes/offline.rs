@@ -10,13 +10,17 @@ use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::absence::cleanup::{self, CleanupPreview, CleanupQuery};
-use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::{RequestAuthor, WriteContext};
+use quorumscale_admin::nodes::wake::{WakeRequest, WakeResult, wake};
 use std::sync::Arc;
 
 pub fn operations() -> Vec<Operation> {
     vec![
+        operation!(V1::wakeNode, post, "/node/{nodeId}/wake", "Sends a Wake-on-LAN packet to a node", wake_node)
+            .audits(&["node.wake"])
+            .errors(&[409, 502])
+            .expensive(),
         operation!(V1::listAbsentNodes, get, "/absent-nodes", "Lists the nodes that the cleanup would delete", absent)
             .errors(&[409])
             .expensive(),
@@ -29,4 +33,14 @@ async fn absent(
     ReadState(view): ReadState,
 ) -> Result<Json<CleanupPreview>, OperationError> {
     cleanup::preview(&options, &view, &query).map(Json)
+}
+
+async fn wake_node(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Path(id): Path<String>,
+    OptionalBody(body): OptionalBody<WakeRequest>,
+) -> Result<Json<WakeResult>, OperationError> {
+    wake(&options, &principal, ctx, request::id("invalid node id", &id)?, &body).await.map(Json)
 }

@@ -2,6 +2,7 @@
 
 pub mod health;
 pub mod routes;
+pub mod wake;
 
 use crate::auth::{self, Principal};
 use crate::error::OperationError;

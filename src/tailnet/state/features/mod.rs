@@ -6,6 +6,7 @@
 //! | [`outbox`] | email that waits for delivery |
 //! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
 //! | [`absence`] | offline alerts, and the deletion of nodes that stay away |
+//! | [`wake`] | the hardware addresses for Wake-on-LAN |
 //! | [`restoration`] | restored clusters, and the clients that they don't know |
 //! | [`retired_relays`] | the relay regions that clients are about to lose |
 //! | [`sharing`] | the nodes that tailnets share |
@@ -19,6 +20,7 @@ pub mod restoration;
 pub mod retired_relays;
 pub mod sharing;
 pub mod trash;
+pub mod wake;
 
 use crate::apply::Cause;
 use crate::apply::{self, Transaction};
@@ -37,6 +39,7 @@ pub enum FeatureEdit {
     Joining(joining::JoiningEdit),
     Usage(tailnets::usage::UsageReport),
     Outbox(outbox::OutboxEdit),
+    Wake(wake::Wake),
     Absence(absence::AbsenceEdit),
     /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
     DelayWebhook {
@@ -68,6 +71,7 @@ impl FeatureEdit {
             Self::Joining(edit) => Ok(edit.apply(txn)),
             Self::Outbox(edit) => edit.apply(txn),
             Self::Absence(edit) => edit.apply(txn),
+            Self::Wake(edit) => edit.apply(txn),
             Self::Usage(report) => Ok(report.apply(txn)),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::NodeNote { node, note } => {
@@ -92,7 +96,7 @@ impl FeatureEdit {
             | Self::DelayWebhook { .. }
             | Self::NodeNote { .. } => 11,
             Self::People(edit) | Self::Salted { edit, .. } => edit.format(),
-            Self::Joining(_) | Self::Usage(_) | Self::Absence(_) | Self::Outbox(_) => 12,
+            Self::Joining(_) | Self::Usage(_) | Self::Absence(_) | Self::Wake(_) | Self::Outbox(_) => 12,
         }
     }
 

@@ -160,6 +160,9 @@ declare! {
     // A restored node gets the full period again.
     AbsentSince: Exempt, Local, unaudited(), [of_node(Cascade, Lost, Cleared)];
     AbsenceClock: Exempt, Local, unaudited(), [];
+    WakeAddresses: Counted, Portable, audited(node, |_, it| json!({"mac": it.to_string()})), [
+        of_node(Cascade, Restored, Kept),
+    ];
     OnlineSince: Counted, Adjusted, unaudited(), [of_node(Handled, Lost, Kept)];
 
     // Logins and SSH checks

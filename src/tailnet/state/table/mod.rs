@@ -293,6 +293,7 @@ tables! {
     124 OfflineAlerts offline_alerts: ById<NodeId, ()>, index::none, write_set::none;
     125 AbsentSince absent_since: ById<NodeId, u64>, index::none, write_set::none;
     126 AbsenceClock absence_clock: Single<(), absence::ObservedTime>, index::none, write_set::none;
+    127 WakeAddresses wake_addresses: ById<NodeId, wake::MacAddress>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

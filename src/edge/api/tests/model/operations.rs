@@ -10,7 +10,8 @@ type Rules = [(Role, &'static str, &'static str)];
 
 #[rustfmt::skip]
 const V1: &Rules = &[
-    (Member, "", "getAccount addSignInMethod removeSignInMethod endOwnSession linkAccount getOwnLogin \
+    (Member, "", "wakeNode \
+        getAccount addSignInMethod removeSignInMethod endOwnSession linkAccount getOwnLogin \
         approveOwnLogin listReachable listOwnAccessRequests requestAccess withdrawAccessRequest \
         getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
@@ -50,7 +51,7 @@ const V1: &Rules = &[
 
 /// Members may call these for their own resources, but auditors and network admins may not call them at all.
 const SELF_SERVICE: &str = "createPreAuthKey expirePreAuthKey deleteNode expireNode renameNode \
-    authRegister getAuthStatus resetNodeName listPendingAuth";
+    authRegister getAuthStatus resetNodeName listPendingAuth wakeNode";
 
 #[rustfmt::skip]
 const V2: &Rules = &[

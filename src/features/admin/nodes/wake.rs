@@ -1,0 +1,134 @@
+//! Wakes a node through online nodes on the same LAN.
+
+use crate::auth::Principal;
+use crate::error::{ErrorKind, OperationError};
+use crate::{Options, WriteContext, edit_feature};
+use quorumscale_cluster::NodeQuery;
+use quorumscale_state::wake::{self, MacAddress, Wake};
+use quorumscale_state::{FeatureEdit, Node, NodeId, Owner};
+use quorumscale_util::outbound::is_private;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// Clients don't report their netmasks, so the closest few all send.
+const MAX_SENDERS: usize = 3;
+const TIME_LIMIT: Duration = Duration::from_secs(3);
+
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default)]
+pub struct WakeRequest {
+    /// The node's MAC address, which is remembered for later requests.
+    pub mac: String,
+    /// The name of the node that sends the packet. By default, nodes on the same LAN are found by their addresses.
+    pub via: String,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct WakeResult {
+    /// The nodes that have sent the packet.
+    pub senders: Vec<String>,
+}
+
+pub async fn wake(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    id: NodeId,
+    request: &WakeRequest,
+) -> Result<WakeResult, OperationError> {
+    let address = Some(&request.mac)
+        .filter(|it| !it.is_empty())
+        .map(|it| it.parse::<MacAddress>())
+        .transpose()
+        .map_err(OperationError::conflict)?;
+    let view = options.cluster.linearizable().await?;
+    let node = view.node(id).ok_or_else(|| OperationError::not_found("node not found"))?;
+    let (name, addresses) = (&node.given_name, address.map_or_else(|| wake::addresses(&view, node), |it| vec![it]));
+    if addresses.is_empty() {
+        return Err(OperationError::conflict(format!("the MAC address of {name} is not known: give it once (--mac)")));
+    }
+    let policy = options.policies.in_force(&view);
+    // A node reports its own endpoints, so a member could otherwise use any node, and learn its name.
+    let may_use = |it: &Node| {
+        principal
+            .member()
+            .is_none_or(|me| it.owner == Owner::User(me) || view.authorized(id).is_some() && policy.sees(node, it))
+    };
+    let rank = |it: &Node| {
+        if request.via.is_empty() {
+            closeness(node, it)
+        } else {
+            it.given_name.eq_ignore_ascii_case(&request.via).then_some(0)
+        }
+    };
+    let usable = view
+        .nodes()
+        .filter(|it| it.id != id && !it.ingress && view.is_online(it.id) && view.authorized(it.id).is_some());
+    let mut senders: Vec<_> = usable.filter_map(|it| Some((rank(it).filter(|_| may_use(it))?, it))).collect();
+    // Phones cannot send the packet.
+    senders.sort_by_key(|(rank, it)| (["iOS", "android"].contains(&it.hostinfo.os.as_str()), std::cmp::Reverse(*rank)));
+    if senders.is_empty() {
+        return Err(OperationError::conflict(match request.via.as_str() {
+            "" => {
+                format!("no online node is on the LAN where {name} was last seen: start one there, or name one (--via)")
+            }
+            via => format!("there is no other online node named {via:?}"),
+        }));
+    }
+    edit_feature(options, ctx.0, "waking the node", FeatureEdit::Wake(Wake { node: id, address })).await?;
+    let requests: Vec<_> =
+        senders.iter().take(MAX_SENDERS).map(|(_, sender)| send(options, sender, &addresses)).collect();
+    let results = futures::future::join_all(requests).await;
+    match (Vec::from_iter(results.iter().flatten().cloned()), &results[0]) {
+        (senders, Err(error)) if senders.is_empty() => Err(OperationError::new(ErrorKind::UpstreamFailed, error)),
+        (senders, _) => Ok(WakeResult { senders }),
+    }
+}
+
+/// Returns the sender's name.
+async fn send(options: &Options, sender: &Node, addresses: &[MacAddress]) -> Result<String, String> {
+    let failed = |reason: &dyn std::fmt::Display| {
+        format!("{} could not send the packet ({reason}): name another node (--via)", sender.given_name)
+    };
+    for address in addresses {
+        let response = options
+            .cluster
+            .query_node(sender.id, NodeQuery::Wake(*address), TIME_LIMIT)
+            .await
+            .map_err(|it| failed(&it))?;
+        if serde_json::from_slice::<serde_json::Value>(&response.body).unwrap_or_default()["SentTo"][0].is_null() {
+            return Err(failed(&"it has no network that allows broadcasts"));
+        }
+    }
+    Ok(sender.given_name.clone())
+}
+
+/// Returns a higher number the more likely two nodes are on one LAN, or `None` if they are not.
+fn closeness(a: &Node, b: &Node) -> Option<u32> {
+    let addresses = |node: &Node| node.endpoints.iter().map(|it| it.addr.ip()).collect::<Vec<_>>();
+    let (a, b) = (addresses(a), addresses(b));
+    let [public_a, public_b] =
+        [&a, &b].map(|all| Vec::from_iter(all.iter().filter(|ip| ip.is_ipv4() && !is_private(**ip))));
+    // Most homes use the same few private ranges.
+    let shares_router = public_a.iter().any(|ip| public_b.contains(ip));
+    let needed = if shares_router {
+        16
+    } else if public_a.is_empty() || public_b.is_empty() {
+        24
+    } else {
+        32
+    };
+    let common = a.iter().flat_map(|x| b.iter().map(move |y| (*x, *y))).filter_map(|pair| match pair {
+        // Equal addresses belong to a bridge for containers.
+        (IpAddr::V4(x), IpAddr::V4(y)) if x != y && x.is_private() => {
+            Some((x.to_bits() ^ y.to_bits()).leading_zeros()).filter(|bits| *bits >= needed)
+        }
+        (IpAddr::V6(x), IpAddr::V6(y)) if x != y && !x.is_unicast_link_local() => {
+            (x.segments()[..4] == y.segments()[..4]).then_some(64)
+        }
+        _ => None,
+    });
+    common.max().map(|bits| bits + 32 * u32::from(shares_router))
+}
