@@ -1,5 +1,6 @@
 //! The `funnel` commands.
 
+mod domains;
 mod enable;
 mod show;
 
@@ -17,6 +18,8 @@ pub(super) const EXAMPLES: &[&str] = &[
     "funnel disable",
     "funnel status",
     "funnel list",
+    "funnel domains set app.example.org laptop",
+    "funnel domains delete app.example.org",
 ];
 
 #[derive(Debug, Args)]
@@ -42,6 +45,9 @@ enum Command {
     /// List the nodes that run a Funnel, and whether they are public
     #[command(visible_alias = "ls")]
     List(Consistency),
+    /// Publish nodes under your own domains
+    #[command(subcommand, visible_alias = "domain")]
+    Domains(domains::Command),
 }
 
 #[derive(Debug, Args)]
@@ -54,6 +60,7 @@ struct Consistency {
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     let result = match group.command {
         Command::Enable(args) => enable::run(context, args).await,
+        Command::Domains(command) => domains::run(context, command).await,
         Command::Disable => disable(context).await,
         Command::Status(Consistency { stale }) => status(context, stale).await,
         Command::List(Consistency { stale }) => list(context, stale).await,

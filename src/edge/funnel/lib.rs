@@ -24,6 +24,7 @@
 //! | A replica loses the quorum | It keeps forwarding connections under the last policy that it received, and its name server returns only its own addresses. An ingress needs a quorum to start. |
 
 mod connections;
+mod failures;
 mod hello;
 mod listener;
 mod meters;
@@ -95,10 +96,10 @@ impl Ingress {
             return Some((stream, Vec::new()));
         }
         let hello = hello::read(&mut stream).await;
-        let Some(target) = hello.server_name.and_then(|name| self.router.target(&name, port)) else {
+        let Some(site) = hello.server_name.and_then(|name| self.router.site(&name, port)) else {
             return Some((stream, hello.bytes));
         };
-        self.router.forward(stream, client, target, port, hello.bytes);
+        self.router.forward(stream, client, site, hello.bytes);
         None
     }
 

@@ -104,8 +104,8 @@ impl Handler {
         }
         let hello = unless_evicted(&permit, hello::read(&mut stream)).await;
         let Some(hello::Hello { server_name: Some(name), bytes }) = hello else { return Outcome::BadHello.record() };
-        match self.router.target(&name, self.port) {
-            Some(target) => self.router.forward(stream, client, target, self.port, bytes),
+        match self.router.site(&name, self.port) {
+            Some(site) => self.router.forward(stream, client, site, bytes),
             None => Outcome::UnknownName.record(),
         }
     }

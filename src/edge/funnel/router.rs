@@ -1,12 +1,14 @@
 //! Finds the node for a server name, and forwards connections for as long as that node may publish.
 
 use crate::connections::{Connections, Route};
+use crate::failures::RecentFailures;
 use crate::meters::{self, Outcome};
-use crate::tailscaled::{self, LocalApi};
+use crate::tailscaled::{self, LocalApi, Upgraded};
 use crate::{Environment, pipe, tunnel};
 use quorumscale_config::{Config, FunnelLimits};
 use quorumscale_limits::SourceNetwork;
 use quorumscale_policy::FunnelTarget;
+use quorumscale_state::funnel_domains;
 use rustix::process::{Resource, getrlimit};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -24,7 +26,15 @@ const EXPIRY_CHECK: Duration = Duration::from_secs(1);
 /// Limits the kernel memory for a client that doesn't read.
 const MAX_UNSENT: u32 = 128 * 1024;
 
+/// A public name and port, with its nodes in the order in which they are tried.
+pub struct Site {
+    name: String,
+    port: u16,
+    hosts: Vec<FunnelTarget>,
+}
+
 pub struct Router {
+    failures: RecentFailures,
     env: Arc<Environment>,
     connections: Connections,
     api: LocalApi,
@@ -40,45 +50,69 @@ impl Router {
         let share = usize::try_from(files / FILES_PER_CONNECTION).unwrap_or(usize::MAX);
         let limits = FunnelLimits { total: config.funnel.limits.total.min(share), ..config.funnel.limits };
         let api = LocalApi::in_directory(&tailscaled::directory(&config));
-        Self { env, connections: Connections::new(limits), api, idle_timeout: config.funnel.idle_timeout, limits }
+        Self {
+            failures: RecentFailures::default(),
+            env,
+            connections: Connections::new(limits),
+            api,
+            idle_timeout: config.funnel.idle_timeout,
+            limits,
+        }
     }
 
-    /// Returns the node that publishes this name and port. Callers don't learn the reason for `None`, because a client
+    /// Returns the nodes that publish this name and port. Callers don't learn the reason for `None`, because a client
     /// must not be able to distinguish a private node from one that doesn't exist.
-    pub fn target(&self, name: &str, port: u16) -> Option<FunnelTarget> {
-        if is_own_name(&self.env.config.borrow(), name.trim_end_matches('.')) {
+    pub fn site(&self, name: &str, port: u16) -> Option<Site> {
+        let name = name.trim_end_matches('.').to_ascii_lowercase();
+        if is_own_name(&self.env.config.borrow(), &name) {
             return None;
         }
         let state = self.env.cluster.view();
-        let target = self.env.policies.in_force(&state).funnel_target(&state, name, port);
-        let target = target.inspect_err(|reason| tracing::debug!(name, port, %reason, "not published")).ok()?;
-        // The state only records an expiry while there is a quorum, so check the clock too.
-        state.check_certificate_access(state.node(target.node)?, self.env.cluster.now()).is_ok().then_some(target)
+        let policy = self.env.policies.in_force(&state);
+        let target = |name: &str| {
+            let target = policy.funnel_target(&state, name, port);
+            let target = target.inspect_err(|reason| tracing::debug!(name, port, %reason, "not published")).ok()?;
+            // The state only records an expiry while there is a quorum, so check the clock too.
+            state.check_certificate_access(state.node(target.node)?, self.env.cluster.now()).is_ok().then_some(target)
+        };
+        let mut hosts: Vec<_> = match funnel_domains::hosts(&state, &name) {
+            [] => target(&name).into_iter().collect(),
+            hosts => hosts.iter().filter_map(|host| target(&state.domain_name(host.resolve(&state)?)?)).collect(),
+        };
+        hosts.sort_by_cached_key(|host| (self.failures.has(host.node, &name, port), !state.is_online(host.node)));
+        (!hosts.is_empty()).then_some(Site { name, port, hosts })
     }
 
     /// Forwards a connection in a new task, or closes it if it exceeds a limit. `hello` was already read from it.
-    pub fn forward(
-        self: &Arc<Self>,
-        stream: TcpStream,
-        client: SocketAddr,
-        target: FunnelTarget,
-        port: u16,
-        hello: Vec<u8>,
-    ) {
-        let client = SocketAddr::new(client.ip().to_canonical(), client.port());
-        let FunnelTarget { node, name, peer_api } = target;
-        let route = Route { node, name, port };
-        let source = (!self.env.proxies.trusts(client.ip())).then(|| SourceNetwork::of(client.ip()));
-        let permit = match self.connections.admit(source, &route) {
-            Ok(permit) => permit,
-            Err(limit) => return limit.record(),
-        };
-        // `close_withdrawn` may have run between the caller's lookup and the admission.
-        if !self.is_valid(&route) {
-            return Outcome::UnknownName.record();
-        }
-        let router = self.clone();
-        tokio::spawn(async move { permit.run(router.connect(stream, client, &route, peer_api, hello)).await });
+    pub fn forward(self: &Arc<Self>, mut stream: TcpStream, client: SocketAddr, site: Site, hello: Vec<u8>) {
+        let (router, client) = (self.clone(), SocketAddr::new(client.ip().to_canonical(), client.port()));
+        tokio::spawn(async move {
+            let source = (!router.env.proxies.trusts(client.ip())).then(|| SourceNetwork::of(client.ip()));
+            for (position, host) in site.hosts.iter().enumerate() {
+                let route = Route { node: host.node, name: site.name.clone(), port: site.port };
+                let permit = match router.connections.admit(source, &route) {
+                    Ok(permit) => permit,
+                    Err(limit) => return limit.record(),
+                };
+                // `close_withdrawn` may have run between the caller's lookup and the admission.
+                if !router.is_valid(&route) {
+                    return Outcome::UnknownName.record();
+                }
+                let (has_standby, mut is_open) = (position + 1 < site.hosts.len(), false);
+                let attempt = async {
+                    let Some(node) = router.open(client, &route, host, has_standby).await else { return };
+                    is_open = true;
+                    configure(&stream);
+                    let (reader, writer) = stream.split();
+                    pipe::run((hello.as_slice().chain(reader), writer), tokio::io::split(node), router.idle_timeout)
+                        .await;
+                };
+                permit.run(attempt).await;
+                if is_open {
+                    return;
+                }
+            }
+        });
     }
 
     /// Closes withdrawn connections whenever the state changes.
@@ -97,30 +131,34 @@ impl Router {
     }
 
     fn is_valid(&self, route: &Route) -> bool {
-        self.target(&route.name, route.port).is_some_and(|target| target.node == route.node)
+        self.site(&route.name, route.port).is_some_and(|site| site.hosts.iter().any(|host| host.node == route.node))
     }
 
-    async fn connect(
+    async fn open(
         &self,
-        mut stream: TcpStream,
         client: SocketAddr,
         route: &Route,
-        peer_api: SocketAddr,
-        hello: Vec<u8>,
-    ) {
-        let started = Instant::now();
-        let node = match tunnel::open(&self.api, peer_api, client, route).await {
-            Ok(node) => node,
+        host: &FunnelTarget,
+        has_standby: bool,
+    ) -> Option<Upgraded> {
+        let (started, time_limit) =
+            (Instant::now(), if has_standby { tunnel::FAILOVER_TIMEOUT } else { tunnel::TIMEOUT });
+        match tunnel::open(&self.api, host, client, route, time_limit).await {
+            Ok(node) => {
+                Outcome::Forwarded.record();
+                meters::record_dial(started.elapsed());
+                Some(node)
+            }
             Err(error) => {
                 tracing::debug!(%client, name = route.name, port = route.port, %error, "cannot forward a connection");
-                return error.outcome().record();
+                if has_standby {
+                    self.failures.add(route)
+                } else {
+                    error.outcome().record()
+                }
+                None
             }
-        };
-        Outcome::Forwarded.record();
-        meters::record_dial(started.elapsed());
-        configure(&stream);
-        let (reader, writer) = stream.split();
-        pipe::run((hello.as_slice().chain(reader), writer), tokio::io::split(node), self.idle_timeout).await;
+        }
     }
 }
 

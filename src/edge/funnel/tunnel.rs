@@ -3,11 +3,14 @@
 use crate::connections::Route;
 use crate::meters::Outcome;
 use crate::tailscaled::{HttpError, LocalApi, Upgraded, upgrade};
+use quorumscale_policy::FunnelTarget;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 /// Allows for one lost WireGuard handshake, which is retried after five seconds.
-const TIMEOUT: Duration = Duration::from_secs(10);
+pub const TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout for a host that has a standby.
+pub const FAILOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time after which a second dial starts.
 const HEDGE_DELAY: Duration = Duration::from_millis(250);
 
@@ -17,7 +20,7 @@ pub enum TunnelError {
     Dial(HttpError),
     #[error("the node did not accept the connection: {0}")]
     Ingress(HttpError),
-    #[error("the node did not respond within {TIMEOUT:?}")]
+    #[error("the node did not respond in time")]
     Timeout,
 }
 
@@ -31,20 +34,37 @@ impl TunnelError {
 /// that arrive earlier.
 pub async fn open(
     api: &LocalApi,
+    host: &FunnelTarget,
+    client: SocketAddr,
+    route: &Route,
+    time_limit: Duration,
+) -> Result<Upgraded, TunnelError> {
+    let opening = async {
+        match request(api, host.peer_api, client, &route.name, route.port).await {
+            // With `tailscale funnel --tcp`, a node accepts only its own name, and a local proxy serves the domain.
+            Err(TunnelError::Ingress(HttpError::Status(_))) if route.name != host.name => {
+                request(api, host.peer_api, client, &host.name, route.port).await
+            }
+            result => result,
+        }
+    };
+    tokio::time::timeout(time_limit, opening).await.unwrap_or(Err(TunnelError::Timeout))
+}
+
+async fn request(
+    api: &LocalApi,
     peer_api: SocketAddr,
     client: SocketAddr,
-    Route { name, port, .. }: &Route,
+    name: &str,
+    port: u16,
 ) -> Result<Upgraded, TunnelError> {
     let request = format!(
         "POST /v0/ingress HTTP/1.1\r\nHost: peer\r\nTailscale-Ingress-Src: {client}\r\n\
          Tailscale-Ingress-Target: {name}:{port}\r\nContent-Length: 0\r\n\r\n"
     );
-    let opening = async {
-        let mut stream = hedge(|| api.dial(peer_api)).await.map_err(TunnelError::Dial)?;
-        upgrade(&mut stream, &request).await.map_err(TunnelError::Ingress)?;
-        Ok(stream)
-    };
-    tokio::time::timeout(TIMEOUT, opening).await.unwrap_or(Err(TunnelError::Timeout))
+    let mut stream = hedge(|| api.dial(peer_api)).await.map_err(TunnelError::Dial)?;
+    upgrade(&mut stream, &request).await.map_err(TunnelError::Ingress)?;
+    Ok(stream)
 }
 
 /// Returns the result of the first dial to finish, with at most two in progress.

@@ -46,6 +46,8 @@ pub(crate) enum Limit<'a> {
     InvitationEmails,
     #[error("too many emails are waiting for the mail server: check the smtp settings")]
     Emails,
+    #[error("the limit of {0} Funnel domains has been reached: delete one first")]
+    FunnelDomains(usize),
     #[error("there can be at most {0} open invitations: revoke some first")]
     Invitations(usize),
     #[error("too many failed sign-ins")]

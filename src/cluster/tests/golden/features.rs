@@ -116,6 +116,10 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
             node: session.node,
             address: "00:00:5e:00:53:01".parse().ok(),
         })),
+        feature(FeatureEdit::FunnelDomain(quorumscale_state::funnel_domains::SetFunnelDomain {
+            domain: "app.example.org".parse().unwrap(),
+            nodes: vec![session.node],
+        })),
         feature(FeatureEdit::Joining(JoiningEdit::ConfirmMap(session.node))),
         feature(FeatureEdit::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),

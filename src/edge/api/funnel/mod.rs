@@ -3,11 +3,13 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `checks` | the tailnet-wide requirements, and the fix for each |
+//! | `domains` | custom domains |
 //! | `ingress` | the state of each replica's ingress |
 //! | `nodes` | the list of public nodes |
 //! | `types` | the JSON objects |
 
 pub mod checks;
+mod domains;
 mod ingress;
 mod nodes;
 pub mod types;
@@ -49,6 +51,19 @@ pub fn operations() -> Vec<Operation> {
             .audits(&["funnel.disable"])
             .description("Closes all connections from the internet. Nodes keep their Funnel configuration."),
         operation!(V1::listFunnelNodes, get, "/funnel/nodes", "Lists the nodes that run a Funnel", nodes::list),
+        operation!(V1::listFunnelDomains, get, "/funnel/domains", "Lists and checks the custom domains", domains::list)
+            .expensive(),
+        operation!(V1::setFunnelDomain, put, "/funnel/domains/{domain}", "Forwards a domain to nodes", domains::set)
+            .audits(&["funnel_domain.set"])
+            .errors(&[409]),
+        operation!(
+            V1::deleteFunnelDomain,
+            delete,
+            "/funnel/domains/{domain}",
+            "Stops forwarding a domain",
+            domains::delete
+        )
+        .audits(&["funnel_domain.delete"]),
     ]
 }
 

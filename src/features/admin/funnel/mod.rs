@@ -1,6 +1,7 @@
 //! Enables and disables Funnel.
 
 mod attribute;
+pub mod domains;
 mod setup;
 
 pub use setup::Setup;

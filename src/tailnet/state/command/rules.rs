@@ -268,6 +268,7 @@ fn of_edit(edit: &FeatureEdit, state: &State) -> Rules {
         People(edit) | Salted { edit, .. } => of_people(edit, state),
         Tailnet(TailnetEdit::Create(_) | TailnetEdit::Import { .. }) => cluster(Deferrable),
         Wake(wake) => self_service(Deferrable, Members::owner(state.node(wake.node).map(|node| &node.owner))),
+        FunnelDomain(edit) => cluster(Revocation).removing(edit.nodes.is_empty()),
         Restoration(_) | Usage(_) => cluster(Upkeep),
         Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. }) => tailnet(Revocation).removing(true),
         Tailnet(TailnetEdit::Update { .. } | TailnetEdit::Delete { .. }) => cluster(Revocation),

@@ -7,12 +7,14 @@
 //! | [`people`] | built-in accounts, access requests, SCIM and offboarding |
 //! | [`absence`] | offline alerts, and the deletion of nodes that stay away |
 //! | [`wake`] | the hardware addresses for Wake-on-LAN |
+//! | [`funnel_domains`] | the custom domains that Funnel forwards |
 //! | [`restoration`] | restored clusters, and the clients that they don't know |
 //! | [`retired_relays`] | the relay regions that clients are about to lose |
 //! | [`sharing`] | the nodes that tailnets share |
 //! | [`trash`] | deleted resources |
 
 pub mod absence;
+pub mod funnel_domains;
 pub mod joining;
 pub mod outbox;
 pub mod people;
@@ -39,6 +41,7 @@ pub enum FeatureEdit {
     Joining(joining::JoiningEdit),
     Usage(tailnets::usage::UsageReport),
     Outbox(outbox::OutboxEdit),
+    FunnelDomain(funnel_domains::SetFunnelDomain),
     Wake(wake::Wake),
     Absence(absence::AbsenceEdit),
     /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
@@ -72,6 +75,7 @@ impl FeatureEdit {
             Self::Outbox(edit) => edit.apply(txn),
             Self::Absence(edit) => edit.apply(txn),
             Self::Wake(edit) => edit.apply(txn),
+            Self::FunnelDomain(edit) => edit.apply(txn),
             Self::Usage(report) => Ok(report.apply(txn)),
             Self::DelayWebhook { id, seconds } => Ok(apply::webhooks::delay(txn, *id, *seconds)),
             Self::NodeNote { node, note } => {
@@ -96,7 +100,12 @@ impl FeatureEdit {
             | Self::DelayWebhook { .. }
             | Self::NodeNote { .. } => 11,
             Self::People(edit) | Self::Salted { edit, .. } => edit.format(),
-            Self::Joining(_) | Self::Usage(_) | Self::Absence(_) | Self::Wake(_) | Self::Outbox(_) => 12,
+            Self::Joining(_)
+            | Self::Usage(_)
+            | Self::Absence(_)
+            | Self::Wake(_)
+            | Self::FunnelDomain(_)
+            | Self::Outbox(_) => 12,
         }
     }
 

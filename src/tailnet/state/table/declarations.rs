@@ -53,6 +53,11 @@ declare! {
     FormerUrls: Counted, Local, unaudited(), [];
     FormerUrlNodes: Counted, Local, unaudited(), [of_node(Handled, Lost, Kept)];
     FunnelTable: Counted, Local, audited(|()| Target::Tailnet, |(), _| json!({"funnel": true})), [];
+    FunnelDomains: Counted, Local,
+        audited(|_| Target::Tailnet, |name, hosts| json!({name: Vec::from_iter(hosts.iter().map(|it| it.node.to_string()))})), [
+        refers(Parent::Node, Stays, |_, hosts| hosts.iter().map(|host| host.node).collect()),
+        on_merge(funnel_domains::follow_merge),
+    ];
     IngressNodes: Counted, Local, unaudited(), [refers(Parent::Node, Handled, |_, node| vec![*node])];
     IngressReports: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
 

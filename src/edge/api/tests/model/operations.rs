@@ -17,7 +17,8 @@ const V1: &Rules = &[
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
-    (Auditor, "", "listAbsentNodes \
+    (Auditor, "", "listFunnelDomains \
+        listAbsentNodes \
         listGroups \
         getHttps \
         listAccessRequests listUserAssets listScimConnections \
@@ -34,7 +35,8 @@ const V1: &Rules = &[
         releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \
         removeNameservers setBaseDomain changeSettings"),
-    (Admin, "", "previewShare \
+    (Admin, "", "setFunnelDomain deleteFunnelDomain \
+        previewShare \
         enableHttps disableHttps listEmails \
         listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
         mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \

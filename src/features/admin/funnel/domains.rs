@@ -1,0 +1,128 @@
+//! Maps custom domains to nodes, and checks that visitors can reach them.
+
+use crate::error::OperationError;
+use crate::{Options, WriteContext, edit_feature, formats};
+use quorumscale_state::funnel_domains::{self, DomainHost, SetFunnelDomain};
+use quorumscale_state::{DnsName, FeatureEdit, NodeId, State as View};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::time::Duration;
+
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct DomainNodes {
+    /// The node that serves the domain, followed by its standbys.
+    #[schemars(with = "Vec<formats::Id>", length(min = 1, max = 8))]
+    pub node_ids: Vec<String>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct FunnelDomains {
+    pub domains: Vec<FunnelDomain>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FunnelDomain {
+    pub domain: String,
+    pub hosts: Vec<FunnelDomainHost>,
+    /// Why the domain's records don't lead to the replicas, and how to fix that.
+    pub dns_problem: Option<String>,
+    /// The command that makes a host serve the domain from its port 3000. It replaces the host's serve configuration.
+    pub command: String,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct FunnelDomainHost {
+    pub id: String,
+    pub name: String,
+    /// Why the node cannot serve the domain.
+    pub problem: Option<String>,
+}
+
+pub async fn all(options: &Options, view: &View) -> FunnelDomains {
+    let checks: Vec<_> = funnel_domains::all(view).map(|(domain, _)| describe(options, view, domain)).collect();
+    FunnelDomains { domains: futures::future::join_all(checks).await }
+}
+
+pub async fn set(
+    options: &Options,
+    ctx: WriteContext,
+    domain: &str,
+    nodes: Vec<NodeId>,
+) -> Result<FunnelDomain, OperationError> {
+    let (domain, view) =
+        (domain.parse::<DnsName>().map_err(OperationError::conflict)?, options.cluster.linearizable().await?);
+    let name = domain.to_string();
+    let problem = if !super::is_public(&name) || name.contains(['*', '_']) || name.parse::<std::net::IpAddr>().is_ok() {
+        "is not a public host name: use one such as app.example.org"
+    } else if domain.within(view.base_domain()).is_some() || options.settings.config(&view).server_url.host() == name {
+        "belongs to the tailnet or its server: choose another name"
+    } else if nodes.is_empty() || (1..nodes.len()).any(|at| nodes[..at].contains(&nodes[at])) {
+        "needs one or more different nodes"
+    } else {
+        edit_feature(
+            options,
+            ctx.0,
+            "setting the domain",
+            FeatureEdit::FunnelDomain(SetFunnelDomain { domain, nodes }),
+        )
+        .await?;
+        return Ok(describe(options, &options.cluster.view(), &name).await);
+    };
+    Err(OperationError::conflict(format!("{name} {problem}")))
+}
+
+pub async fn delete(options: &Options, ctx: WriteContext, domain: &str) -> Result<(), OperationError> {
+    let edit =
+        SetFunnelDomain { domain: domain.parse::<DnsName>().map_err(OperationError::not_found)?, nodes: Vec::new() };
+    edit_feature(options, ctx.0, "deleting the domain", FeatureEdit::FunnelDomain(edit)).await.map(drop)
+}
+
+async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain {
+    let hosts = funnel_domains::hosts(view, domain).iter().map(|host| FunnelDomainHost {
+        id: host.node.to_string(),
+        name: view.node(host.node).map_or(format!("node {}", host.node), |node| node.given_name.clone()),
+        problem: check_host(options, view, host).err(),
+    });
+    let (hosts, target) = (hosts.collect(), format!("{domain}:443"));
+    let config = json!({
+        "TCP": {"443": {"HTTPS": true}},
+        "Web": {&target: {"Handlers": {"/": {"Proxy": "http://127.0.0.1:3000"}}}},
+        "AllowFunnel": {&target: true},
+    });
+    let command = format!("echo '{config}' | sudo tailscale serve set-raw");
+    FunnelDomain { domain: domain.into(), hosts, dns_problem: dns_problem(view, domain).await, command }
+}
+
+fn check_host(options: &Options, view: &View, host: &DomainHost) -> Result<(), String> {
+    let node =
+        host.resolve(view).ok_or("this node was deleted or has another owner: choose the domain's nodes again")?;
+    options.policies.in_force(view).check_funnel(view, node).map_err(|denied| denied.to_string())?;
+    match (view.is_online(node.id), view.runs_funnel(node.id)) {
+        (false, _) => Err("this node is offline".into()),
+        (_, false) => Err("this node is not running a Funnel yet".into()),
+        _ => Ok(()),
+    }
+}
+
+async fn dns_problem(view: &View, domain: &str) -> Option<String> {
+    let found = tokio::time::timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host((domain, 443))).await;
+    let found: Vec<_> = found.into_iter().flatten().flatten().map(|address| address.ip()).collect();
+    let ours: Vec<_> =
+        view.replicas().filter_map(|it| view.ingress_report(it.id)).flat_map(|it| it.addresses.clone()).collect();
+    let problem = match (found.iter().find(|ip| !ours.contains(ip)), ours.iter().find(|ip| !found.contains(ip))) {
+        _ if ours.is_empty() => return Some("no replica has a public address for Funnel yet".into()),
+        _ if found.is_empty() => "does not resolve".into(),
+        (Some(other), _) => format!("points at {other}, which is not a replica"),
+        (None, Some(_)) if found.len() == 1 => "depends on one replica".into(),
+        (None, _) => return None,
+    };
+    Some(format!(
+        "{domain} {problem}: give it an address record for each of {}",
+        Vec::from_iter(ours.iter().map(ToString::to_string)).join(", ")
+    ))
+}
