@@ -5,6 +5,7 @@ Usage: benches/tailnets.py BINARY CLUSTER_DIRECTORY SERVER_URLS TAILNETS NODES (
 """
 
 import base64
+import concurrent.futures
 import http.client
 import itertools
 import json
@@ -166,20 +167,23 @@ def relay_traffic(tailnet: str, mib_per_second: float, seconds: int, burst: int 
     return subprocess.Popen([os.environ["RELAYLOAD"], *(f"-{name}={it}" for name, it in options.items())], stdout=subprocess.PIPE)
 
 
-def latencies(key: str, user: str, auth_key: str) -> dict[str, float]:
-    """Returns the quiet tailnet's p99 in milliseconds."""
-    api, relay, started = Api(SERVERS[0], key), relay_traffic("quiet", 0.2, SECONDS), time.monotonic()
-    times: dict[str, list[float]] = {"read": [], "write": []}
-    for step in range(SECONDS * 100):
-        kind, path = ("read", "GET /user") if step % 2 else ("write", f"/user/{user}/rename/relay{step}")
-        due = started + step / 100
-        # A request that an earlier one has delayed counts from the time at which it was due.
-        late = max(0, time.monotonic() - due)
-        time.sleep(max(0, due - time.monotonic()))
+def p99(key: str, path: str, per_second: int) -> float:
+    """Sends requests at a fixed rate. One that an earlier request has delayed counts from the time at which it was due."""
+    api, started, times = Api(SERVERS[0], key), time.monotonic(), []
+    for step in range(SECONDS * per_second):
+        late = time.monotonic() - started - step / per_second
+        time.sleep(max(0, -late))
         sent = time.monotonic()
-        api.post(path, None)
-        times[kind].append((time.monotonic() - sent + late) * 1000)
-    results = {kind: statistics.quantiles(values, n=100)[-1] for kind, values in times.items()}
+        api.post(path.format(step), None)
+        times.append((time.monotonic() - sent + max(0, late)) * 1000)
+    return statistics.quantiles(times, n=100)[-1]
+
+
+def latencies(key: str, user: str, auth_key: str) -> dict[str, float]:
+    """Returns the quiet tailnet's p99 in milliseconds, while it writes at the default quota."""
+    relay, pool = relay_traffic("quiet", 0.2, SECONDS), concurrent.futures.ThreadPoolExecutor()
+    reads, writes = pool.submit(p99, key, "GET /user", 37), pool.submit(p99, key, f"/user/{user}/rename/relay{{}}", 20)
+    results = {"read": reads.result(), "write": writes.result()}
     results["packet"] = json.loads(relay.communicate()[0])["p99_ms"]
     options = ["--tailnet", "quiet", "--auth-key", auth_key, "--nodes", str(NODES), "--rounds", str(ROUNDS)]
     return results | {"map": swarm(*options, "--until", "fanout", "--flaps", "0", "--settle", "0s")["fanout"]["p99_ms"]}

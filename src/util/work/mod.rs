@@ -25,10 +25,16 @@ pub fn cpu_time() -> Duration {
 }
 
 /// Leaves this thread the CPU time that nothing else needs. This cannot be undone, and new threads inherit it.
+#[allow(unsafe_code, reason = "rustix cannot set the scheduling policy")]
 fn lower_priority() {
     // Other systems would lower the priority of the whole process.
     #[cfg(target_os = "linux")]
-    let _ = rustix::process::setpriority_process(None, 19);
+    {
+        let _ = rustix::process::setpriority_process(None, 19);
+        // Even at that priority, the thread would finish its time slice before one that has just woken up.
+        // SAFETY: the parameters are plain integers, and zero is the only priority that this policy accepts.
+        unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &std::mem::zeroed()) };
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -1,18 +1,22 @@
 //! Deletes, restores and merges everything in each state that the golden log passes through.
 
 use super::*;
+use quorumscale_state::absence::AbsenceEdit;
+use quorumscale_state::funnel_domains::SetFunnelDomain;
 use quorumscale_state::joining::JoiningEdit;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
 use quorumscale_state::testing::{linked_tables, portable_tables, table_of};
 use quorumscale_state::trash::TrashEdit;
+use quorumscale_state::wake::Wake;
 use quorumscale_state::{
     Authority, COMMAND_FORMAT, Command, Credential, Envelope, FeatureEdit, Owner, ReplicaId, RequestId, WebhookAttempt,
     WebhookEdit,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-const BOOKKEEPING: &str = "clock incarnations requests former_names stale_maps webhook_events webhook_queues";
+const BOOKKEEPING: &str =
+    "absent_since offline_alerts clock incarnations requests former_names stale_maps webhook_events webhook_queues";
 const CREDENTIALS: &str = "accounts api_key_owners api_keys auth_key_creators auth_key_uses console_sessions \
     issuances login_retry_deadlines pre_auth_keys received_shares shares ssh_approvals takeover_permits user_invites";
 const REPORTED_BY_CLIENTS: &str = "acme_challenges advertisements client_updates duplicate_sessions former_url_nodes \
@@ -77,7 +81,23 @@ fn branches(state: &State) -> Vec<State> {
         };
         Some(Envelope { caller: Credential::Session(session.id.clone(), role).into(), ..key.into() })
     });
+    let offline = state.nodes().filter(|node| !state.is_online(node.id)).take(1).flat_map(|node| {
+        [
+            FeatureEdit::Absence(AbsenceEdit::Alert {
+                offline: vec![node.id],
+                online: vec![],
+                unwatched: vec![],
+                emails: vec![],
+            }),
+            FeatureEdit::Wake(Wake { node: node.id, address: "00:00:5e:00:53:01".parse().ok() }),
+            FeatureEdit::FunnelDomain(SetFunnelDomain {
+                domain: "app.example.org".parse().unwrap(),
+                nodes: vec![node.id],
+            }),
+        ]
+    });
     key.into_iter()
+        .chain(offline.map(Into::into))
         .chain(tag)
         .chain(supersede)
         .chain(attempt.into_iter().flatten())
