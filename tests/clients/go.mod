@@ -126,6 +126,7 @@ require (
 	golang.zx2c4.com/wintun v0.0.0-20230126152724-0fa3db229ce2 // indirect
 	golang.zx2c4.com/wireguard/windows v0.5.3 // indirect
 	google.golang.org/protobuf v1.36.11 // indirect
+	gopkg.in/square/go-jose.v2 v2.6.0 // indirect
 	gvisor.dev/gvisor v0.0.0-20260224225140-573d5e7127a8 // indirect
 	honnef.co/go/tools v0.7.0 // indirect
 	k8s.io/client-go v0.34.0 // indirect
@@ -138,4 +139,5 @@ tool (
 	tailscale.com/cmd/gitops-pusher
 	tailscale.com/cmd/tailscale
 	tailscale.com/cmd/tailscaled
+	tailscale.com/cmd/tsidp
 )

@@ -24,13 +24,13 @@ async fn cluster(size: u64, pebble: &Pebble, challenge: &str) -> Cluster {
 }
 
 /// Waits until the warnings in `cluster status` contain `text`, and returns them.
-async fn wait_for_warning(cluster: &Cluster, id: u64, text: &str) -> String {
+pub async fn wait_for_warning(cluster: &Cluster, id: u64, text: &str) -> String {
     let find = || Some(cluster.status(id)?["warnings"].to_string()).filter(|warnings| warnings.contains(text));
     eventually_some(&format!("replica {id} shows the warning {text:?}"), TIMEOUT, find).await
 }
 
 /// Waits until the replicas all serve the same certificate, other than `before`, and returns it.
-async fn wait_for_certificate(cluster: &Cluster, replicas: &[u64], root: &str, before: &[u8]) -> Vec<u8> {
+pub async fn wait_for_certificate(cluster: &Cluster, replicas: &[u64], root: &str, before: &[u8]) -> Vec<u8> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         let mut results = Vec::new();

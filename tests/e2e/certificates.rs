@@ -85,17 +85,17 @@ async fn query_server(server: Ipv4Addr, query: &[u8]) -> Option<Vec<u8>> {
     (buffer[3] & 0x0f != 2).then(|| buffer[..length].to_vec())
 }
 
-fn text(output: &Output) -> String {
+pub fn text(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
 /// Starts a node whose client orders certificates from this CA.
-async fn machine(pebble: &Pebble, cluster: &Cluster, at: u64, name: &str) -> Tailscaled {
+pub async fn machine(pebble: &Pebble, cluster: &Cluster, at: u64, name: &str) -> Tailscaled {
     let key = cluster.ok(at, &["preauthkeys", "create", "--tags", "tag:web"]);
     machine_with_key(pebble, cluster, at, name, &key).await
 }
 
-async fn machine_with_key(pebble: &Pebble, cluster: &Cluster, at: u64, name: &str, key: &str) -> Tailscaled {
+pub async fn machine_with_key(pebble: &Pebble, cluster: &Cluster, at: u64, name: &str, key: &str) -> Tailscaled {
     let (directory, trusted) = (pebble.directory(), pebble.https_certificate());
     let trusted = trusted.to_str().expect("a UTF-8 path");
     let environment = [("TS_DEBUG_ACME_DIRECTORY_URL", directory.as_str()), ("SSL_CERT_FILE", trusted)];
@@ -106,7 +106,7 @@ async fn machine_with_key(pebble: &Pebble, cluster: &Cluster, at: u64, name: &st
 }
 
 /// Runs `tailscale cert`, which writes its files to this directory.
-fn cert(daemon: &Tailscaled, dir: &Path, name: &str) -> Output {
+pub fn cert(daemon: &Tailscaled, dir: &Path, name: &str) -> Output {
     let file = |kind: &str| format!("--{kind}-file={}", dir.join(format!("{kind}.pem")).display());
     let (client, socket) = daemon.client();
     let mut command = std::process::Command::new("timeout");

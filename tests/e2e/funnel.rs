@@ -1,6 +1,7 @@
 //! Funnel's data path: `curl` outside the tailnet reaches a stock client's local service through the replicas.
 
 mod benchmark;
+mod domains;
 mod limits;
 mod setup;
 mod supervision;

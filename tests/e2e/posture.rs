@@ -159,3 +159,35 @@ async fn only_targets_see_the_listed_groups() {
     cluster.cli(1, "users rename -i 1 --new-name carol");
     db.omits(WHOIS, "group:").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn office_route_is_hidden_until_the_client_moves() {
+    const POLICY: &str = r#"{"tagOwners": {"tag:router": []}, "autoApprovers": {"routes": {"10.1.0.0/24": ["tag:router"]}},
+        "postures": {"posture:away": ["ip:publicAddress NOT IN ['192.168.1.21', 'fd00::/64']"]},
+        "grants": [{"src": ["autogroup:member"], "dst": ["tag:router"], "ip": ["*"]},
+            {"src": ["autogroup:member"], "dst": ["10.1.0.0/24"], "ip": ["*"], "srcPosture": ["posture:away"]}]}"#;
+    let mut lan = crate::support::lan::Lan::new(None, "");
+    lan.start().await;
+    std::fs::write(lan.dir().join("policy"), POLICY).unwrap();
+    lan.cli(1, &format!("policy set -f {}/policy", lan.dir().display()));
+    lan.cli(1, "users create alice");
+    let (router, laptop, url) = (lan.add_client(20).await, lan.add_client(21).await, lan.replica(1).url());
+    router.join(
+        &url,
+        "router",
+        &lan.cli(1, "preauthkeys create --tags tag:router"),
+        &["--advertise-routes=10.1.0.0/24"],
+    );
+    laptop.join(&url, "laptop", &lan.cli(1, "preauthkeys create --user alice"), &["--accept-routes"]);
+    laptop.prints(&["status"], "router").await;
+    let has_route = || laptop.status()["Peer"].to_string().contains("10.1.0.0/24");
+    assert!(!has_route());
+    for (host, is_away) in [(121, true), (21, false)] {
+        lan.shell(
+            21,
+            &format!("ip addr flush eth0; ip addr add 192.168.1.{host}/24 dev eth0; ip route add default dev eth0"),
+        );
+        crate::support::eventually("the route follows", Duration::from_secs(180), || has_route() == is_away).await;
+    }
+}

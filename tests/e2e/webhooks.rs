@@ -16,7 +16,7 @@ async fn start(size: u64) -> Cluster {
 }
 
 /// Starts a receiver, and creates a webhook for it with these flags.
-async fn subscribe(cluster: &Cluster, flags: &str) -> Receiver {
+pub async fn subscribe(cluster: &Cluster, flags: &str) -> Receiver {
     let receiver = Receiver::start().await;
     let created = cluster.cli(1, &format!("webhooks create -o json --url {}/t0ken {flags}", receiver.url));
     receiver.log().secret = secret(&created);

@@ -91,15 +91,20 @@ impl FunnelLan {
         self.lan.cli(replica, &format!("policy set -f {}", path.display()));
     }
 
+    /// Returns a command that runs a Tailscale program on a host, with the test's CA.
+    pub fn with_ca(&self, host: u64) -> Command {
+        let mut runner = self.lan.command(host);
+        runner.env("TS_DEBUG_ACME_DIRECTORY_URL", self.ca.directory()).env("SSL_CERT_FILE", self.ca.trusted());
+        runner
+    }
+
     /// Adds a host with `service.mjs` on port 3000 and a stock client that has not logged in.
     pub async fn add_client(&mut self, host: u64) -> Tailscaled {
         self.lan.add_host(host);
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/funnel/service.mjs");
         let log = self.dir().join(format!("service{host}.log"));
         let service = Process::start(self.lan.command(host).args(["node", script]), &log);
-        let mut runner = self.lan.command(host);
-        runner.env("TS_DEBUG_ACME_DIRECTORY_URL", self.ca.directory()).env("SSL_CERT_FILE", self.ca.trusted());
-        let client = Tailscaled::start_through(runner).await;
+        let client = Tailscaled::start_through(self.with_ca(host)).await;
         eventually("the service listens", TIMEOUT, || service.output().contains("listening")).await;
         self.services.push(service);
         client

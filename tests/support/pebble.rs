@@ -67,6 +67,7 @@ impl Pebble {
             "httpPort": HTTP_PORT,
             "tlsPort": TLS_PORT,
             "certificateValidityPeriod": lifetime.as_secs(),
+            "profiles": {"default": {"validityPeriod": lifetime.as_secs()}, "shortlived": {"validityPeriod": 6 * 86400}},
             "externalAccountBindingRequired": external_account.is_some(),
             "externalAccountMACKeys": BTreeMap::from_iter(external_account),
         }});

@@ -177,7 +177,8 @@ async fn external_mail_server_receives_invitations() {
     eventually("plain text is refused", TIMEOUT, || text(&invite()["emailError"]).contains("STARTTLS")).await;
     cluster.cli(1, "settings set smtp.security none");
     let link = text(&invite()["url"]);
-    assert!(server.output().replace("=\n", "").replace("=3D", "=").contains(&link), "{}", server.output());
+    eventually("the link arrives", TIMEOUT, || server.output().replace("=\n", "").replace("=3D", "=").contains(&link))
+        .await;
 
     Person::invite(&cluster, "alice --role admin --email alice@example.com").await;
     cluster.set_policy(1, POLICY);

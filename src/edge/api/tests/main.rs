@@ -1,5 +1,6 @@
 //! Tests the API through HTTP requests and responses.
 
+mod absence;
 mod access;
 mod activity;
 mod attributes;
@@ -13,6 +14,7 @@ mod diagnose;
 mod edges;
 mod federation;
 mod funnel;
+mod groups;
 mod import;
 mod inbox;
 mod invalid_keys;

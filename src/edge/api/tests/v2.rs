@@ -4,6 +4,7 @@ mod acl;
 mod devices;
 mod dns;
 mod guard;
+mod programs;
 mod settings;
 mod users;
 

@@ -184,3 +184,15 @@ async fn previews_include_other_tailnets() {
     let impact = pair.prod.ok("POST", "/impact", json!({"targets": [format!("node:{}", pair.db)]})).await;
     assert!(impact.to_string().contains("revokes the shares with other tailnets of: db"), "{impact}");
 }
+
+#[tokio::test]
+async fn share_opens_only_its_ports() {
+    let pair = Pair::new().await;
+    let request = |ports: &str| json!({"nodeId": pair.db.to_string(), "ports": [ports]});
+    pair.prod.refuses("POST", "/shares", request("90-80"), "90-80").await;
+    let share = pair.prod.ok("POST", "/shares", request("5432-5433")).await;
+    let offer = pair.lab.ok("POST", "/shares/preview", json!({"code": share["code"]})).await;
+    assert!(text(&offer, "/node").starts_with("db") && offer["ports"][0] == "5432-5433", "{offer}");
+    pair.lab.ok("POST", "/shares/accept", pair.acceptance(&share)).await;
+    assert_eq!([22, 5433, 5434].map(|port| pair.links(port).len()), [0, 1, 0]);
+}

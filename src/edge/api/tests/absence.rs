@@ -1,0 +1,38 @@
+//! The cleanup of absent nodes. Each round stands for the time that a leader has observed.
+
+use super::*;
+use quorumscale_admin::absence::cleanup;
+use std::time::Duration;
+
+#[tokio::test]
+async fn only_observed_absence_leads_to_the_trash() {
+    let world = World::new();
+    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let gone = world.join("gone", Owner::User(alice)).await;
+    let returning = world.join("returning", Owner::User(alice)).await;
+    let other = world.join("other", Owner::User(bob)).await;
+    let exist = || [gone, returning, other].map(|id| world.cluster.view().node(id).is_some());
+    let pass = async |cluster: &str, days: u64| {
+        cleanup::round(&world.options, cluster, Duration::from_secs(days * 86400)).await.unwrap()
+    };
+    let set = async |values: Value| world.ok("PATCH", "/settings", json!({ "values": values })).await;
+
+    assert_eq!(world.ok("GET", "/absent-nodes?owners=alice", Value::Null).await["total"], 2);
+    assert_eq!(world.error("GET", "/absent-nodes?owners=alcie", Value::Null).await.0, 409);
+    set(json!({"node.cleanup.owners": ["alice"], "node.cleanup.after": "30d"})).await;
+    for (cluster, days) in [("first", 400), ("first", 29), ("restored", 29), ("restored", 0), ("restored", 29)] {
+        pass(cluster, days).await;
+        assert_eq!(exist(), [true; 3], "{cluster} {days}");
+    }
+    world.come_online(returning, &[]).await;
+    set(json!({"trash.retention": "0"})).await;
+    pass("restored", 1).await;
+    assert_eq!(exist(), [true; 3], "the deletion could not be undone");
+
+    set(json!({"trash.retention": null})).await;
+    pass("restored", 0).await;
+    assert_eq!(exist(), [false, true, true]);
+    world.ok("POST", "/trash/restore", json!({"targets": ["gone"]})).await;
+    pass("restored", 1).await;
+    assert_eq!(exist(), [true; 3]);
+}

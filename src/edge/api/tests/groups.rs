@@ -1,0 +1,27 @@
+use super::*;
+
+#[tokio::test]
+async fn edits_keep_comments_and_refuse_unknown_names() {
+    const POLICY: &str = r#"{
+  // Teams
+  "Groups": {"group:ops": ["alice@"]},
+  "grants": [{"src": ["group:ops"], "dst": ["*"], "ip": ["22"]}], // SSH
+}"#;
+    let world = World::new();
+    world.user("alice").await;
+    world.user("bob").await;
+    world.ok("PUT", "/policy", json!({"policy": POLICY})).await;
+    for (method, path, body, text) in [
+        ("PATCH", "/groups/ops", json!({"add": ["bob", "carol"]}), "carol"),
+        ("PATCH", "/groups/ops", json!({"remove": ["bob"]}), "does not list"),
+        ("PATCH", "/groups/ops", json!({"create": true}), "already exists"),
+        ("PATCH", "/groups/opps", json!({"add": ["bob"]}), "no group:opps"),
+        ("DELETE", "/groups/ops", Value::Null, "group:ops"),
+    ] {
+        let (_, message) = world.error(method, path, body).await;
+        assert!(message.contains(text), "{message}");
+    }
+    world.ok("PATCH", "/groups/group:ops", json!({"add": ["bob", "bob@"], "remove": ["alice"]})).await;
+    assert_eq!(world.ok("GET", "/policy", Value::Null).await["policy"], POLICY.replace("alice", "bob"));
+    assert_eq!(world.ok("GET", "/groups", Value::Null).await["groups"][0]["members"], json!({"2": "bob"}));
+}

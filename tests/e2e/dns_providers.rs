@@ -1,0 +1,110 @@
+//! Certificates and address records through a real PowerDNS, with Pebble as the CA.
+
+use crate::acme::{wait_for_certificate, wait_for_warning};
+use crate::certificates::{cert, machine, text};
+use crate::support::powerdns::{PowerDns, TOKEN};
+use crate::support::{Cluster, HTTP_PORT, Pebble, Polling, Settings, eventually, https_get};
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(90);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_command_gets_nodes_certificates() {
+    let (mut cluster, dns) = (Cluster::start(3).await, PowerDns::start().await);
+    let pebble = Pebble::with_resolver(dns.address).await;
+    cluster.cli(1, &format!("settings set dns.challenge.resolvers {}", dns.address));
+    let enable = |domain: &str, token: &str| {
+        let (url, file) = (dns.url(), cluster.file("token", &format!("{token}\r\n")));
+        format!(
+            "dns https enable --force --domain {domain} --dns-provider powerdns --dns-credential server_url={url} \
+             --dns-credential api_token=@{file}"
+        )
+    };
+    cluster.refuses(2, &enable("net.example.com", "wrong-token"), "401");
+    cluster.refuses(2, &enable("net.example.org", TOKEN), "net.example.org");
+    assert_eq!(cluster.json(1, &["dns", "https", "status"])["enabled"], false);
+    cluster.cli(2, &enable("net.example.com", TOKEN));
+    for command in ["settings list -o json", "audit list -o json", "dns https status -o json"] {
+        assert!(!cluster.cli(3, command).contains(TOKEN), "{command}");
+    }
+
+    cluster.kill_leader().await;
+    let survivor = (1..=3).find(|id| cluster.is_running(*id)).unwrap();
+    let web = machine(&pebble, &cluster, survivor, "web").await;
+    let issued = cert(&web, cluster.dir(), "web.net.example.com");
+    assert!(issued.status.success(), "{}", text(&issued));
+    cluster.cli(survivor, "dns https disable --force");
+    web.omits(&["status", "--json"], "\"web.net.example.com\"").await;
+}
+
+async fn with_acme(size: u64, pebble: &Pebble, config: &str, url: &str) -> Cluster {
+    let environment =
+        [("SSL_CERT_FILE", pebble.https_certificate().display().to_string()), ("QUORUMSCALE_SERVER_URL", url.into())];
+    let config = format!("acme_url: {}\n{config}", pebble.directory());
+    let environment = environment.map(|(name, value)| (name.to_owned(), value)).into();
+    Cluster::start_with(size, Settings { config, environment, ..Settings::default() }).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_server_gets_a_certificate_and_keeps_its_records() {
+    const NAME: &str = "vpn.example.com";
+    let mut dns = PowerDns::start().await;
+    let pebble = Pebble::with_resolver(dns.address).await;
+    let config = format!(
+        "tls_letsencrypt_hostname: {NAME}\ntls_letsencrypt_challenge_type: DNS-01\n\
+         dns:\n  base_domain: net.example.com\n  challenge:\n    resolvers: ['{}']\n    \
+         provider: {{name: powerdns, server_url: '{}', api_token: {TOKEN}}}\n",
+        dns.address,
+        dns.url()
+    );
+    let mut cluster = with_acme(3, &pebble, &config, &format!("https://{NAME}:8080")).await;
+    wait_for_certificate(&cluster, &[1, 2, 3], &pebble.root().await, &[]).await;
+    eventually("the challenge is removed", TIMEOUT, || {
+        dns.records(&format!("_acme-challenge.{NAME}"), "TXT").is_empty()
+    })
+    .await;
+
+    cluster.cli(1, "settings set cluster.manage_dns_records true");
+    let running = |cluster: &Cluster| {
+        Vec::from_iter((1..=3).filter(|id| cluster.is_running(*id)).map(|id| cluster.address(id).to_string()))
+    };
+    eventually("all replicas are listed", TIMEOUT, || dns.records(NAME, "A") == running(&cluster)).await;
+    let leader = cluster.leader(1).await;
+    cluster.kill(leader);
+    eventually("the dead leader is removed", TIMEOUT, || dns.records(NAME, "A") == running(&cluster)).await;
+
+    dns.process.kill();
+    cluster.start_replica(leader);
+    wait_for_warning(&cluster, leader, "cannot update the records").await;
+}
+
+/// Returns the lifetime in days of the certificate that a server gets for its IP address.
+pub async fn certify_address(config: &str) -> i64 {
+    let pebble = Pebble::start(Duration::from_secs(90 * 86400)).await;
+    let (mut cluster, root) = (
+        Cluster::start_with(
+            1,
+            Settings {
+                environment: vec![("SSL_CERT_FILE".into(), pebble.https_certificate().display().to_string())],
+                ..Settings::default()
+            },
+        )
+        .await,
+        pebble.root().await,
+    );
+    let ip = cluster.address(1);
+    cluster.stop(1).await;
+    let acme = format!("tls_letsencrypt_hostname: {ip}\ntls_letsencrypt_listen: {ip}:{HTTP_PORT}\n{config}");
+    cluster.reconfigure(
+        1,
+        "server_url: http:",
+        &format!("{acme}\nacme_url: {}\nserver_url: https:", pebble.directory()),
+    );
+    cluster.start_replica(1);
+    let polling = Polling::within(TIMEOUT);
+    while let Err(error) = https_get((ip, 8080), &ip.to_string(), &root, "/health").await {
+        assert!(polling.pause().await, "{error}");
+    }
+    let end: jiff::Timestamp = cluster.status(1).unwrap()["certificate_end"].as_str().unwrap().parse().unwrap();
+    end.duration_since(jiff::Timestamp::now()).as_hours() / 24 + 1
+}

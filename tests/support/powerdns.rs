@@ -1,0 +1,55 @@
+//! Runs PowerDNS as the name server for `example.com`, with its HTTP API.
+
+use super::{Loopback, Process, dig, eventually};
+use std::net::SocketAddr;
+use std::process::Command;
+use std::time::Duration;
+use tempfile::TempDir;
+
+pub const TOKEN: &str = "only-for-these-tests";
+const SCHEMA: &str = "/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql";
+
+pub struct PowerDns {
+    pub address: SocketAddr,
+    pub process: Process,
+    _dir: TempDir,
+    _network: Loopback,
+}
+
+impl PowerDns {
+    pub async fn start() -> Self {
+        let (dir, network) = (tempfile::tempdir().expect("a directory"), Loopback::new());
+        let (path, ip) = (dir.path().display(), network.address(53));
+        let zone = "INSERT INTO domains(id, name, type) VALUES (1, 'example.com', 'NATIVE');
+            INSERT INTO records(domain_id, name, type, content, ttl)
+            VALUES (1, 'example.com', 'SOA', 'ns.example.com hostmaster.example.com 1 60 60 60 1', 1);";
+        let schema = std::fs::read_to_string(SCHEMA).expect("pdns-backend-sqlite3 is installed");
+        rusqlite::Connection::open(dir.path().join("db")).and_then(|db| db.execute_batch(&(schema + zone))).unwrap();
+        let flags = format!(
+            "--no-config --socket-dir={path} --launch=gsqlite3 --gsqlite3-database={path}/db --local-address={ip}:8053 \
+             --api --api-key={TOKEN} --webserver-address={ip} --webserver-allow-from=127.0.0.0/8 --security-poll-suffix="
+        );
+        let process =
+            Process::start(Command::new("/usr/sbin/pdns_server").args(flags.split(' ')), &dir.path().join("log"));
+        eventually("PowerDNS starts", Duration::from_secs(30), || process.output().contains("ready to distribute"))
+            .await;
+        Self { address: (ip, 8053).into(), process, _dir: dir, _network: network }
+    }
+
+    pub fn url(&self) -> String {
+        format!("http://{}:8081", self.address.ip())
+    }
+
+    /// Returns the sorted values of a name's records.
+    pub fn records(&self, name: &str, kind: &str) -> Vec<String> {
+        let output = dig(self.address, name, kind);
+        let mut values: Vec<_> = output
+            .lines()
+            .filter(|line| line.starts_with(name))
+            .filter_map(|line| line.split_whitespace().last())
+            .map(String::from)
+            .collect();
+        values.sort();
+        values
+    }
+}
