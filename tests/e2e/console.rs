@@ -7,6 +7,7 @@ mod components;
 mod diagnose;
 mod funnel;
 mod getting_started;
+mod journeys;
 mod keys;
 mod lock;
 mod machines;
@@ -30,7 +31,7 @@ pub const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const VIEWPORTS: [(&str, u32, u32, &str); 3] =
     [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
 
-pub const PAGES: [(&str, &str); 24] = [
+pub const PAGES: [(&str, &str); 29] = [
     ("overview", "#/"),
     ("machines", "#/machines"),
     ("machine", "#/machines/1"),
@@ -41,6 +42,11 @@ pub const PAGES: [(&str, &str); 24] = [
     ("approve", "#/approve"),
     ("add", "#/add"),
     ("policy", "#/policy"),
+    ("editor", "#/policy/edit"),
+    ("groups", "#/groups"),
+    ("group", "#/groups/group:developers"),
+    ("person", "#/users/1"),
+    ("dns-settings", "#/network/advanced"),
     ("diagram", "#/policy/diagram"),
     ("policy-tests", "#/policy/tests"),
     ("history", "#/policy/history"),
@@ -93,7 +99,7 @@ async fn every_page_fits_and_is_accessible() {
             assert!(!text.contains("Something went wrong"), "{text}");
             inspect(&browser, name, viewport).await;
         }
-        open_page(&browser, "#/policy").await;
+        open_page(&browser, "#/policy/edit").await;
         browser.fill("#policy-editor", &POLICY.replace("\"tcp:22\", ", "")).await;
         browser.press("Review and save").await;
         browser.shows("alice's machines lose tag:server:tcp:22", PAGE_TIMEOUT).await;

@@ -22,7 +22,7 @@ async fn new_user_follows_the_guide() {
     let cluster = Cluster::start(1).await;
     let browser = signed_in(&cluster, 1, "admin").await;
     let shows = async |text: &str| browser.shows(text, PAGE_TIMEOUT).await;
-    shows("Set up your cluster").await;
+    shows("Set up your tailnet").await;
     select(&browser, "Add a machine").await;
     shows(&format!("sudo tailscale up --login-server {}", cluster.url(1))).await;
     let laptop = Tailscaled::start().await;
@@ -48,6 +48,7 @@ async fn new_user_follows_the_guide() {
     shows("desk").await;
 
     select(&browser, "Access policy").await;
+    select(&browser, "Text editor").await;
     let policy = GUIDE.split("```").find_map(|block| block.strip_prefix("jsonc\n")).expect("a policy");
     browser.fill("#policy-editor", policy).await;
     select(&browser, "Review and save").await;

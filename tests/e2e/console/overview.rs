@@ -20,7 +20,7 @@ async fn checklist_leads_to_a_restorable_backup() {
     let browser = signed_in(&cluster, 1, "admin").await;
     browser.shows("0 of 5 steps done", PAGE_TIMEOUT).await;
     capture(&browser, "checklist").await;
-    for (step, title) in [(1, "Add a machine"), (2, "Access policy"), (3, "Cluster"), (4, "Settings")] {
+    for (step, title) in [(2, "Add a machine"), (3, "Access policy"), (4, "Cluster")] {
         browser.click(&format!(".checklist li:nth-child({step}) a")).await;
         has(&browser, "main h1", title).await;
         open_page(&browser, "#/").await;
@@ -92,7 +92,7 @@ async fn pages_follow_the_cluster() {
     cluster.set_policy(1, r#"{"acls": []}"#);
     has(&browser, ".overview-events", "policy").await;
     cluster.cli(1, "settings set cluster.load_balancer true");
-    browser.shows("4 of 5 steps done", SLOW).await;
+    browser.shows("3 of 5 steps done", SLOW).await;
     cluster.cli(1, &format!("settings set cluster.backup.enabled true cluster.backup.key {}", "ab".repeat(32)));
     browser.hides("Set up your cluster", SLOW).await;
     risks_are_shown(&browser).await;

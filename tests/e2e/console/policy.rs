@@ -3,6 +3,7 @@
 mod diagram;
 mod editor;
 mod insertion;
+mod tables;
 mod versions;
 
 use super::{PAGE_TIMEOUT, open_page, signed_in};
@@ -31,8 +32,6 @@ async fn policy_editor_assists_with_changes() {
     editor::releases_the_keyboard(&browser).await;
     editor::finds_comments_and_folds(&browser).await;
     editor::follows_links(&browser).await;
-    insertion::form_adds_a_grant(&browser).await;
-    insertion::form_adds_an_ssh_rule(&browser).await;
     insertion::keeps_formatting(&browser).await;
     insertion::distant_changes_have_a_short_diff(&browser).await;
     insertion::examples_are_valid(&cluster, &browser).await;
@@ -44,7 +43,6 @@ async fn policy_editor_assists_with_changes() {
     browser.reload().await;
     editor::text_area_marks_lines(&browser).await;
     editor::releases_the_keyboard(&browser).await;
-    insertion::form_adds_a_grant(&browser).await;
     editor::keeps_crlf(&cluster, &browser).await;
 }
 
@@ -70,6 +68,7 @@ async fn policy_edit_survives_replica_loss() {
     let browser = signed_in(&cluster, 1, "admin").await;
 
     browser.press("Access policy").await;
+    browser.press("Text editor").await;
     shows(&browser, "No policy is saved, so all traffic is allowed").await;
     let policy = r#"{"grants": [{"src": ["alice@"], "dst": ["*"], "ip": ["tcp:22"]}]}"#;
     set_text(&browser, policy).await;
@@ -109,7 +108,7 @@ async fn start(role: &str) -> (Cluster, Chromium) {
     let record = "window.violations = [];
         addEventListener('securitypolicyviolation', (event) => violations.push(event.violatedDirective))";
     browser.run(record).await;
-    open_page(&browser, "#/policy").await;
+    open_page(&browser, "#/policy/edit").await;
     shows(&browser, "This policy can be saved").await;
     (cluster, browser)
 }

@@ -34,7 +34,9 @@ async fn settings_are_found_saved_and_reset() {
     page.browser.until("document.querySelector('#menu a')", PAGE_TIMEOUT).await;
     open_page(&page.browser, "#/settings").await;
     let (network, other) = (control("dns.search_domains"), control("devices.approval"));
-    page.browser.until(&format!("{other}?.disabled && !{network}.disabled"), PAGE_TIMEOUT).await;
+    page.browser.until(&format!("{other}?.disabled"), PAGE_TIMEOUT).await;
+    open_page(&page.browser, "#/settings/dns.search_domains").await;
+    page.browser.until(&format!("{network}?.disabled === false"), PAGE_TIMEOUT).await;
 }
 
 impl Page {
@@ -57,12 +59,16 @@ impl Page {
     }
 
     async fn matches_the_catalog(&self) {
-        let keys = json!(Setting::all().map(|setting| setting.key).collect::<Vec<_>>());
         let rows = "return [...document.querySelectorAll('.setting')].filter((row) => {
               const label = row.querySelector('label');
               return label.control && label.textContent !== row.dataset.key && row.querySelector('.help .manual-link');
             }).map((row) => row.dataset.key)";
-        assert_eq!(self.browser.run(rows).await, keys, "every setting needs an entry in pages/settings/labels.js");
+        for (page, is_dns) in [("#/network/advanced", true), ("#/settings", false)] {
+            let keys =
+                json!(Vec::from_iter(Setting::all().map(|it| it.key).filter(|key| key.starts_with("dns.") == is_dns)));
+            open_page(&self.browser, page).await;
+            assert_eq!(self.browser.run(rows).await, keys, "every setting needs an entry in pages/settings/labels.js");
+        }
     }
 
     async fn search(&self) {
@@ -79,9 +85,7 @@ impl Page {
 
     async fn keeps_unsaved_input(&self) {
         let Self { browser, cluster } = self;
-        browser.press("Machines").await;
-        self.fill("devices.approval", "true").await;
-        browser.press("DNS").await;
+        open_page(browser, "#/network/advanced").await;
         self.fill("dns.search_domains", "corp.example\nlab.example").await;
         self.fill("dns.nameservers.split", "corp.example: [not an address]").await;
         self.submit().await;
@@ -98,6 +102,9 @@ impl Page {
         self.is_stored("dns.search_domains", "lab.example").await;
         self.is_stored("dns.extra_records", "wiki.example.com").await;
 
+        open_page(browser, "#/settings/devices.approval").await;
+        self.fill("devices.approval", "true").await;
+        browser.press("Cluster").await;
         cluster.cli(1, "settings set node.expiry 4w2d");
         browser.until(&format!("{}.value === '30'", control("node.expiry")), PAGE_TIMEOUT).await;
         browser.press("Machines").await;
@@ -126,7 +133,7 @@ impl Page {
         }
         self.is_stored("cluster.load_balancer", "false").await;
 
-        browser.press("DNS").await;
+        open_page(browser, "#/settings?section=DNS").await;
         self.fill("dns.override_local_dns", "false").await;
         self.fill("dns.base_domain", "renamed.internal").await;
         self.submit().await;

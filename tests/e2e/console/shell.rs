@@ -109,15 +109,17 @@ async fn hash_change_is_awaited(browser: &Chromium) {
 
 async fn search_opens_results(browser: &Chromium) {
     search(browser, "oncall").await;
-    browser.click("dialog [href^='#/policy?find']").await;
-    arrives_at(browser, "#/policy?find=group:oncall").await;
+    browser.click("dialog [href^='#/groups/']").await;
+    arrives_at(browser, "#/groups/group:oncall").await;
     for (text, fragment) in [
         ("plotter", "#/machines/1"),
-        ("carol", "#/users?id=1"),
+        ("carol", "#/users/1"),
         ("kiosks", "#/keys?q=kiosks"),
         ("ledger", "#/services/svc:ledger"),
-        ("oncall", "#/users?id=1"),
+        ("oncall", "#/users/1"),
         ("devices.approval", "#/settings/devices.approval"),
+        ("sso", "#/settings/oidc.issuer"),
+        ("invite", "#/users"),
         ("derp", "#/network"),
     ] {
         search(browser, text).await;

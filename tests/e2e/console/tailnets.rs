@@ -26,7 +26,12 @@ async fn signed_in_to_acme(cluster: &Cluster) -> Chromium {
 }
 
 async fn has_page(browser: &Chromium, path: &str) -> bool {
-    browser.run(&format!("return document.querySelector('#menu a[href=\"#/{path}\"]') !== null")).await == true
+    browser.key("Control+k").await;
+    browser.shows("Type to search", PAGE_TIMEOUT).await;
+    let is_listed =
+        browser.run(&format!("return document.querySelector('dialog a[href=\"#/{path}\"]') !== null")).await;
+    browser.key("Escape").await;
+    is_listed == true
 }
 
 async fn switch_to(browser: &Chromium, name: &str) {
@@ -84,11 +89,11 @@ async fn operator_manages_tailnets() {
     assert!(cluster.cli(1, "--tailnet acme users list").contains("zoe"));
     assert!(!cluster.cli(1, "users list").contains("zoe"));
 
-    open_page(&browser, "#/policy").await;
+    open_page(&browser, "#/policy/edit").await;
     browser.fill("#policy-editor", "{} // A draft for acme").await;
     browser.until("JSON.stringify(localStorage).includes('A draft for acme')", PAGE_TIMEOUT).await;
     switch_to(&browser, "default").await;
-    open_page(&browser, "#/policy").await;
+    open_page(&browser, "#/policy/edit").await;
     let editor = "document.querySelector('#policy-editor')";
     browser.until(&format!("{editor}?.value.includes('Allows all traffic')"), PAGE_TIMEOUT).await;
     open_page(&browser, "#/audit").await;

@@ -161,17 +161,16 @@ async fn forms_edit_the_policy_and_set_up_a_provider() {
     admin.key("Enter").await;
     admin.press("Review").await;
     admin.press("Save").await;
-    admin.shows("Saved the groups", TIMEOUT).await;
+    admin.shows("The policy was saved", TIMEOUT).await;
     assert_eq!(cluster.cli(1, "policy get"), POLICY.replace("[]", r#"["bob@"]"#));
 
-    open(&admin, "policy", "Edit entry").await;
-    admin.press("Edit entry").await;
-    admin.press("Edit group:oncall").await;
-    admin.fill("#field-groups", "carol@").await;
-    admin.press("Update draft").await;
-    admin.press("Review and save").await;
+    open(&admin, "groups/group:oncall", "Edit members").await;
+    admin.press("Edit members").await;
+    admin.press("Remove bob@").await;
+    admin.fill("#field-members", "carol@").await;
+    admin.press("Review").await;
     admin.press("Save").await;
-    admin.shows("The policy was saved", TIMEOUT).await;
+    admin.shows("Lost the member bob@", TIMEOUT).await;
     assert_eq!(cluster.cli(1, "policy get"), POLICY.replace("[]", r#"["carol@"]"#));
 
     open(&admin, "settings/oidc.issuer", "Set up single sign-on").await;

@@ -4,6 +4,12 @@ export type paths = Record<string, never>;
 export type webhooks = Record<string, never>;
 export interface components {
   schemas: {
+    AbsentNode: {
+      deleteAt: string;
+      id: string;
+      lastSeen: string | null;
+      name: string;
+    };
     AcceptShareRequestBody: {
       code: string;
       userId: string | number;
@@ -237,6 +243,11 @@ export interface components {
       peerRelay: number;
       relay: number;
     };
+    ChangeGroupRequestBody: {
+      add?: string[] | null;
+      create?: boolean | null;
+      remove?: string[] | null;
+    };
     ChangeSettingsRequestBody: {
       values: {
         [key: string]: unknown;
@@ -244,6 +255,11 @@ export interface components {
     };
     CheckPolicyRequestBody: {
       policy?: string | null;
+    };
+    CleanupPreview: {
+      nodes: components["schemas"]["AbsentNode"][];
+      owners: string[];
+      total: number;
     };
     ClientAccess: {
       depends_on: number[];
@@ -374,6 +390,7 @@ export interface components {
       allowsExitNode?: boolean | null;
       isMultiUse?: boolean | null;
       nodeId: string | number;
+      ports?: string[] | null;
     };
     CreateTailnetRequestBody: {
       domain?: string | null;
@@ -452,10 +469,17 @@ export interface components {
       viaRole: components["schemas"]["HopRole"] | null;
     };
     DisableFunnelRequestBody: Record<string, never>;
+    DisableHttpsRequestBody: Record<string, never>;
     Dns: {
       baseDomain: string;
       nameservers: components["schemas"]["Nameserver"][];
       records: components["schemas"]["DnsRecord"][];
+    };
+    DnsProviderChoice: {
+      fields: string[];
+      name: string;
+      secrets: string[];
+      title: string;
     };
     DnsRecord: {
       name: string;
@@ -465,12 +489,31 @@ export interface components {
       value: string;
       warning: string;
     };
+    Email: {
+      attempts: number;
+      error: string | null;
+      state: string;
+      subject: string;
+      time: string;
+      to: string;
+    };
+    Emails: {
+      emails: components["schemas"]["Email"][];
+    };
     Empty: Record<string, never>;
     EnableFunnelRequestBody: {
       addresses?: string[] | null;
       allow?: string[] | null;
       domain?: string | null;
       nameServers?: string[] | null;
+    };
+    EnableHttpsRequestBody: {
+      credentials?: {
+        [key: string]: string;
+      } | null;
+      domain?: string | null;
+      method?: string | null;
+      zone?: string | null;
     };
     EnableNodeExpiryRequestBody: Record<string, never>;
     EnabledFunnel: {
@@ -611,6 +654,20 @@ export interface components {
     };
     FunnelCheckKind: "domain" | "certificates" | "dns" | "policy" | "addresses";
     FunnelCheckState: "ok" | "missing" | "unverified";
+    FunnelDomain: {
+      command: string;
+      dnsProblem: string | null;
+      domain: string;
+      hosts: components["schemas"]["FunnelDomainHost"][];
+    };
+    FunnelDomainHost: {
+      id: string;
+      name: string;
+      problem: string | null;
+    };
+    FunnelDomains: {
+      domains: components["schemas"]["FunnelDomain"][];
+    };
     FunnelIngress: {
       addresses: string[];
       command: string | null;
@@ -643,6 +700,16 @@ export interface components {
       enabledBy: string | null;
       ingresses: components["schemas"]["FunnelIngress"][];
       published: number;
+    };
+    Group: {
+      inPolicy: boolean;
+      members: {
+        [key: string]: string;
+      };
+      name: string;
+    };
+    Groups: {
+      groups: components["schemas"]["Group"][];
     };
     GuestNode: {
       addresses: string[];
@@ -679,6 +746,13 @@ export interface components {
       | "offline"
       | "unresponsive"
       | "serving";
+    HttpsStatus: {
+      domain: string;
+      enabled: boolean;
+      method: string;
+      notes: string[];
+      providers: components["schemas"]["DnsProviderChoice"][];
+    };
     IdTokenIssuer: {
       issuer: string;
       key?: components["schemas"]["IdTokenSigningKey"];
@@ -1013,7 +1087,9 @@ export interface components {
       attributes: components["schemas"]["NodeAttribute"][];
     };
     NodeConnection: {
+      dnsProfile?: string;
       endpoints: string[];
+      mac?: string;
       messages: string[];
       relay: components["schemas"]["HomeRelay"] | null;
       replicas: number[];
@@ -1231,6 +1307,9 @@ export interface components {
         [key: string]: unknown;
       };
     };
+    PreviewShareRequestBody: {
+      code: string;
+    };
     PreviewedRules: {
       matches: components["schemas"]["PreviewMatch"][];
     };
@@ -1393,10 +1472,14 @@ export interface components {
       "POST /debug/node": components["schemas"]["DebugCreateNodeRequestBody"];
       "POST /diagnose": components["schemas"]["DiagnoseRequestBody"];
       "PUT /dns/domain": components["schemas"]["SetBaseDomainRequestBody"];
+      "POST /dns/https/disable": components["schemas"]["DisableHttpsRequestBody"];
+      "POST /dns/https/enable": components["schemas"]["EnableHttpsRequestBody"];
       "POST /dns/nameservers": components["schemas"]["AddNameserverRequestBody"];
       "POST /dns/records": components["schemas"]["AddDnsRecordRequestBody"];
       "POST /funnel/disable": components["schemas"]["DisableFunnelRequestBody"];
+      "PUT /funnel/domains/{domain}": components["schemas"]["SetFunnelDomainRequestBody"];
       "POST /funnel/enable": components["schemas"]["EnableFunnelRequestBody"];
+      "PATCH /groups/{name}": components["schemas"]["ChangeGroupRequestBody"];
       "POST /impact": components["schemas"]["PreviewImpactRequestBody"];
       "POST /import": components["schemas"]["ImportRequestBody"];
       "POST /import/tailnet": components["schemas"]["ImportTailnetRequestBody"];
@@ -1415,6 +1498,7 @@ export interface components {
       "POST /node/{nodeId}/routes/reject": components["schemas"]["RejectRoutesRequestBody"];
       "POST /node/{nodeId}/tags": components["schemas"]["SetTagsRequestBody"];
       "POST /node/{nodeId}/user": components["schemas"]["SetNodeOwnerRequestBody"];
+      "POST /node/{nodeId}/wake": components["schemas"]["WakeNodeRequestBody"];
       "PUT /policy": components["schemas"]["SetPolicyRequestBody"];
       "POST /policy/check": components["schemas"]["CheckPolicyRequestBody"];
       "POST /policy/compare": components["schemas"]["ComparePolicyRequestBody"];
@@ -1442,6 +1526,7 @@ export interface components {
       "POST /settings/preview": components["schemas"]["PreviewSettingsRequestBody"];
       "POST /shares": components["schemas"]["CreateShareRequestBody"];
       "POST /shares/accept": components["schemas"]["AcceptShareRequestBody"];
+      "POST /shares/preview": components["schemas"]["PreviewShareRequestBody"];
       "POST /tailnets": components["schemas"]["CreateTailnetRequestBody"];
       "PATCH /tailnets/{name}": components["schemas"]["UpdateTailnetRequestBody"];
       "POST /trash/purge": components["schemas"]["PurgeTrashRequestBody"];
@@ -1469,6 +1554,7 @@ export interface components {
     ResetNodeNameRequestBody: Record<string, never>;
     ResetServiceHostRequestBody: Record<string, never>;
     Responses: {
+      "GET /absent-nodes": components["schemas"]["CleanupPreview"];
       "GET /access": components["schemas"]["AccessRequests"];
       "DELETE /access/{id}": components["schemas"]["Empty"];
       "POST /access/{id}/approve": components["schemas"]["Empty"];
@@ -1524,14 +1610,24 @@ export interface components {
       "POST /diagnose": components["schemas"]["Diagnosis"];
       "GET /dns": components["schemas"]["Dns"];
       "PUT /dns/domain": components["schemas"]["Empty"];
+      "GET /dns/https": components["schemas"]["HttpsStatus"];
+      "POST /dns/https/disable": components["schemas"]["HttpsStatus"];
+      "POST /dns/https/enable": components["schemas"]["HttpsStatus"];
       "DELETE /dns/nameservers": components["schemas"]["Empty"];
       "POST /dns/nameservers": components["schemas"]["Empty"];
       "DELETE /dns/records": components["schemas"]["Empty"];
       "POST /dns/records": components["schemas"]["DnsRecord"];
+      "GET /emails": components["schemas"]["Emails"];
       "GET /funnel": components["schemas"]["FunnelStatus"];
       "POST /funnel/disable": components["schemas"]["FunnelStatus"];
+      "GET /funnel/domains": components["schemas"]["FunnelDomains"];
+      "DELETE /funnel/domains/{domain}": components["schemas"]["Empty"];
+      "PUT /funnel/domains/{domain}": components["schemas"]["FunnelDomain"];
       "POST /funnel/enable": components["schemas"]["EnabledFunnel"];
       "GET /funnel/nodes": components["schemas"]["FunnelNodeList"];
+      "GET /groups": components["schemas"]["Groups"];
+      "DELETE /groups/{name}": components["schemas"]["Empty"];
+      "PATCH /groups/{name}": components["schemas"]["Empty"];
       "GET /health": components["schemas"]["HealthAnswer"];
       "GET /id-tokens": components["schemas"]["IdTokenIssuer"];
       "POST /id-tokens/rotate-key": components["schemas"]["IdTokenIssuer"];
@@ -1576,6 +1672,7 @@ export interface components {
       "POST /node/{nodeId}/routes/reject": components["schemas"]["NodeAnswer"];
       "POST /node/{nodeId}/tags": components["schemas"]["NodeAnswer"];
       "POST /node/{nodeId}/user": components["schemas"]["NodeAnswer"];
+      "POST /node/{nodeId}/wake": components["schemas"]["WakeResult"];
       "GET /node/{nodeId}/wireguard": components["schemas"]["WireguardConfig"];
       "GET /policy": components["schemas"]["PolicyAnswer"];
       "PUT /policy": components["schemas"]["PolicyAnswer"];
@@ -1624,6 +1721,7 @@ export interface components {
       "GET /shares": components["schemas"]["ShareList"];
       "POST /shares": components["schemas"]["SentShare"];
       "POST /shares/accept": components["schemas"]["ReceivedShare"];
+      "POST /shares/preview": components["schemas"]["ShareOffer"];
       "DELETE /shares/{id}": components["schemas"]["Empty"];
       "GET /tailnets": components["schemas"]["TailnetList"];
       "POST /tailnets": components["schemas"]["TailnetSummary"];
@@ -1728,6 +1826,7 @@ export interface components {
       isOpen: boolean;
       node: string;
       nodeId: string;
+      ports: string[];
       problem: string | null;
       recipients: string[];
       url: string | null;
@@ -1781,6 +1880,9 @@ export interface components {
     };
     SetBaseDomainRequestBody: {
       domain: string;
+    };
+    SetFunnelDomainRequestBody: {
+      nodeIds: (string | number)[];
     };
     SetNodeAddressesRequestBody: {
       ipv4?: string | null;
@@ -1843,6 +1945,13 @@ export interface components {
       received: components["schemas"]["ReceivedShare"][];
       sent: components["schemas"]["SentShare"][];
       tailnetId: string;
+    };
+    ShareOffer: {
+      allowsExitNode: boolean;
+      node: string;
+      ports: string[];
+      sender: string | null;
+      tailnet: string;
     };
     SkipLogEntryRequestBody: {
       index: string | number;
@@ -2039,6 +2148,7 @@ export interface components {
     UserInvite: {
       email: string;
       emailError: string | null;
+      emailState: string | null;
       emailedAt: string | null;
       expiresAt: string;
       id: string;
@@ -2099,6 +2209,13 @@ export interface components {
       id: number;
       problem: string | null;
       records: number | null;
+    };
+    WakeNodeRequestBody: {
+      mac?: string | null;
+      via?: string | null;
+    };
+    WakeResult: {
+      senders: string[];
     };
     WarningSeverity: "low" | "medium" | "high";
     WireguardConfig: {

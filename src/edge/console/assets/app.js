@@ -6,8 +6,8 @@ import { banner, readOnlyReason, remember, updateBanner } from "./core/replicas.
 import { currentTailnet, hostedTailnet, isVisiting, pinTailnet } from "./core/tailnet.js";
 import { pathSegments } from "./core/url.js";
 import { unknownStatus } from "./pages/cluster/unknown.js";
-import { findRoute, preload } from "./shell/routes.js";
-import { markCurrent, renderSidebar, showPending, sidebar } from "./shell/sidebar.js";
+import { findRoute, followMove, preload } from "./shell/routes.js";
+import { markCurrent, relatedPages, renderSidebar, showPending, sidebar } from "./shell/sidebar.js";
 import { rememberPage, resume, signIn } from "./shell/signin.js";
 import { forgetTailnet, loadCluster, suspension } from "./shell/tailnet.js";
 import { explainFailedImport, isOutdated } from "./shell/upgrade.js";
@@ -127,7 +127,7 @@ async function applySession(current) {
 document.addEventListener("tailnet-changed", () => {
   if (!session || !content.isConnected) return;
   renderShell(session);
-  markCurrent(shown.path);
+  markCurrent(session);
   if (findRoute(session)?.path !== shown.path || hostedTailnet() !== shown.tailnet) void open();
 });
 
@@ -169,12 +169,13 @@ async function open() {
   runCleanUps();
   navigationId += 1;
   isWaiting = false;
+  followMove();
   const [name, ...path] = pathSegments();
   const route = findRoute(session);
   if (!route) return;
   shown = { path: route.path, tailnet: hostedTailnet() };
   document.title = [route.title, currentTailnet()?.name, "Quorumscale"].filter(Boolean).join(" - ");
-  markCurrent(route.path);
+  markCurrent(session);
   if (!isReadable()) showOutage();
   else if (mustReload) location.reload();
   else await render(route, session, route.path === name ? path : []);
@@ -209,7 +210,7 @@ async function render(route, current, path) {
       return;
     }
     cleanUps = pageCleanUps;
-    show(content, page);
+    show(content, relatedPages, page);
     content.focus({ preventScroll: true });
     scrollTo(0, 0);
     content.querySelector(".target")?.scrollIntoView({ block: "center" });

@@ -38,17 +38,13 @@ pub async fn pages_and_explains_peers(browser: &Chromium, tailnet: &Tailnet) {
     open_page(browser, "#/machines/10").await;
     browser.press("Next").await;
     browser.shows("11–20 of 39", PAGE_TIMEOUT).await;
-    browser.fill("#other", "alice@").await;
-    browser.fill("#port", "22").await;
 
-    // A live update keeps the page of peers and the form's input.
+    // A live update keeps the page of peers.
     tailnet.call("POST", "/node/10/rename/router", Value::Null).await;
     browser.shows("router.tail.example.com", PAGE_TIMEOUT).await;
     browser.press("tcp 22 from machine-12 to router").await;
     browser.shows("Line 3 allows it", PAGE_TIMEOUT).await;
     browser.press("Close").await;
-    browser.press("Explain").await;
-    browser.shows("Yes.", PAGE_TIMEOUT).await;
     browser.fill("#peers [type=search]", "windows").await;
     browser.shows("1–10 of 16", PAGE_TIMEOUT).await;
 }

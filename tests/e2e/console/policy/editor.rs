@@ -109,8 +109,7 @@ pub async fn follows_links(browser: &Chromium) {
     set_text(browser, POLICY).await;
     open_page(browser, "#/policy?find=tag:db").await;
     has_selection(browser, "tag:db").await;
-    browser.fill("#preview-subject", "alice").await;
-    browser.press("Preview").await;
+    open_page(browser, "#/diagnose?from=alice").await;
     browser.press("Line 7").await;
     has_selection(browser, POLICY.lines().nth(6).expect("the grant").trim()).await;
 }

@@ -6,7 +6,7 @@ use crate::support::{Chromium, Cluster};
 use serde_json::json;
 
 /// A JavaScript function that imports one of the page's modules.
-const IMPORT: &str =
+pub const IMPORT: &str =
     "((name) => import(new URL(`pages/policy/${name}.js`, document.querySelector('script[type=module]').src)))";
 
 /// Policies before and after adding a grant, which `@` stands for.
@@ -51,71 +51,6 @@ pub async fn distant_changes_have_a_short_diff(browser: &Chromium) {
             .then((diff) => diff.map(({{kind, text}}) => kind + text))"
     );
     assert_eq!(browser.run(&script).await, json!(["-a", "+b", " 0", " 1", "@", " 8998", " 8999", "+c"]));
-}
-
-pub async fn form_adds_a_grant(browser: &Chromium) {
-    let windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n").replace("  ", "\t"));
-    set_text(browser, &windows(POLICY)).await;
-    browser.press("Add rule").await;
-    browser.fill("#field-comment", "<b>Reports */").await;
-    browser.focus("#field-src").await;
-    browser.type_text("dev").await;
-    browser.key("ArrowDown").await;
-    browser.key("Enter").await;
-    for (destination, ports, error) in [
-        ("tag:sever", "80", r#"did you mean "tag:server"?"#),
-        ("bob", "80", r#"write "bob@""#),
-        ("tag:new", "80", r#"turn on "Define new tags""#),
-        ("tag:db", "ssh", "is not a list of ports"),
-        ("tag:db", "5432", "Test failed"),
-    ] {
-        browser.fill("#field-dst", destination).await;
-        browser.fill("#field-ip", ports).await;
-        browser.press("Add to draft").await;
-        shows(browser, error).await;
-        assert_eq!(text(browser).await, windows(POLICY));
-    }
-    browser.fill("#field-ip", " 80,\"tcp:443\" 80,").await;
-    capture(browser, "policy-rule").await;
-    browser.press("Add to draft").await;
-    let added = r#"// The wiki
-    // <b>Reports */
-    {"src": ["group:dev"], "dst": ["tag:db"], "ip": ["80", "tcp:443"]},"#;
-    has_text(browser, &windows(&POLICY.replace("// The wiki", added))).await;
-    shows(browser, "This policy can be saved.").await;
-}
-
-pub async fn form_adds_an_ssh_rule(browser: &Chromium) {
-    let before = "{\n  \"grants\": [],\n}";
-    set_text(browser, before).await;
-    browser.press("Add rule").await;
-    browser.click("#field-kind [value=ssh]").await;
-    for (name, value) in [
-        ("src", "alice@"),
-        ("dst", "tag:new"),
-        ("users", "root"),
-        ("check", "true"),
-        ("port", "true"),
-        ("define", "true"),
-    ] {
-        browser.fill(&format!("#field-{name}"), value).await;
-    }
-    inspect(browser, "policy-ssh-rule", "light").await;
-    browser.press("Add to draft").await;
-    let after = r#"{
-  "grants": [
-    {"src": ["alice@"], "dst": ["tag:new"], "ip": ["tcp:22"]},
-  ],
-  "tagOwners": {
-    "tag:new": ["autogroup:admin"],
-  },
-  "ssh": [
-    {"action": "check", "src": ["alice@"], "dst": ["tag:new"], "users": ["root"]},
-  ],
-}"#;
-    has_text(browser, after).await;
-    browser.key("Control+z").await;
-    has_text(browser, before).await;
 }
 
 pub async fn examples_are_valid(cluster: &Cluster, browser: &Chromium) {

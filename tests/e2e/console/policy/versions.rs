@@ -75,6 +75,6 @@ pub async fn history_restores(cluster: &Cluster, browser: &Chromium) {
 
 pub async fn external_management_is_reported(cluster: &Cluster, browser: &Chromium) {
     cluster.cli(1, "settings set policy.managed_externally true");
-    open_page(browser, "#/policy").await;
+    open_page(browser, "#/policy/edit").await;
     shows(browser, "Another tool manages this policy").await;
 }

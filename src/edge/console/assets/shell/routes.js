@@ -9,7 +9,8 @@ import { isShareLink, pathSegments } from "../core/url.js";
  * @property {string} title
  * @property {import("../ui/types").IconName} icon
  * @property {() => Promise<{ default: import("../types").Page }>} load
- * @property {string} [group] The heading that precedes this page in the sidebar, unless it already appears above.
+ * @property {string} [parent] The sidebar entry that this page belongs to, if it has none of its own.
+ * @property {boolean} [isUnlisted] True if only a button or a link leads to it.
  * @property {string} keywords Other terms that the search finds this page by.
  * @property {(session: import("../types").Session) => boolean} [when] Whether this tailnet and role have the page.
  */
@@ -31,7 +32,6 @@ const ROUTES = [
     load: () => import("../pages/approve/approve.js"),
   },
   {
-    group: "Network",
     path: "machines",
     title: "Machines",
     icon: "machine",
@@ -40,35 +40,24 @@ const ROUTES = [
   },
   {
     path: "add",
+    parent: "machines",
+    isUnlisted: true,
     title: "Add a machine",
     icon: "plus",
     keywords: "install connect wireguard",
     load: () => import("../pages/add/add.js"),
   },
   {
-    path: "diagnose",
-    title: "Diagnose",
-    icon: "activity",
-    keywords: "troubleshoot ping connection slow unreachable relayed nat",
-    load: () => import("../pages/diagnose/diagnose.js"),
-  },
-  {
     path: "services",
+    parent: "machines",
     title: "Services",
     icon: "service",
     keywords: "hosts",
     load: () => import("../pages/services/services.js"),
   },
   {
-    path: "funnel",
-    title: "Funnel",
-    icon: "funnel",
-    keywords: "public internet publish ingress",
-    when: () => !isHosted(),
-    load: () => import("../pages/funnel/funnel.js"),
-  },
-  {
     path: "shares",
+    parent: "machines",
     title: "Shares",
     icon: "share",
     keywords: "sharing invitations external tailnets",
@@ -76,14 +65,48 @@ const ROUTES = [
     load: () => import("../pages/shares/shares.js"),
   },
   {
-    path: "network",
-    title: "DNS and relays",
-    icon: "globe",
-    keywords: "magicdns records nameservers derp addresses",
-    load: () => import("../pages/network/network.js"),
+    path: "funnel",
+    parent: "machines",
+    title: "Funnel",
+    icon: "funnel",
+    keywords: "public internet publish ingress",
+    when: () => !isHosted(),
+    load: () => import("../pages/funnel/funnel.js"),
   },
   {
-    group: "Access",
+    path: "trash",
+    parent: "machines",
+    title: "Trash",
+    icon: "trash",
+    keywords: "deleted undo restore",
+    load: () => import("../pages/trash/trash.js"),
+  },
+  {
+    path: "users",
+    title: "Users",
+    icon: "users",
+    keywords: "create new add people roles invite invitations offboard scim",
+    load: () => import("../pages/users/users.js"),
+  },
+  {
+    path: "groups",
+    parent: "users",
+    title: "Groups",
+    icon: "users",
+    keywords: "teams members",
+    load: () => import("../pages/users/group.js"),
+  },
+  {
+    path: "account",
+    parent: "users",
+    isUnlisted: true,
+    title: "My account",
+    icon: "user",
+    keywords: "password passkey authenticator",
+    when: () => !isVisiting(),
+    load: () => import("../pages/account/account.js"),
+  },
+  {
     path: "policy",
     title: "Access policy",
     icon: "shield",
@@ -91,11 +114,20 @@ const ROUTES = [
     load: () => import("../pages/policy/policy.js"),
   },
   {
-    path: "users",
-    title: "Users",
-    icon: "users",
-    keywords: "create new add people roles",
-    load: () => import("../pages/users/users.js"),
+    path: "diagnose",
+    parent: "policy",
+    title: "Diagnose",
+    icon: "activity",
+    keywords: "check access preview diagram why troubleshoot ping connection slow unreachable relayed nat",
+    load: () => import("../pages/diagnose/diagnose.js"),
+  },
+  {
+    path: "recording",
+    parent: "policy",
+    title: "Session recording",
+    icon: "terminal",
+    keywords: "ssh recorders recordings asciinema",
+    load: () => import("../pages/recording/recording.js"),
   },
   {
     path: "keys",
@@ -106,57 +138,18 @@ const ROUTES = [
   },
   {
     path: "lock",
+    parent: "keys",
     title: "Tailnet lock",
     icon: "lock",
     keywords: "signing signatures trusted locked out",
     load: () => import("../pages/lock/lock.js"),
   },
   {
-    path: "recording",
-    title: "Session recording",
-    icon: "terminal",
-    keywords: "ssh recorders recordings asciinema",
-    load: () => import("../pages/recording/recording.js"),
-  },
-  {
-    group: "System",
-    path: "cluster",
-    title: "Cluster",
-    icon: "cluster",
-    keywords: "replicas leader backups invite events",
-    when: () => !isHosted(),
-    load: () => import("../pages/cluster/cluster.js"),
-  },
-  {
-    group: "System",
-    path: "tailnets",
-    title: "Tailnets",
-    icon: "layers",
-    keywords: "hosted tenants organizations quotas",
-    when: ({ role }) => currentTailnet() !== null && !isHosted() && role !== "network-admin",
-    load: () => import("../pages/tailnets/tailnets.js"),
-  },
-  {
-    group: "System",
-    path: "settings",
-    title: "Settings",
-    icon: "settings",
-    keywords: "configuration",
-    load: () => import("../pages/settings/settings.js"),
-  },
-  {
-    path: "webhooks",
-    title: "Webhooks",
-    icon: "webhook",
-    keywords: "notifications",
-    load: () => import("../pages/webhooks/webhooks.js"),
-  },
-  {
-    path: "trash",
-    title: "Trash",
-    icon: "trash",
-    keywords: "deleted undo restore",
-    load: () => import("../pages/trash/trash.js"),
+    path: "network",
+    title: "DNS and relays",
+    icon: "globe",
+    keywords: "magicdns records nameservers derp addresses https certificates",
+    load: () => import("../pages/network/network.js"),
   },
   {
     path: "audit",
@@ -166,12 +159,36 @@ const ROUTES = [
     load: () => import("../pages/audit/audit.js"),
   },
   {
-    path: "account",
-    title: "My account",
-    icon: "user",
-    keywords: "password passkey authenticator",
-    when: () => !isVisiting(),
-    load: () => import("../pages/account/account.js"),
+    path: "cluster",
+    title: "Cluster",
+    icon: "cluster",
+    keywords: "replicas leader backups invite events",
+    when: () => !isHosted(),
+    load: () => import("../pages/cluster/cluster.js"),
+  },
+  {
+    path: "tailnets",
+    parent: "cluster",
+    title: "Tailnets",
+    icon: "layers",
+    keywords: "hosted tenants organizations quotas",
+    when: ({ role }) => currentTailnet() !== null && !isHosted() && role !== "network-admin",
+    load: () => import("../pages/tailnets/tailnets.js"),
+  },
+  {
+    path: "settings",
+    title: "Settings",
+    icon: "settings",
+    keywords: "configuration",
+    load: () => import("../pages/settings/settings.js"),
+  },
+  {
+    path: "webhooks",
+    parent: "settings",
+    title: "Webhooks",
+    icon: "webhook",
+    keywords: "notifications",
+    load: () => import("../pages/webhooks/webhooks.js"),
   },
 ];
 
@@ -186,7 +203,7 @@ export function preload(path) {
 
 const MEMBER_ROUTES = ["machines", "approve", "add", "diagnose", "keys", "account"]
   .flatMap((path) => ROUTES.filter((route) => route.path === path))
-  .map((route) => ({ ...route, group: undefined, title: route.path === "machines" ? "My machines" : route.title }));
+  .map((route) => ({ ...route, parent: undefined, title: route.path === "machines" ? "My machines" : route.title }));
 
 /**
  * Returns the pages that a session can open, starting with its home page.
@@ -203,4 +220,18 @@ export const routesFor = (session) =>
 export function findRoute(session) {
   const routes = isShareLink() ? ROUTES : routesFor(session);
   return routes.find(({ path }) => path === pathSegments()[0]) ?? routes[0];
+}
+
+/** @type {[RegExp, string][]} */
+const MOVED = [
+  [/^#\/policy(?=\?(line|find)=)/, "#/policy/edit"],
+  [/^#\/policy\/diagram/, "#/diagnose"],
+  [/^#\/settings\/(?=dns\.)/, "#/network/advanced/"],
+  [/^#\/settings(?=\?section=(DNS|HTTPS))/, "#/network/advanced"],
+];
+
+/** Keeps the URLs of earlier releases working. */
+export function followMove() {
+  const move = MOVED.find(([pattern]) => pattern.test(location.hash));
+  if (move) history.replaceState(null, "", location.hash.replace(...move));
 }

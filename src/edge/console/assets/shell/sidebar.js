@@ -6,13 +6,15 @@ import { iconButton } from "../ui/buttons.js";
 import { h, show } from "../ui/dom.js";
 import { number } from "../ui/format.js";
 import { icon } from "../ui/icons.js";
-import { routesFor } from "./routes.js";
+import { findRoute, routesFor } from "./routes.js";
 import { searchButton } from "./search.js";
 import { consoleSources } from "./sources.js";
 import { tailnetLabel } from "./tailnet.js";
 import { themeSwitch } from "./theme.js";
 
 export const sidebar = h("header", { class: "sidebar" });
+/** The pages that share the current entry of the sidebar. */
+export const relatedPages = h("nav", { class: "related-pages", "aria-label": "Related pages" });
 const pending = h("span", { class: "count" });
 
 /**
@@ -21,16 +23,22 @@ const pending = h("span", { class: "count" });
  */
 export function renderSidebar(session, signOut) {
   const role = session.isOutage ? "read-only" : roleName(session.role);
-  const links = routesFor(session).map((route, n, routes) => [
-    route.group && route.group !== routes[n - 1]?.group && h("p", {}, route.group),
-    h("a", { href: `#/${route.path}` }, icon(route.icon), route.title, route.path === "approve" && pending),
-  ]);
+  const routes = routesFor(session);
+  const links = routes
+    .filter(({ parent }) => !parent)
+    .map((route) =>
+      h("a", { href: `#/${route.path}` }, icon(route.icon), route.title, route.path === "approve" && pending),
+    );
+  const account = routes.some(({ path, parent }) => path === "account" && parent) && [
+    " · ",
+    h("a", { href: "#/account" }, "My account"),
+  ];
   const manual = h("a", { href: "/console/manual/", target: "_blank" }, icon("book"), "Manual");
   const who = h(
     "div",
     { class: "who" },
     h("div", { class: "truncate", title: session.owner }, session.owner),
-    h("small", {}, role),
+    h("small", {}, role, account),
   );
   const scope = session.role === "member" ? "your machines, keys" : "machines, users, keys, settings";
   show(
@@ -59,11 +67,19 @@ export function menuToggle() {
   return toggle;
 }
 
-/** @param {string | undefined} path */
-export function markCurrent(path) {
+/** @param {import("../types").Session} session */
+export function markCurrent(session) {
   closeMenu();
+  const current = findRoute(session);
+  const entry = current?.parent ?? current?.path;
   for (const link of sidebar.querySelectorAll("#menu a"))
-    link.ariaCurrent = link.getAttribute("href") === `#/${path}` ? "page" : null;
+    link.ariaCurrent = link.getAttribute("href") === `#/${entry}` ? "page" : null;
+  const pages = routesFor(session).filter(({ path, parent = path, isUnlisted }) => parent === entry && !isUnlisted);
+  relatedPages.hidden = pages.length < 2 || Boolean(current?.isUnlisted);
+  show(
+    relatedPages,
+    pages.map((page) => h("a", { href: `#/${page.path}`, "aria-current": page === current && "page" }, page.title)),
+  );
 }
 
 /** @param {number} requests The number of pending approvals. */

@@ -99,7 +99,7 @@ async function findUsers(text) {
   return users.map(({ user }) => ({
     title: user.name || user.email,
     detail: user.displayName || user.email,
-    href: href("users", { id: user.id }),
+    href: href(`users/${user.id}`),
   }));
 }
 
@@ -134,7 +134,12 @@ async function listPolicyNames() {
   const { definedNames } = await import("../pages/policy/hujson.js");
   const policy = await activePolicy();
   const names = [definedNames(policy, "groups"), definedNames(policy, "tagOwners"), definedNames(policy, "hosts")];
-  return names.flat().map((name) => ({ title: name, href: href("policy", { find: name }) }));
+  return names.flat().map((name) => ({
+    title: name,
+    href: name.startsWith("group:")
+      ? href(`groups/${encodeURIComponent(name)}`)
+      : href(name.startsWith("tag:") ? "policy/tags" : "policy/hosts", { q: name }),
+  }));
 }
 
 async function listSettings() {
@@ -142,8 +147,9 @@ async function listSettings() {
   /** @type {import("../types").Settings | null} */
   const own = isHosted() ? await get("/settings") : null;
   const labels = Object.entries(LABELS).filter(([name]) => own?.settings.some(({ key }) => key === name) ?? true);
-  return labels.map(([key, { label }]) => ({
-    title: label,
+  return labels.map(([key, { label, help = "" }]) => ({
+    title: key === "oidc.issuer" ? "Single sign-on (SSO)" : label,
+    keywords: `${label} ${help}`.toLowerCase(),
     detail: key,
     href: href(`settings/${key}`),
   }));

@@ -8,6 +8,9 @@ import { errorText } from "./format.js";
 import { help } from "./layout.js";
 import { tagPicker } from "./tags.js";
 
+/** The user declined a later step. This has no message, so the form stays open without an error. */
+export class Canceled extends Error {}
+
 /** @typedef {import("../types").Children} Children */
 /** @typedef {import("./types").Field} Field */
 /** @typedef {(Field | false | null | undefined)[]} Fields */
@@ -44,7 +47,11 @@ export function form(title, fields, action, submit, { description, danger, wide 
     element.addEventListener("submit", (event) => {
       event.preventDefault();
       problem.textContent = "";
-      whileBusy(send, async () => close(await submit(group.values()))).catch((error) => {
+      whileBusy(send, async () => {
+        const values = group.values();
+        for (const spec of fields) if (spec && values[spec.name]) await spec.prepare?.(values[spec.name] ?? "");
+        close(await submit(values));
+      }).catch((error) => {
         problem.textContent = errorText(error);
         problem.scrollIntoView({ block: "nearest" });
       });
@@ -131,11 +138,11 @@ function createControl(spec) {
     const picker = tagPicker({
       ...props,
       options: tags,
-      value: value?.match(/[^\s,]+/g) ?? [],
+      value: spec.items ?? value?.match(/[^\s,]+/g) ?? [],
       allowNew: spec.allowNew,
       vocabulary: spec.vocabulary,
     });
-    return { element: picker.element, read: () => picker.value().join(",") };
+    return { element: picker.element, read: () => picker.value().join(spec.items ? "\n" : ",") };
   }
   if (type === "switch" || type === "checkbox") {
     const box = type === "switch" ? switchControl({ ...props, checked }) : h("input", { ...props, type, checked });

@@ -3,10 +3,10 @@
 import { button, iconButton } from "./buttons.js";
 import { h, show } from "./dom.js";
 
-const MAX_SUGGESTIONS = 15;
+const MAX_SUGGESTIONS = 8;
 
 /** @type {import("./types").Vocabulary} */
-const TAGS = { noun: "tag", prefix: "tag:", unknown: "is not defined in the policy. Add it to tagOwners first." };
+const TAGS = { noun: "tag", prefix: "tag:", unknown: "is not defined in the policy." };
 
 /**
  * Creates a tag picker. Text that is typed but not confirmed is part of the value, so it is never dropped.
@@ -37,7 +37,9 @@ export function tagPicker({ id, options, value: initial = [], allowNew, required
   };
   const render = () => {
     const [, earlier = "", word = ""] = /^(.*?)([^\s,]*)$/.exec(input.value) ?? [];
-    const matches = options.filter((tag) => !chosen.includes(tag) && tag.includes(word)).slice(0, MAX_SUGGESTIONS);
+    const matches = options
+      .filter((tag) => !chosen.includes(tag) && tag.toLowerCase().includes(word.toLowerCase()))
+      .slice(0, MAX_SUGGESTIONS);
     const unknown = !allowNew && value().find((tag) => !options.includes(tag) && !initial.includes(tag));
     const error = unknown ? `${unknown} ${vocabulary.unknown}` : "";
     input.setCustomValidity(error || (required && !value().length ? `Choose at least one ${noun}.` : ""));

@@ -60,6 +60,10 @@ export interface Field {
   allowNew?: boolean;
   /** Makes a `tags` field choose other names than tags. */
   vocabulary?: Vocabulary;
+  /** The value of a picker whose items can contain commas or spaces. It is read back with one item per line. */
+  items?: string[];
+  /** Runs before the form is submitted, to create what the value names. */
+  prepare?: (value: string) => Promise<unknown>;
   /** While this returns false, the field is hidden, not validated and not submitted. */
   when?: (values: Record<string, string>) => boolean;
 }

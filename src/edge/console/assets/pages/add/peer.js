@@ -5,7 +5,7 @@ import { href } from "../../core/url.js";
 import { form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
-import { definedTags } from "../machines/requests.js";
+import { tagsField } from "../policy/pickers.js";
 
 /** @typedef {import("../../ui/types").Field} Field */
 /** @typedef {Record<string, string>} Values */
@@ -72,9 +72,7 @@ export async function addPeer() {
  * @returns {Promise<Field[]>}
  */
 export async function ownerFields() {
-  const [{ users }, tags] = await Promise.all([get("/user"), definedTags()]);
-  if (!users.length && !tags.length)
-    throw new Error("A peer needs an owner. Create a user, or define a tag in the access policy.");
+  const [{ users }, tags] = await Promise.all([get("/user"), tagsField()]);
   // The server looks for a name before an ID, and names are not unique.
   const names = new Set(users.map(({ name }) => name));
   const options = users.map(({ id, name, email }) => ({
@@ -88,7 +86,7 @@ export async function ownerFields() {
   return [
     { name: "kind", label: "Owner", type: "segmented", options: kinds, value: users.length ? "user" : "tags" },
     { name: "user", label: "User", options, required: true, when: ({ kind }) => kind === "user" },
-    { name: "tags", label: "Tags", type: "tags", options: tags, required: true, when: ({ kind }) => kind === "tags" },
+    { ...tags, required: true, when: ({ kind }) => kind === "tags" },
   ];
 }
 

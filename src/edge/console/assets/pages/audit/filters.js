@@ -11,7 +11,7 @@ import { CATEGORIES } from "./phrases.js";
 const FILTERS = ["q", "by", "action", "resource", "since", "until"];
 
 /** The categories that never appear in a hosted tailnet's log. */
-const CLUSTER_CATEGORIES = ["backup", "funnel", "invitation", "leader", "replica", "secret"];
+const CLUSTER_CATEGORIES = ["backup", "funnel", "funnel_domain", "invitation", "leader", "replica", "secret"];
 
 /** The time to wait for more typing, in milliseconds. */
 const TYPING_DELAY = 300;

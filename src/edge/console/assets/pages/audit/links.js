@@ -23,7 +23,7 @@ const PAGES = {
   replica: () => "#/cluster",
   svc: (id) => `#/services/svc:${id}`,
   tailnet: (q) => href("tailnets", { q }),
-  user: (id) => href("users", { id }),
+  user: (id) => `#/users/${id}`,
   webhook: () => "#/webhooks",
 };
 

@@ -74,6 +74,7 @@ export function verdict(status, link) {
       link,
     );
   if (status.joins_degraded) return notice("warn", "An address needs attention", sentence(status.joins_degraded), link);
+  if (status.members.length === 1) return notice("good", "The server is healthy");
   return notice("good", "The cluster is healthy", failureTolerance(status));
 }
 
@@ -99,8 +100,9 @@ export function warningList({ warnings }) {
  * Returns the warning about a single point of failure, if there is one.
  * @param {ClusterStatus} status
  */
-export function singlePointOfFailure({ client_access: access }) {
+export function singlePointOfFailure({ client_access: access, members }) {
   return (
+    members.length > 1 &&
     access?.single_point_of_failure &&
     notice("warn", "Single point of failure", sentence(access.single_point_of_failure), [
       settingLink("cluster.virtual_ip", "Set a virtual IP"),

@@ -24,14 +24,15 @@ const ICONS = { passed: "check-circle", warning: "warning", failed: "x-circle", 
 /**
  * @param {import("../../types").App} app
  * @param {import("./types").Diagnosis} diagnosis
+ * @param {import("../../types").Children} [fixes] Buttons that change the policy.
  */
-export function report(app, diagnosis) {
+export function report(app, diagnosis, fixes) {
   const { verdict, summary, findings, notChecked, path } = diagnosis;
   const slow = path?.kind === "relay" && findings.find(({ stage, status }) => stage === "path" && status === "warning");
   const main = diagnosis.cause ?? slow;
   const kind = verdict === "blocked" ? "bad" : main ? "warn" : "good";
   return [
-    callout(kind, summary, main && [h("p", {}, main.text), main.fix && h("p", {}, withCommands(main.fix))]),
+    callout(kind, summary, main && [h("p", {}, main.text), main.fix && h("p", {}, advice(main))], fixes),
     card({ title: "Path" }, pathDiagram(app, diagnosis)),
     card(
       { title: "Checks" },
@@ -57,13 +58,14 @@ export function report(app, diagnosis) {
  * @param {Finding} finding
  * @param {boolean} showsFix
  */
-function row({ stage, status, text, fix }, showsFix) {
+function row(finding, showsFix) {
+  const { stage, status, text, fix } = finding;
   return h(
     "li",
     { "data-status": status },
     h("span", { role: "img", "aria-label": status }, icon(ICONS[status])),
     h("strong", {}, STAGES[stage]),
-    h("div", {}, text, showsFix && fix && h("div", { class: "soft" }, withCommands(fix))),
+    h("div", {}, text, showsFix && fix && h("div", { class: "soft" }, advice(finding))),
   );
 }
 
@@ -73,4 +75,29 @@ function row({ stage, status, text, fix }, showsFix) {
  */
 export function withCommands(text) {
   return text.split(/"([^"]+)"/).map((part, n) => (n % 2 ? h("code", {}, part) : part));
+}
+
+/** @type {Record<string, [string, string]>} */
+const PAGES = {
+  unknownName: ["Look for it among the machines, or in the trash", "#/machines"],
+  noCommonAddress: ["Give both machines an address of the same family", "#/machines"],
+  dnsOff: ["Turn on MagicDNS", "#/network"],
+  userDisabled: ["Enable the user", "#/users?status=disabled"],
+  funnelIngress: ["Check Funnel", "#/funnel"],
+  hostNotApproved: ["Approve the host", "#/services"],
+  noServiceHost: ["See the service's hosts", "#/services"],
+  portNotServed: ["See the service's hosts", "#/services"],
+};
+
+/**
+ * Returns a finding's fix, with a link to the page that does the job in place of a command for the server.
+ * @param {import("./types").Finding} finding
+ */
+function advice({ code, stage, fix, nodeId }) {
+  if (!fix.includes('"quorumscale ')) return withCommands(fix);
+  const isPolicy = stage === "policy" || code === "noRoute" || !nodeId;
+  const [label, href] =
+    PAGES[code ?? ""] ??
+    (isPolicy ? ["Review the rules", "#/policy"] : ["Fix this on the machine's page", `#/machines/${nodeId}`]);
+  return h("a", { href }, label);
 }

@@ -5,6 +5,8 @@ import { follow } from "../../core/follow.js";
 import { h, show } from "../../ui/dom.js";
 import { pageHeader } from "../../ui/layout.js";
 import { pager } from "../../ui/table.js";
+import { getOptional } from "../account/optional.js";
+import { customDomains } from "./domains.js";
 import { publicMachines } from "./machines.js";
 import { ingresses, requirements } from "./readiness.js";
 import { funnelSwitch } from "./switch.js";
@@ -16,13 +18,17 @@ export default async function funnel(app) {
   let offset = 0;
   const content = h("div");
   const toggle = funnelSwitch(app.canWrite, () => reload());
-  /** @returns {Promise<[import("./types").Status, import("./types").NodeList]>} */
-  const load = () => Promise.all([get("/funnel"), get(`/funnel/nodes?offset=${offset}&limit=${PAGE_SIZE}`)]);
+  const load = () =>
+    Promise.all([
+      get("/funnel"),
+      get(`/funnel/nodes?offset=${offset}&limit=${PAGE_SIZE}`),
+      getOptional("/funnel/domains"),
+    ]);
   const onPage = (/** @type {number} */ next) => {
     offset = next;
     return reload();
   };
-  const reload = follow(app, load, ([status, { nodes, total }]) => {
+  const reload = follow(app, load, ([status, { nodes, total }, custom]) => {
     toggle.update(status, total);
     const isSetUp = status.enabled && status.checks.every(({ state }) => state === "ok");
     const pages = pager({ offset, limit: PAGE_SIZE, total, onPage });
@@ -31,6 +37,7 @@ export default async function funnel(app) {
       !isSetUp && requirements(status.checks),
       status.enabled && ingresses(status.ingresses),
       (status.enabled || total > 0) && publicMachines(nodes, pages),
+      custom && (status.enabled || custom.domains.length > 0) && customDomains(custom.domains, app.canWrite, reload),
       isSetUp && requirements(status.checks),
     );
   });

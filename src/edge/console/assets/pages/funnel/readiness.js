@@ -13,7 +13,7 @@ import { card, definitions, help, section } from "../../ui/layout.js";
 /** @type {Record<Check["kind"], { title: string, manual: string }>} */
 const CHECKS = {
   domain: { title: "Base domain", manual: "guides/dns#change-the-base-domain" },
-  certificates: { title: "HTTPS certificates", manual: "guides/dns#https-certificates" },
+  certificates: { title: "HTTPS certificates", manual: "guides/https" },
   dns: { title: "Public DNS", manual: "guides/funnel#public-dns" },
   addresses: { title: "Public addresses", manual: "guides/funnel#ports-and-addresses" },
   policy: { title: "Access policy", manual: "guides/funnel#allow-nodes-to-use-funnel" },

@@ -6,7 +6,8 @@ import { badge, badges, tagBadge } from "../../ui/badges.js";
 import { copyValue } from "../../ui/copy.js";
 import { menu } from "../../ui/menu.js";
 import { cell } from "../../ui/table.js";
-import { confirmedItem, descriptionField, splitList, tagsField } from "./shared.js";
+import { tagsField } from "../policy/pickers.js";
+import { confirmedItem, descriptionField, splitList } from "./shared.js";
 
 /** @typedef {import("../../types").OauthClient & { created: string }} Client */
 

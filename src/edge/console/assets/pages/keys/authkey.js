@@ -3,7 +3,8 @@
 import { request } from "../../core/api.js";
 import { form } from "../../ui/form.js";
 import { ownerChoice } from "../approve/owner.js";
-import { descriptionField, inDays, lifetimeField, splitList, tagsField } from "./shared.js";
+import { tagsField } from "../policy/pickers.js";
+import { descriptionField, inDays, lifetimeField, splitList } from "./shared.js";
 
 /** @typedef {import("../../types").App} App */
 /** @typedef {import("../../types").AuthKey} AuthKey */

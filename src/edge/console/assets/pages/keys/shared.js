@@ -6,8 +6,6 @@ import { confirm } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
 import { relativeTime } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
-import { activePolicy } from "../policy/active.js";
-import { definedNames } from "../policy/hujson.js";
 
 /** @typedef {import("../../ui/types").Field} Field */
 /** @typedef {() => Promise<void>} Reload */
@@ -81,21 +79,3 @@ export const inDays = (days) => new Date(Date.now() + Number(days) * DAY).toISOS
 
 /** @param {string | undefined} text */
 export const splitList = (text) => (text ?? "").split(/[\s,]+/).filter(Boolean);
-
-/**
- * Returns a field that accepts only the tags that the policy defines.
- * @param {string} hint
- * @returns {Promise<Field>}
- */
-export async function tagsField(hint) {
-  const options = definedNames(await activePolicy(), "tagOwners");
-  const noTags = "The policy has no tags yet. Add them to its tagOwners section first.";
-  return {
-    name: "tags",
-    label: "Tags",
-    type: "tags",
-    options,
-    hint: options.length ? hint : noTags,
-    manual: "guides/adding-nodes#use-an-auth-key",
-  };
-}

@@ -9,7 +9,7 @@ import { count } from "../../ui/format.js";
 import { runBatch } from "./batch.js";
 import { tagField } from "./edit.js";
 import { EXIT_ROUTES, few } from "./labels.js";
-import { definedTags, reread, setRouteApproval } from "./requests.js";
+import { reread, setRouteApproval } from "./requests.js";
 import { consequences, notifyDeleted } from "../trash/undo.js";
 
 /** @typedef {import("./types").Machine} Machine */
@@ -136,10 +136,9 @@ async function editTags(machines) {
   const personal = machines.filter((machine) => !machine.tags.length).map((machine) => machine.givenName);
   const description =
     personal.length > 0 && `A tagged machine no longer belongs to a user. This affects ${few(personal)}.`;
-  const tags = new Set([...(await definedTags()), ...machines.flatMap((machine) => machine.tags)]);
   const fields = [
     { name: "mode", label: "Change", type: "segmented", options: ["Add", "Remove", "Replace"] },
-    tagField([...tags]),
+    await tagField(machines.flatMap((machine) => machine.tags)),
   ];
   const result = await form(`Edit tags for ${count(machines.length, "machine")}`, fields, "Save", (values) => values, {
     description,

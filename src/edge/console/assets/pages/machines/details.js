@@ -65,13 +65,14 @@ function general(machine) {
  * @param {Machine} machine
  * @param {Connection} connection
  */
-function network(machine, { replicas, relay, endpoints }) {
+function network(machine, { replicas, relay, endpoints, dnsProfile }) {
   const isClient = !machine.wireguard;
   /** @type {(value: string, label: string) => HTMLElement} */
   const key = (value, label) => h("div", { class: "machine-key", title: value }, copyValue(value, label));
   const entries = definitions([
     ["MagicDNS name", machine.dnsName ? copyValue(machine.dnsName) : missing("no base domain is set")],
     ...machine.ipAddresses.map((address) => [address.includes(":") ? "IPv6" : "IPv4", copyValue(address)]),
+    dnsProfile && ["DNS profile", dnsProfile],
     ["Node key", key(machine.nodeKey, "Copy the node key")],
     isClient && ["Machine key", key(machine.machineKey, "Copy the machine key")],
     machine.lockKey && ["Lock key", key(machine.lockKey, "Copy the lock key")],

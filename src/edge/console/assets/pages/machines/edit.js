@@ -2,7 +2,7 @@
 
 import { get, request } from "../../core/api.js";
 import { form } from "../../ui/form.js";
-import { definedTags } from "./requests.js";
+import { tagsField } from "../policy/pickers.js";
 
 /** @typedef {import("./types").Machine} Machine */
 /** @typedef {import("../../ui/types").Field} Field */
@@ -22,23 +22,9 @@ export function rename(machine) {
   });
 }
 
-/**
- * @param {string[]} options
- * @returns {Field}
- */
-export function tagField(options) {
-  const hint = options.length
-    ? "Tags are defined in the policy's tagOwners."
-    : "The policy has no tags yet. Add one to tagOwners first.";
-  return {
-    name: "tags",
-    label: "Tags",
-    type: "tags",
-    options,
-    required: true,
-    hint,
-    manual: "guides/machines#change-the-owner-or-tags",
-  };
+/** @param {string[]} inUse */
+export async function tagField(inUse) {
+  return { ...(await tagsField("", inUse)), required: true, manual: "guides/machines#change-the-owner-or-tags" };
 }
 
 /** @param {Machine} machine */
@@ -46,7 +32,7 @@ export async function editTags(machine) {
   const description = machine.tags.length
     ? "To remove all tags, change the machine's owner to a user instead."
     : `A tagged machine no longer belongs to ${machine.user?.name}, and has only the access of its tags.`;
-  const field = { ...tagField(await definedTags()), value: machine.tags.join(",") };
+  const field = { ...(await tagField(machine.tags)), value: machine.tags.join(",") };
   const save = async ({ tags = "" }) => {
     await request("POST", `/node/${machine.id}/tags`, { tags: tags.split(",") });
     return `Saved the tags of ${machine.givenName}.`;

@@ -3,10 +3,7 @@
 import { request } from "../../core/api.js";
 import { button } from "../../ui/buttons.js";
 import { dialog } from "../../ui/dialog.js";
-import { h, show } from "../../ui/dom.js";
-import { field } from "../../ui/form.js";
-import { errorText } from "../../ui/format.js";
-import { card } from "../../ui/layout.js";
+import { h } from "../../ui/dom.js";
 
 const PROTOCOLS = new Map([
   [1, "icmp"],
@@ -46,39 +43,6 @@ export function portButtons(source, target, open) {
   return h("div", { class: "badges" }, buttons);
 }
 
-/**
- * Creates the form that checks one connection.
- * @param {() => string} name Returns the machine's current name.
- */
-export function accessForm(name) {
-  const output = h("div", { role: "status" });
-  const other = h("input", { id: "other", placeholder: "alice@, tag:server or a machine", required: true });
-  const port = h("input", { id: "port", value: "443", inputmode: "numeric", required: true });
-  const direction = h(
-    "select",
-    {},
-    h("option", { value: "in" }, "Inbound from"),
-    h("option", { value: "out" }, "Outbound to"),
-  );
-  /** @param {Event} event */
-  const onsubmit = async (event) => {
-    event.preventDefault();
-    const [source, target] = direction.value === "in" ? [other.value, name()] : [name(), other.value];
-    const explanation = explain({ source, destination: `${target}:${port.value}` });
-    show(output, await explanation.catch((error) => h("p", { class: "problem" }, errorText(error))));
-  };
-  const fields = [
-    field({ label: "Direction" }, direction),
-    field({ label: "User, tag or machine" }, other),
-    field({ label: "Port" }, port),
-  ];
-  return card(
-    { title: "Check a connection" },
-    h("form", { class: "machine-check", onsubmit }, fields, h("button", {}, "Explain")),
-    output,
-  );
-}
-
 /** @param {{ source: string, destination: string, protocol?: string }} connection */
 const explain = (connection) =>
   request("POST", "/policy/explain/access", connection).then(
@@ -89,7 +53,7 @@ const explain = (connection) =>
  * Renders the result of `policy explain`.
  * @param {{ access: import("../../types").AccessExplanation }} explanation
  */
-function renderExplanation({ access }) {
+export function renderExplanation({ access }) {
   const verdicts = {
     allowed: "Yes.",
     partly: `For ${access.allowed} of ${access.asked} pairs of machines.`,

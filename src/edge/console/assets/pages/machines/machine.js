@@ -10,12 +10,13 @@ import { menu } from "../../ui/menu.js";
 import { getOptional } from "../account/optional.js";
 import { peerConfig } from "../add/wireguard.js";
 import { connectivitySection } from "../connectivity/section.js";
+import { addRule } from "../policy/rule-form.js";
 import { approve, handler, menuItems } from "./actions.js";
 import { postureAttributes } from "./attributes.js";
 import { healthSection } from "./client.js";
 import { details } from "./details.js";
 import { rename } from "./edit.js";
-import { accessForm } from "./explain.js";
+import { wake } from "./wake.js";
 import { machineBadges } from "./labels.js";
 import { follow, loader, region } from "./live.js";
 import { peerSection } from "./peers.js";
@@ -114,7 +115,6 @@ function sections(context, id) {
     if (hasChanged) void connectivity.load();
     if (hasChanged) await peers?.refresh();
   };
-  const access = peers && [peers.element, accessForm(name)];
   return {
     elements: [
       top.element,
@@ -123,7 +123,7 @@ function sections(context, id) {
       routes.element,
       health.element,
       connectivity.element,
-      access,
+      peers?.element,
       posture.element,
     ],
     update,
@@ -135,13 +135,25 @@ function sections(context, id) {
  * @param {Machine} machine
  */
 function header(context, machine) {
-  const { canWrite, isMember } = context.app;
+  const { canWrite, canChangeNetwork, isMember } = context.app;
   const status = machine.online ? onlineBadge() : !machine.wireguard && statusDot("", "offline");
   return pageHeader({
     title: machine.givenName,
     back: { label: "Machines", href: lastList.href },
     badges: [status, badges(machineBadges(machine))],
     actions: [
+      canChangeNetwork &&
+        !machine.funnelIngress &&
+        writeButton(
+          "Give someone access",
+          () => addRule({ title: `Give access to ${machine.givenName}`, dst: [machine.givenName] }),
+          { icon: "shield" },
+        ),
+      (canWrite || isMember) &&
+        !machine.online &&
+        !machine.wireguard &&
+        !machine.funnelIngress &&
+        writeButton("Wake", handler(context, machine, wake), { icon: "sun" }),
       linkButton("Diagnose", href("diagnose", { from: machine.givenName }), { icon: "activity" }),
       !isMember && linkButton("History", href("audit", { resource: `node:${machine.id}` }), { icon: "log" }),
       (canWrite || isMember) && writeButton("Rename", handler(context, machine, rename), { icon: "edit" }),

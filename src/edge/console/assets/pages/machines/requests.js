@@ -1,8 +1,6 @@
 // Requests that single and bulk actions share.
 
 import { get, request } from "../../core/api.js";
-import { activePolicy } from "../policy/active.js";
-import { definedNames } from "../policy/hujson.js";
 
 /** @typedef {import("./types").Machine} Machine */
 
@@ -40,4 +38,8 @@ export async function setRouteApproval(machine, routes, isApproved) {
   await request("POST", `/node/${machine.id}/approve_routes`, { routes: isApproved ? [...others, ...routes] : others });
 }
 
-export const definedTags = async () => definedNames(await activePolicy(), "tagOwners");
+/** @param {string} name */
+export async function machineNamed(name) {
+  const { machines } = await get(`/machines?search=${encodeURIComponent(name)}`);
+  return machines.find(({ givenName }) => givenName === name.toLowerCase());
+}

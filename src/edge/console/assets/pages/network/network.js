@@ -5,10 +5,13 @@ import { isHosted } from "../../core/tailnet.js";
 import { linkButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { breakable } from "../../ui/format.js";
-import { callout, emptyState, pageHeader, section } from "../../ui/layout.js";
+import { callout, emptyState, pageHeader, section, tabs } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
 import { peerWarnings } from "../add/wireguard.js";
 import { settingLink } from "../cluster/status.js";
+import { getOptional } from "../account/optional.js";
+import { settingsView } from "../settings/settings.js";
+import { httpsCard } from "./https.js";
 import { addresses } from "./addresses.js";
 import { magicDns } from "./magicdns.js";
 import { nameservers } from "./nameservers.js";
@@ -18,6 +21,22 @@ import { records } from "./records.js";
 
 /** @type {import("../../types").Page} */
 export default async function networkPage(app) {
+  const isAdvanced = app.path[0] === "advanced";
+  const description = "Manage how machines resolve names, get addresses and reach each other.";
+  return h(
+    "div",
+    {},
+    pageHeader({ title: "DNS and relays", description }),
+    tabs("DNS and relays", [
+      { label: "General", href: "#/network", current: !isAdvanced },
+      { label: "Advanced", href: "#/network/advanced", current: isAdvanced },
+    ]),
+    isAdvanced ? (await settingsView(app, "network/advanced", app.path[1])).content : await general(app),
+  );
+}
+
+/** @param {import("../../types").App} app */
+async function general(app) {
   const container = h("div");
   const editor = { canWrite: app.canChangeNetwork, reload };
   let latest = 0;
@@ -30,16 +49,18 @@ export default async function networkPage(app) {
       get("/settings"),
       get("/reservations"),
       peerWarnings(),
+      getOptional("/dns/https"),
     ]);
     // Rendering again would move the keyboard focus.
     if (sequence !== latest || JSON.stringify(data) === shown) return;
     shown = JSON.stringify(data);
-    const [network, dns, { settings }, { reservations }, warnings] = data;
+    const [network, dns, { settings }, { reservations }, warnings, https] = data;
     show(
       container,
       differences(network),
       warnings.map((warning) => callout("warn", "", warning)),
       magicDns(dns, settings, editor),
+      https && httpsCard(https, { canWrite: app.canWrite, reload }),
       nameservers(dns, editor),
       records(dns, editor),
       addresses(network, reservations, editor),
@@ -52,8 +73,7 @@ export default async function networkPage(app) {
       if (kinds.includes("settings")) reload().catch(() => {});
     }),
   );
-  const description = "Manage how machines resolve names, get addresses and reach each other.";
-  return h("div", {}, pageHeader({ title: "DNS and relays", description }), container);
+  return container;
 }
 
 /** @param {NetworkSettings} network */

@@ -7,6 +7,7 @@ import { icon } from "../../ui/icons.js";
 import { card } from "../../ui/layout.js";
 import { setScheduled } from "../cluster/backups.js";
 import { hasQuorum, isHealthy, isVoter } from "../cluster/status.js";
+import { createOwnAccount } from "../users/invites.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
 
@@ -18,11 +19,23 @@ const DISMISSED = "quorumscale-checklist-dismissed";
  * @param {import("../../types").App} app
  * @param {ClusterStatus} status
  * @param {() => Promise<void>} refresh
+ * @param {boolean} [hasAccount]
  */
-export function checklist(app, status, refresh) {
+export function checklist(app, status, refresh, hasAccount = true) {
   const isCalm = hasQuorum(status) && status.members.every(isHealthy) && !status.unstable && !status.writes_refused;
   if (app.session.role !== "admin" || !isCalm) return null;
-  return render("Set up your cluster", [...tailnetSteps(status), ...clusterSteps(status, refresh)], status, refresh);
+  const account = {
+    title: "Your account",
+    text: "Sign in without a shell on the server.",
+    isDone: hasAccount,
+    action: writeButton("Create my account", createOwnAccount, small),
+  };
+  return render(
+    "Set up your tailnet",
+    [account, ...tailnetSteps(status), ...clusterSteps(status, refresh)],
+    status,
+    refresh,
+  );
 }
 
 /** @type {typeof checklist} */
@@ -80,7 +93,7 @@ function tailnetSteps({ nodes, has_policy: hasPolicy }) {
       title: "Access policy",
       text: "Without one, all machines can reach each other.",
       isDone: hasPolicy,
-      action: linkButton("Write a policy", "#/policy", small),
+      action: linkButton("Add a rule", "#/policy", small),
     },
   ];
 }
@@ -91,18 +104,19 @@ function tailnetSteps({ nodes, has_policy: hasPolicy }) {
  */
 function clusterSteps({ members, client_access: access, backup }, refresh) {
   return [
-    {
-      title: "Three replicas",
-      text: "Keep running when a server fails.",
-      isDone: members.filter(isVoter).length >= 3,
-      action: linkButton("Add replicas", "#/cluster", small),
-    },
-    {
-      title: "One address",
-      text: "Give machines a URL that reaches every replica.",
-      isDone: Boolean(access && !access.single_point_of_failure),
-      action: linkButton("Set the address", "#/settings/server_url", small),
-    },
+    members.filter(isVoter).length < 3
+      ? {
+          title: "More servers",
+          text: "Optional: with three, one can fail.",
+          isDone: false,
+          action: linkButton("Add replicas", "#/cluster", small),
+        }
+      : {
+          title: "One address",
+          text: "Give machines a URL that reaches every replica.",
+          isDone: Boolean(access && !access.single_point_of_failure),
+          action: linkButton("Set the address", "#/settings/server_url", small),
+        },
     {
       title: "Backups",
       text:

@@ -10,8 +10,8 @@ import { clientAccess } from "../cluster/status.js";
 /** @typedef {import("../../types").Children} Children */
 
 const DAY = 86400000;
-/** A certificate that expires this soon is overdue for renewal. */
-const RENEWAL_OVERDUE = 14 * DAY;
+/** Certificates of the short-lived profile are renewed two days before they expire. */
+const RENEWAL_OVERDUE = 1.5 * DAY;
 
 /**
  * @param {import("../../types").App} app

@@ -8,6 +8,7 @@ import { followStatus, redraw } from "../cluster/follow.js";
 import { hasQuorum, singlePointOfFailure, verdict, warningList } from "../cluster/status.js";
 import { unknownStatus } from "../cluster/unknown.js";
 import { relayedMachines } from "../connectivity/relayed.js";
+import { machinesAndPeople } from "./fleet.js";
 import { activityCharts } from "./activity.js";
 import { tailnetAlerts } from "./alerts.js";
 import { checklist } from "./checklist.js";
@@ -28,9 +29,20 @@ export default async function overview(app) {
     h("div"),
     h("div"),
   ];
+  const [account, fleet] = [await firstAccount(app), machinesAndPeople()];
   const [activity, recent, alerts, relayed] = [activityCharts(), recentEvents(), tailnetAlerts(), relayedMachines()];
   const columns = h("div", { class: "overview-columns" }, recent.element, card({ title: "Details" }, facts));
-  const body = h("div", {}, picture, warnings, alerts.element, activity.element, relayed.element, columns);
+  const body = h(
+    "div",
+    {},
+    picture,
+    warnings,
+    fleet.element,
+    alerts.element,
+    activity.element,
+    relayed.element,
+    columns,
+  );
   /** @type {() => Promise<void>} */
   const reload = () => refresh();
   const load = () => loadEvents(RECENT_EVENTS);
@@ -38,18 +50,16 @@ export default async function overview(app) {
     body.hidden = actions.hidden = !data;
     if (!data) return redraw(headline, unknownStatus());
     const [status, events] = data;
-    const setup = checklist(app, status, reload);
+    const setup = checklist(app, status, reload, !account);
+    const isSingle = status.members.length === 1 && hasQuorum(status);
     const link = h("a", { href: "#/cluster" }, hasQuorum(status) ? "Manage replicas" : "Show the recovery steps");
     redraw(actions, hasQuorum(status) && shortcuts(app, status));
-    redraw(headline, verdict(status, link), setup);
-    redraw(picture, topology(status, events));
+    redraw(headline, verdict(status, link), setup || account);
+    redraw(picture, !isSingle && topology(status, events));
+    fleet.element.hidden = !isSingle;
+    if (isSingle) void fleet.refresh(status);
     // For a single server, the checklist already covers the single point of failure.
-    redraw(
-      warnings,
-      strandedNotice(status),
-      warningList(status),
-      (!setup || status.members.length > 1) && singlePointOfFailure(status),
-    );
+    redraw(warnings, strandedNotice(status), warningList(status), singlePointOfFailure(status));
     redraw(facts, details(app, status, reload));
     // These load separately, so that they never delay the status during an outage.
     void activity.refresh();
@@ -57,5 +67,5 @@ export default async function overview(app) {
     if (hasQuorum(status)) void relayed.refresh();
     void recent.refresh(events);
   });
-  return h("div", {}, pageHeader({ title: "Overview", actions }), headline, await firstAccount(app), body);
+  return h("div", {}, pageHeader({ title: "Overview", actions }), headline, body);
 }

@@ -31,7 +31,7 @@ const KINDS = [
 /** @type {import("./types").Tab} */
 export function diagramTab(app) {
   return showPolicy(app, async (policy) => {
-    const actions = linkButton("Open the editor", "#/policy");
+    const actions = linkButton("Open the policy", "#/policy");
     if (policy.isDraft && !parse(policy.text))
       return emptyState({ icon: "warning", title: "Your draft has a syntax error", actions });
     const all = rules(policy.text);

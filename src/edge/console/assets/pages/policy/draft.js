@@ -6,7 +6,7 @@ import { storageKey } from "../../core/tailnet.js";
 /** The storage key for the policy that the draft started from. */
 const BASE = `${DRAFT}-base`;
 
-const STARTER_POLICY = `{
+export const STARTER_POLICY = `{
   "grants": [
     // Allows all traffic. To restrict access, replace this rule with your own.
     {"src": ["*"], "dst": ["*"], "ip": ["*"]},

@@ -16,12 +16,9 @@ import { Draft } from "./draft.js";
 import { PolicyEditor } from "./editor.js";
 import { pickExample } from "./example-picker.js";
 import { loadSuggestions } from "./names.js";
-import { rulePreview } from "./preview.js";
 import { review, showChanges, skipIfLimited } from "./review.js";
-import { addRule } from "./rule-form.js";
 import { createTextArea } from "./textarea.js";
 import { liveValidation } from "./validation.js";
-import { editEntry } from "./entry-form.js";
 
 /** @typedef {import("../../types").App} App */
 /** @typedef {{ draft: Draft, editor: PolicyEditor, validation: ReturnType<typeof liveValidation> }} Workspace */
@@ -42,11 +39,7 @@ export async function editTab(app) {
   const { state, conflict, discard } = draftControls(workspace);
   followPolicy(app, () => refresh(workspace));
   const tools = app.canChangeNetwork
-    ? [
-        button("Add rule", () => addRule(editor, suggest), { icon: "plus", class: "small" }),
-        button("Edit entry", () => editEntry(editor), { icon: "edit", class: "small" }),
-        button("Insert example", () => pickExample(editor), { icon: "book", class: "small" }),
-      ]
+    ? button("Insert example", () => pickExample(editor), { icon: "book", class: "small" })
     : badge("Read-only", "", { icon: "lock" });
   const frame = h(
     "div",
@@ -57,7 +50,7 @@ export async function editTab(app) {
     h("div", { class: "policy-bar" }, validation.summary, app.canChangeNetwork && keyHints(bundle !== null)),
   );
   return {
-    content: [conflict, frame, rulePreview(editor)],
+    content: [conflict, frame],
     actions: [discard, app.canChangeNetwork && saveButton(workspace)],
     onShown: () => followLink(editor),
   };

@@ -1,89 +1,111 @@
-// The forms that edit an existing rule, group or tag in the draft.
+// The forms for groups, tags, hosts and tests. Each adds an entry if it gets no row.
 
-import { button } from "../../ui/buttons.js";
-import { dialog } from "../../ui/dialog.js";
-import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
-import { cell, pagedTable } from "../../ui/table.js";
-import { member, parse, syntaxTree, valueOf } from "./hujson.js";
-import { splitList } from "./list-input.js";
-import { removeEntry, setItems } from "./modify.js";
+import { changeRow, listIn } from "./entries.js";
+import { definedNames } from "./hujson.js";
+import { insert } from "./insert.js";
+import { setMember } from "./modify.js";
+import { define, itemsOf, loadPickers } from "./pickers.js";
+import { savePolicy } from "./save.js";
 
-/** @typedef {import("./editor.js").PolicyEditor} PolicyEditor */
-/** @typedef {{ name: string, path: import("./modify.js").Path, items: string[] }} List */
-/** @typedef {{ kind: string, title: string, parent: string, position: number, lists: List[] }} Entry */
+/** @typedef {(shown: string, row?: import("./types").Row) => Promise<unknown>} Editor */
 
-const KINDS = { grants: "Grant", acls: "ACL", ssh: "SSH rule", groups: "Group", tagOwners: "Tag" };
-/** @type {Record<string, string>} */
-const LABELS = {
-  src: "Sources",
-  dst: "Destinations",
-  ip: "Ports",
-  users: "Users",
-  via: "Via",
-  srcPosture: "Postures",
-  groups: "Members",
-  tagOwners: "Owners",
-};
+const NAME = { name: "name", label: "Name", required: true };
 
 /**
- * @param {string} text
- * @returns {Entry[]}
+ * @param {string} shown
+ * @param {import("./types").Row | undefined} row
+ * @param {{ section: string, noun: string, prefix: string, field: import("../../ui/types").Field, read(text: string): Promise<string | string[]> }} kind
  */
-function entries(text) {
-  const { root } = syntaxTree(text);
-  return Object.entries(KINDS).flatMap(([parent, kind]) =>
-    (member(root, parent)?.entries ?? []).map(({ key, value }, position) => {
-      const content = valueOf(text, value) ?? {};
-      const fields = key
-        ? [{ name: parent, path: [parent, position], items: content }]
-        : Object.entries(content).map(([name, items]) => ({ name, path: [parent, position, name], items }));
-      const lists = fields.filter(({ items }) => Array.isArray(items));
-      return { kind, parent, position, lists, title: key || lists.map(({ items }) => items.join(", ")).join(" → ") };
-    }),
+function editNamed(shown, row, { section, noun, prefix, field, read }) {
+  return form(
+    row ? `Edit ${row.key}` : `Create a ${noun}`,
+    [!row && NAME, field],
+    "Review",
+    async ({ name = "", ...values }) => {
+      const value = await read(values[field.name] ?? "");
+      if (row) return savePolicy(`Save ${row.key}?`, (text) => setMember(text, [section], row.key, value), shown);
+      const key = name.startsWith(prefix) ? name : prefix + name;
+      return savePolicy(`Create ${key}?`, (text) => {
+        if (definedNames(text, section).includes(key))
+          throw new Error(`${key} already exists. Edit it, or choose another name.`);
+        return insert(text, [{ path: [section], key, value }]).text;
+      });
+    },
   );
 }
 
-/** @param {PolicyEditor} editor */
-export async function editEntry(editor) {
-  const text = editor.value;
-  if (text.trim() && !parse(text)) throw new Error("The policy has a syntax error. Fix it in the editor first.");
-  const chosen = await dialog("Edit a rule, group or tag", (close) => {
-    const rows = entries(text).map((entry) => [
-      cell(entry.title, entry.kind),
-      button("Edit", () => close(entry), { class: "small", "aria-label": `Edit ${entry.title}` }),
-    ]);
-    return [
-      pagedTable(["Entry", "Actions"], rows, "The policy has none yet.", 8),
-      h(
-        "div",
-        { class: "actions" },
-        button("Cancel", () => close()),
-      ),
-    ];
+/** @type {Editor} */
+export async function editGroup(shown, row) {
+  const { field, resolve } = await loadPickers(shown);
+  return editNamed(shown, row, {
+    section: "groups",
+    noun: "group",
+    prefix: "group:",
+    field: field("members", "Members", "member", row?.value ?? []),
+    read: async (text) => (await resolve(itemsOf(text), true)).names,
   });
-  if (chosen) await edit(editor, text, /** @type {Entry} */ (chosen));
 }
 
-/**
- * @param {PolicyEditor} editor
- * @param {string} text
- * @param {Entry} entry
- */
-function edit(editor, text, { title, parent, position, lists }) {
+/** @type {Editor} */
+export async function editTag(shown, row) {
+  const { field, resolve } = await loadPickers(shown);
+  const owners = field("owners", "Owners", "owner", row ? (row.value ?? []) : ["autogroup:admin"], {
+    hint: "They can give this tag to their machines.",
+  });
+  return editNamed(shown, row, {
+    section: "tagOwners",
+    noun: "tag",
+    prefix: "tag:",
+    field: owners,
+    read: async (text) => (await resolve(itemsOf(text))).names,
+  });
+}
+
+/** @type {Editor} */
+export function editHost(shown, row) {
+  const field = {
+    name: "address",
+    label: "Address or subnet",
+    value: row?.value,
+    placeholder: "10.0.0.0/24",
+    required: true,
+  };
+  return editNamed(shown, row, { section: "hosts", noun: "host", prefix: "", field, read: async (text) => text });
+}
+
+/** @type {Editor} */
+export async function editTest(shown, row) {
+  const { field, resolve, resolveWithPorts } = await loadPickers(shown);
+  const current = (/** @type {string} */ name) => (row ? listIn(row, name) : []);
+  const withPort = { options: [], hint: "Each with its port, as in tag:web:443." };
   const fields = [
-    ...lists.map(({ name, items }) => ({ name, label: LABELS[name] ?? name, value: items.join(", ") })),
-    { name: "remove", label: "Delete this entry", type: "switch" },
+    field("src", "Who", "src", current("src"), { required: true }),
+    field("accept", "Must reach", "dst", current("accept"), withPort),
+    field("deny", "Must not reach", "dst", current("deny"), withPort),
   ];
-  return form(title, fields, "Update draft", (values) => {
-    if (editor.value !== text) throw new Error("The policy has changed. Cancel, and open this entry again.");
-    const changed = lists.filter(({ name, items }) => values[name] !== items.join(", "));
-    // An ACL's destination can contain commas, as in tag:web:80,443.
-    const split = (value = "") =>
-      parent === "acls" ? value.split(/,(?![\d-]+(?:,|$))\s*/).filter(Boolean) : splitList(value);
-    editor.value =
-      values.remove === "true"
-        ? removeEntry(text, [parent], position)
-        : changed.reduce((rest, { name, path }) => setItems(rest, path, split(values[name])), text);
+  return form(row ? "Edit the test" : "Add a test", fields, "Review", async (values) => {
+    const lists = await Promise.all([
+      resolve(itemsOf(values.src)),
+      resolveWithPorts(itemsOf(values.accept)),
+      resolveWithPorts(itemsOf(values.deny)),
+    ]);
+    const [src = "", other] = lists[0].names;
+    if (other) throw new Error(`A test has one source. Add another test for ${other}.`);
+    const value = { src, accept: lists[1].names, deny: lists[2].names };
+    const changed = row
+      ? changeRow(shown, row, (text, path) =>
+          Object.entries(value).reduce((rest, [name, items]) => setMember(rest, path, name, items), text),
+        )
+      : insert(shown, [{ path: ["tests"], value }]).text;
+    await savePolicy(
+      "Save this test?",
+      () =>
+        define(
+          changed,
+          lists.flatMap(({ definitions }) => definitions),
+        ),
+      shown,
+    );
   });
 }

@@ -23,7 +23,7 @@ export async function historyTab(app) {
     icon: "clock",
     title: "No policy has been saved yet",
     text: "Each version that you save appears here, and can be restored.",
-    actions: linkButton("Open the editor", "#/policy"),
+    actions: linkButton("Open the policy", "#/policy"),
   });
   const render = async () => {
     const { versions } = await get("/policy/history");

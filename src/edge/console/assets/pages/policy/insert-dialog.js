@@ -18,9 +18,9 @@ const PREVIEW_DELAY = 150;
 
 /**
  * @param {import("./editor.js").PolicyEditor} editor
- * @param {{ title: string, action: string, controls: HTMLElement, additions(): Addition[], hints?(): string[] }} options
+ * @param {{ title: string, action: string, controls: HTMLElement, additions(): Addition[] }} options
  */
-export async function insertDialog(editor, { title, action, controls, additions, hints }) {
+export async function insertDialog(editor, { title, action, controls, additions }) {
   const output = h("div");
   const problem = h("div", { class: "problem", role: "alert" });
   const render = () => {
@@ -43,7 +43,7 @@ export async function insertDialog(editor, { title, action, controls, additions,
           if (!errors.length) close(submitted);
           show(
             problem,
-            [...errors, ...(hints?.() ?? [])].map((message) => h("p", {}, message)),
+            errors.map((message) => h("p", {}, message)),
           );
         } catch (error) {
           show(problem, errorText(error));

@@ -55,7 +55,7 @@ export function removeEntry(text, path, position) {
  * @param {string} text
  * @param {number} from
  */
-function withoutComma(text, from) {
+export function withoutComma(text, from) {
   for (const token of tokens(text.slice(from))) {
     if (token[0] === ",")
       return text.slice(0, from + token.index) + text.slice(from + token.index + 1).replace(/^ (?=[^/])/, "");
@@ -72,4 +72,20 @@ function withoutComma(text, from) {
 function cut(text, from, to) {
   const [head, tail] = [text.slice(0, from), text.slice(to)];
   return (/^[ \t]*[\r\n]/.test(tail) ? head.replace(/\r?\n[ \t]*$/, "") : head) + tail;
+}
+
+/**
+ * Sets a member of an object, and keeps the comments in a list that already exists.
+ * @param {string} text
+ * @param {Path} path
+ * @param {string} key
+ * @param {string | string[]} value
+ */
+export function setMember(text, path, key, value) {
+  const parent = find(text, path);
+  // Fields ignore case, but the names in a section don't.
+  const node = path.length > 1 ? member(parent, key) : parent.entries.find((entry) => entry.key === key)?.value;
+  if (!node) return value.length ? append(text, parent, { key, value }).text : text;
+  if (node.kind === "list" && Array.isArray(value)) return setItems(text, [...path, key], value);
+  return text.slice(0, node.from) + JSON.stringify(value) + text.slice(node.to);
 }

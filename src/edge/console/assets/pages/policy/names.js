@@ -72,23 +72,42 @@ export async function loadSuggestions(app) {
     }),
   );
   await reload();
-  return (policy, usage) => {
-    const common = COMMON_VALUES[usage];
-    if (common) return Object.entries(common).map(([label, detail]) => ({ label, detail }));
-    const defined = definedNames(policy, "groups", "tagOwners", "hosts", "ipsets", "postures");
-    return [...new Set([...defined, ...known, ...BUILT_IN.keys()])]
-      .filter((name) => kindOf(name).usages.includes(usage))
-      .map((label) => ({ label, detail: kindOf(label).detail }));
-  };
+  return (policy, usage) => suggestions(policy, known, usage);
 }
 
-async function tailnetNames() {
+/**
+ * @param {string} policy
+ * @param {string[]} known The names that the tailnet defines.
+ * @param {import("./types").Usage} usage
+ */
+export function suggestions(policy, known, usage) {
+  const common = COMMON_VALUES[usage];
+  if (common) return Object.entries(common).map(([label, detail]) => ({ label, detail }));
+  const defined = definedNames(policy, "groups", "tagOwners", "hosts", "ipsets", "postures");
+  return [...new Set([...defined, ...known, ...BUILT_IN.keys()])]
+    .filter((name) => kindOf(name).usages.includes(usage))
+    .map((label) => ({ label, detail: kindOf(label).detail }));
+}
+
+/**
+ * Returns the name of a user in a policy.
+ * @param {import("../../types").User} user
+ */
+export function policyName({ name, email, provider }) {
+  const login = (provider && email) || name || email;
+  return login.includes("@") ? login : `${login}@`;
+}
+
+/** @type {(user: import("../../types").User, text: string) => boolean} */
+export const isNameOf = ({ name, email }, text) =>
+  [name, `${name}@`, email].some((alias) => alias && alias.toLowerCase() === text.toLowerCase());
+
+export async function tailnetNames() {
   const [{ users }, roles, { services }] = await Promise.all([get("/user"), get("/roles"), get("/services")]);
   // Users of different identity providers can have the same name, so prefer their email addresses.
-  const logins = users.map(({ name, email, provider }) => (provider && email) || name || email).filter(Boolean);
   return [
     ...roles.users.flatMap(({ groups }) => groups),
     ...services.map(({ name }) => name),
-    ...logins.map((login) => (login.includes("@") ? login : `${login}@`)),
+    ...users.map(policyName),
   ];
 }

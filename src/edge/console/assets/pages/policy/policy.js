@@ -1,22 +1,28 @@
 import { get } from "../../core/api.js";
 import { h } from "../../ui/dom.js";
 import { callout, pageHeader, tabs } from "../../ui/layout.js";
-import { diagramTab } from "./diagram.js";
 import { editTab } from "./edit.js";
 import { historyTab } from "./history.js";
+import { GROUPS, HOSTS, RULES, TAGS, tableTab } from "./tables.js";
 import { testsTab } from "./tests.js";
 
-const EDIT = { path: "", label: "Edit", open: editTab };
+/** @type {(table: import("./tables.js").Table) => import("./types").Tab} */
+const asTab = (table) => (app) => tableTab(app, table);
+
+const FIRST = { path: "", label: "Rules", open: asTab(RULES) };
 const TABS = [
-  EDIT,
-  { path: "diagram", label: "Diagram", open: diagramTab },
+  FIRST,
+  { path: "groups", label: "Groups", open: asTab(GROUPS) },
+  { path: "tags", label: "Tags", open: asTab(TAGS) },
+  { path: "hosts", label: "Hosts", open: asTab(HOSTS) },
   { path: "tests", label: "Tests", open: testsTab },
+  { path: "edit", label: "Text editor", open: editTab },
   { path: "history", label: "History", open: historyTab },
 ];
 
 /** @type {import("../../types").Page} */
 export default async function policy(app) {
-  const tab = TABS.find(({ path }) => path === app.path[0]) ?? EDIT;
+  const tab = TABS.find(({ path }) => path === app.path[0]) ?? FIRST;
   const [{ content, actions, onShown }, warning] = await Promise.all([tab.open(app), externalWarning()]);
   if (onShown) requestAnimationFrame(onShown);
   return h(

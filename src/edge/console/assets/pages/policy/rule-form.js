@@ -1,81 +1,56 @@
-// The form that adds a grant or an SSH rule.
+// The forms that add and change a rule.
 
-import { fieldGroup } from "../../ui/form.js";
-import { defineTag } from "./examples.js";
-import { definedNames } from "./hujson.js";
-import { insertDialog } from "./insert-dialog.js";
-import { splitList, suggestItems } from "./list-input.js";
+import { form } from "../../ui/form.js";
+import { changeRow, entries, listIn, setName } from "./entries.js";
+import { insert } from "./insert.js";
+import { setMember } from "./modify.js";
+import { define, itemsOf, loadPickers } from "./pickers.js";
 import { isUnrestricted } from "./rules.js";
+import { editablePolicy, savePolicy } from "./save.js";
 
 /** @typedef {Record<string, string>} Values */
+/** @typedef {Awaited<ReturnType<typeof loadPickers>>} Pickers */
 
-/** @param {Values} values */
-const isSsh = ({ kind }) => kind === "ssh";
+const NAME = { name: "name", label: "Name", placeholder: "Why this rule exists", maxlength: 200 };
+const KINDS = [
+  { value: "grant", label: "Network access" },
+  { value: "ssh", label: "Tailscale SSH" },
+];
+const ALLOW_ALL = { path: ["grants"], value: { src: ["*"], dst: ["*"], ip: ["*"] } };
+const required = true;
 
-/**
- * @param {import("./editor.js").PolicyEditor} editor
- * @param {import("./types").Suggest} suggest
- */
-export function addRule(editor, suggest) {
-  const { element, values } = fieldGroup(fields(editor.value));
-  /** @type {Record<string, () => import("./types").Usage>} */
-  const usages = {
-    src: () => (isSsh(values()) ? "sshSrc" : "src"),
-    dst: () => (isSsh(values()) ? "sshDst" : "dst"),
-    ip: () => "ip",
-    users: () => "login",
-  };
-  for (const input of element.querySelectorAll("input")) {
-    const usage = usages[input.name];
-    if (usage) suggestItems(input, () => suggest(editor.value, usage()));
-  }
-  return insertDialog(editor, {
-    title: "Add a rule",
-    action: "Add to draft",
-    controls: element,
-    additions: () => additions(values()),
-    hints: () => hints(editor.value, values()),
-  });
-}
+const isSsh = (/** @type {Values} */ { kind }) => kind === "ssh";
 
 /**
- * Names the fields to change when the server has rejected a rule.
+ * Returns the rules that let everyone reach everything.
  * @param {string} policy
- * @param {Values} values
  */
-function hints(policy, values) {
-  const defined = definedNames(policy, "tagOwners");
-  const tag = values.define !== "true" && tagsIn(values).find((name) => !defined.includes(name));
-  const hasWords = !isSsh(values) && splitList(values.ip).some((ports) => !/[\d*]$/.test(ports));
-  return [
-    ...(tag ? [`To create ${tag}, turn on "Define new tags".`] : []),
-    ...(hasWords ? [`"${values.ip}" is not a list of ports. Use numbers, such as tcp:22.`] : []),
-  ];
-}
+const catchAlls = (policy) =>
+  [...entries(policy, "grants"), ...entries(policy, "acls")].filter(
+    (row) =>
+      row.isOn &&
+      ["* * *", "* *:* "].includes(["src", "dst", "ip"].map((name) => listIn(row, name)).join(" ")) &&
+      ["proto", "srcPosture", "via", "app"].every((name) => !listIn(row, name).length),
+  );
 
-/**
- * @param {string} policy
- * @returns {(import("../../ui/types").Field | false)[]}
- */
-function fields(policy) {
-  const defined = new Set(definedNames(policy, "tagOwners"));
-  const kinds = [
-    { value: "grant", label: "Network access" },
-    { value: "ssh", label: "Tailscale SSH" },
-  ];
-  const hasNewTags = (/** @type {Values} */ values) => tagsIn(values).some((tag) => !defined.has(tag));
-  return [
-    { name: "kind", label: "Type", type: "segmented", options: kinds, value: "grant" },
-    { name: "src", label: "Sources", required: true, hint: "Users, groups or tags, separated by commas." },
-    { name: "dst", label: "Destinations", hint: "The machines that the sources can connect to.", required: true },
-    {
-      name: "ip",
-      label: "Ports",
-      required: true,
-      hint: "For example, tcp:443, 8000-8080 or * for all.",
-      when: (values) => !isSsh(values),
-    },
-    { name: "users", label: "Log in as", required: true, value: "autogroup:nonroot", when: isSsh },
+/** @param {{ title?: string, kind?: string, src?: string[], dst?: string[], ip?: string[], users?: string[] }} preset */
+export async function addRule({
+  title = "Add a rule",
+  kind,
+  src = [],
+  dst = [],
+  ip = [],
+  users = ["autogroup:nonroot"],
+} = {}) {
+  const shown = await editablePolicy();
+  const pickers = await loadPickers(shown);
+  const fields = [
+    { name: "kind", label: "Type", type: "segmented", options: KINDS, value: kind },
+    pickers.field("src", "Who", "src", src, { required }),
+    pickers.field("dst", "Can reach", "dst", dst, { required }),
+    membersField(pickers),
+    pickers.field("ip", "Ports", "ip", ip, { required, when: (values) => !isSsh(values) }),
+    pickers.field("users", "Log in as", "login", users, { required, when: isSsh }),
     {
       name: "check",
       label: "Check mode",
@@ -84,39 +59,108 @@ function fields(policy) {
       manual: "guides/policy#approve-ssh-sessions",
       when: isSsh,
     },
-    !isUnrestricted(policy) && {
+    {
       name: "port",
       label: "Also allow TCP port 22",
       type: "switch",
+      checked: true,
       hint: "Required unless another rule allows it.",
       when: isSsh,
     },
-    {
-      name: "define",
-      label: "Define new tags",
+    (isUnrestricted(shown) || catchAlls(shown).length > 0) && {
+      name: "restrict",
+      label: "Stop letting everyone reach everything",
       type: "switch",
-      hint: "Add them to tagOwners, owned by admins.",
-      when: hasNewTags,
+      hint: "Admins and tagged machines keep full access. Other people get only what the rules give them.",
     },
-    { name: "comment", label: "Comment", placeholder: "Why this rule exists", maxlength: 200 },
+    NAME,
   ];
+  return form(title, fields, "Review", async (values) => {
+    const { definitions, ...ends } = await resolveEnds(pickers, values);
+    const ports = values.port === "true" ? ["tcp:22"] : portsOf(values);
+    const ssh = { action: values.check === "true" ? "check" : "accept", ...ends, users: itemsOf(values.users) };
+    const additions = [
+      ...(ports.length ? [{ path: ["grants"], comment: values.name, value: { ...ends, ip: ports } }] : []),
+      ...(isSsh(values) ? [{ path: ["ssh"], comment: values.name, value: ssh }] : []),
+    ];
+    await savePolicy("Add this rule?", (policy) => {
+      // A first rule would otherwise deny everything else.
+      let text = isUnrestricted(policy) ? insert(policy, [ALLOW_ALL]).text : policy;
+      for (const { section, position } of values.restrict === "true" ? catchAlls(text) : [])
+        text = setMember(text, [section, position], "src", ["autogroup:admin", "autogroup:tagged"]);
+      return insert(define(text, definitions), additions).text;
+    });
+    return true;
+  });
 }
 
 /**
- * @param {Values} values
- * @returns {import("./types").Addition[]}
+ * @param {string} shown
+ * @param {import("./types").Row} row
  */
-function additions(values) {
-  const { comment } = values;
-  const ends = { src: splitList(values.src), dst: splitList(values.dst) };
-  const tags = values.define === "true" ? tagsIn(values).map(defineTag) : [];
-  if (!isSsh(values)) return [...tags, { path: ["grants"], comment, value: { ...ends, ip: splitList(values.ip) } }];
-  const port = values.port === "true" ? [{ path: ["grants"], comment, value: { ...ends, ip: ["tcp:22"] } }] : [];
-  const action = values.check === "true" ? "check" : "accept";
-  return [...tags, ...port, { path: ["ssh"], comment, value: { action, ...ends, users: splitList(values.users) } }];
+export async function editRule(shown, row) {
+  const pickers = await loadPickers(shown);
+  const has = (/** @type {string} */ name) => listIn(row, name).length > 0;
+  const [isAcl, isShell] = [row.section === "acls", row.section === "ssh"];
+  // ACLs have older names for their two lists.
+  const [src, dst] = [isAcl && has("users") ? "users" : "src", isAcl && has("ports") ? "ports" : "dst"];
+  const fields = [
+    pickers.field("src", "Who", isShell ? "sshSrc" : "src", listIn(row, src), { required }),
+    pickers.field("dst", "Can reach", isShell ? "sshDst" : "dst", listIn(row, dst), {
+      required,
+      ...(isAcl && { options: [], hint: "Each with its port, as in tag:web:443." }),
+    }),
+    membersField(pickers),
+    has("ip") && pickers.field("ip", "Ports", "ip", listIn(row, "ip"), { required }),
+    isShell && pickers.field("users", "Log in as", "login", listIn(row, "users"), { required }),
+    has("via") && pickers.field("via", "Via", "via", listIn(row, "via")),
+    has("srcPosture") && pickers.field("srcPosture", "Postures", "posture", listIn(row, "srcPosture")),
+    { ...NAME, value: row.name },
+  ];
+  return form("Edit the rule", fields, "Review", async (values) => {
+    const ends = await resolveEnds(pickers, values, isAcl);
+    const lists = { [src]: ends.src, [dst]: ends.dst };
+    for (const name of ["ip", "users", "via", "srcPosture"])
+      if (name in values) lists[name] = name === "ip" ? portsOf(values) : itemsOf(values[name]);
+    const changed = changeRow(shown, row, (text, path) =>
+      Object.entries(lists).reduce((rest, [name, items]) => setMember(rest, path, name, items), text),
+    );
+    await savePolicy(
+      "Save this rule?",
+      () => define(setName(changed, row, values.name ?? ""), ends.definitions),
+      shown,
+    );
+  });
+}
+
+/** @type {(pickers: Pickers, values: Values) => string[]} */
+const newGroups = ({ isNewGroup }, { src, dst }) => [...new Set([...itemsOf(src), ...itemsOf(dst)])].filter(isNewGroup);
+
+/** @param {Pickers} pickers */
+const membersField = (pickers) =>
+  pickers.field("members", "Members of the new group", "member", [], {
+    when: (values) => newGroups(pickers, values).length > 0,
+  });
+
+/**
+ * @param {Pickers} pickers
+ * @param {Values} values
+ */
+async function resolveEnds(pickers, values, hasPorts = false) {
+  const [src, dst, members] = await Promise.all([
+    pickers.resolve(itemsOf(values.src)),
+    (hasPorts ? pickers.resolveWithPorts : pickers.resolve)(itemsOf(values.dst)),
+    pickers.resolve(itemsOf(values.members), true),
+  ]);
+  const groups = newGroups(pickers, values).map((key) => ({ path: ["groups"], key, value: members.names }));
+  if (groups.length > 1)
+    throw new Error(`${groups.map(({ key }) => key).join(" and ")} are new. Create one group at a time.`);
+  return { src: src.names, dst: dst.names, definitions: [...groups, ...src.definitions, ...dst.definitions] };
 }
 
 /** @param {Values} values */
-function tagsIn({ src, dst }) {
-  return [...splitList(src), ...splitList(dst)].filter((name) => name.startsWith("tag:"));
+function portsOf({ ip }) {
+  const word = itemsOf(ip).find((ports) => !/[\d*]$/.test(ports));
+  if (word) throw new Error(`"${word}" is not a port. Use a number, such as 443 or tcp:22.`);
+  return itemsOf(ip);
 }

@@ -15,7 +15,7 @@ export const ALL_PORTS = "All ports";
 export function rules(text) {
   const { root } = syntaxTree(text);
   const defaultPostures = strings(valueOf(text, member(root, "defaultSrcPosture")));
-  return Object.entries({ acls: readAcl, grants: readGrant, ssh: readSsh }).flatMap(([section, read]) =>
+  return ["acls", "grants", "ssh"].flatMap((section) =>
     (member(root, section)?.entries ?? []).flatMap(({ value: span }) => {
       if (span?.kind !== "object") return [];
       /** @type {Fields} */
@@ -26,7 +26,7 @@ export function rules(text) {
         ...(member(span, "srcPosture")?.kind === "list" || kind === "ssh" ? fields("srcPosture") : defaultPostures),
         ...fields("via").map((tag) => `via ${tag}`),
       ];
-      return read(fields).map((part) => ({ ...part, kind, conditions, span }));
+      return readRule(section, fields).map((part) => ({ ...part, kind, conditions, span }));
     }),
   );
 }
@@ -84,3 +84,7 @@ function strings(value) {
   if (Array.isArray(value)) return [...new Set(value.map((item) => String(item).trim()))];
   return typeof value === "object" ? Object.keys(value) : [String(value).trim()];
 }
+
+/** @type {(section: string, fields: (name: string) => string[]) => ReturnType<typeof readAcl>} */
+export const readRule = (section, fields) =>
+  (section === "acls" ? readAcl : section === "ssh" ? readSsh : readGrant)(fields);

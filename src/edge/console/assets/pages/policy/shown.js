@@ -51,4 +51,4 @@ export async function showPolicy(app, render, { usesTailnet } = {}) {
 }
 
 /** @param {number} line */
-export const lineHref = (line) => href("policy", { line: String(line) });
+export const lineHref = (line) => href("policy/edit", { line: String(line) });

@@ -2,24 +2,25 @@
 
 import { ApiError, request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
-import { linkButton } from "../../ui/buttons.js";
 import { h } from "../../ui/dom.js";
-import { callout, emptyState, toolbar } from "../../ui/layout.js";
+import { callout, section, toolbar } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
 import { testSummary } from "./review.js";
 import { lineHref, showPolicy } from "./shown.js";
+import { TESTS, tableTab } from "./tables.js";
 
 /** @type {Record<string, string>} */
 const EXPECTATIONS = { accept: "Allowed", deny: "Denied", check: "Allowed after a check" };
 
 /** @type {import("./types").Tab} */
-export function testsTab(app) {
-  return showPolicy(app, runTests, { usesTailnet: true });
+export async function testsTab(app) {
+  const [table, results] = await Promise.all([tableTab(app, TESTS), showPolicy(app, runTests, { usesTailnet: true })]);
+  return { content: [table.content, results.content], actions: [results.actions, table.actions] };
 }
 
 /** @param {import("./types").ShownPolicy} policy */
 async function runTests({ text, isDraft, isInEditor }) {
-  if (!text.trim()) return noTests();
+  if (!text.trim()) return null;
   try {
     return report(await request("POST", "/policy/test", isDraft ? { policy: text } : {}), isInEditor);
   } catch (error) {
@@ -33,7 +34,7 @@ async function runTests({ text, isDraft, isInEditor }) {
  * @param {boolean} isInEditor
  */
 function report(results, isInEditor) {
-  if (!results.tests.length) return noTests();
+  if (!results.tests.length) return null;
   const failuresFirst = results.tests.toSorted((a, b) => Number(a.passed) - Number(b.passed));
   const rows = failuresFirst.map(({ passed, source, what, expected, fault, line }) => [
     passed ? badge("Passed", "good") : badge("Failed", "bad"),
@@ -42,21 +43,12 @@ function report(results, isInEditor) {
     cell(EXPECTATIONS[expected] ?? expected, fault),
     isInEditor ? h("a", { href: lineHref(line), class: "nowrap" }, `Line ${line}`) : `Line ${line}`,
   ]);
-  return [
+  return section(
+    { title: "Results" },
     toolbar(
       testSummary(results),
       h("span", { class: "soft" }, "A policy cannot be saved while one of its tests fails."),
     ),
     pagedTable(["Result", "Source", "Destination or login", "Expected", "Location"], rows, ""),
-  ];
-}
-
-function noTests() {
-  return emptyState({
-    icon: "check-circle",
-    title: "The policy has no tests",
-    text: 'Add a "tests" section to assert who can connect. Changes that break a test are rejected.',
-    manual: "guides/policy#test-and-explain-a-policy",
-    actions: linkButton("Open the editor", "#/policy"),
-  });
+  );
 }

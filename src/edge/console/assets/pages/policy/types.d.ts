@@ -112,3 +112,17 @@ export type Tab = (app: App) => Promise<{ content: Children; actions?: Children;
 export type PolicyTests = V1["Trials"];
 export type PolicyComparison = V1["PolicyComparison"];
 export type PolicyVersion = V1["PolicyVersion"];
+
+/** An entry of a section, as a table shows it. */
+export interface Row extends Span {
+  section: string;
+  /** The number of entries before it, including those that are off. */
+  index: number;
+  /** The number of entries before it that are on. */
+  position: number;
+  key: string;
+  value: any;
+  name: string;
+  nameFrom: number;
+  isOn: boolean;
+}

@@ -6,7 +6,7 @@ import { confirm } from "../../ui/dialog.js";
 import { form } from "../../ui/form.js";
 import { menu } from "../../ui/menu.js";
 import { notify } from "../../ui/toast.js";
-import { definedTags } from "../machines/requests.js";
+import { tagsField } from "../policy/pickers.js";
 import { servingHosts } from "./labels.js";
 import { consequences, notifyDeleted } from "../trash/undo.js";
 
@@ -87,10 +87,7 @@ async function formFields(service) {
       hint: "A host must serve all of these, such as 443, tcp:8000-8010 or udp:53.",
     },
     {
-      name: "tags",
-      label: "Tags",
-      type: "tags",
-      options: await definedTags(),
+      ...(await tagsField()),
       value: service?.tags.join(","),
       hint: "Tags select the service in grants and autoApprovers.",
       manual: "guides/services#grant-access",

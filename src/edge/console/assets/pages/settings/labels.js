@@ -17,7 +17,11 @@ export function wording({ key, description }) {
 }
 
 /** @type {Record<string, string>} */
-const SECTION_TITLES = { Nodes: "Machines", "Node certificates": "HTTPS certificates" };
+const SECTION_TITLES = {
+  Nodes: "Machines",
+  "Offline nodes": "Offline machines",
+  "Node certificates": "HTTPS certificates",
+};
 
 /** @param {import("../../types").Setting} setting */
 export const sectionTitle = ({ section }) => SECTION_TITLES[section] ?? section;
@@ -62,37 +66,42 @@ export const LABELS = {
     help: "Records that machines resolve locally.",
     example: "- name: wiki.example.com\n  type: A\n  value: 100.64.0.3",
   },
+  "dns.certificates.enabled": { label: "Use the DNS provider", manual: "guides/https#dns-providers" },
+  "dns.certificates.zone": { label: "Zone at the provider", manual: "guides/https#dns-providers" },
+  "dns.challenge.provider": { label: "DNS provider", manual: "guides/https#dns-providers" },
+  "dns.challenge.propagation_timeout": { label: "Propagation timeout", manual: "guides/https#dns-providers" },
+  "dns.challenge.resolvers": { label: "Resolvers to check", manual: "guides/https#dns-providers" },
   "dns.authoritative.automatic": {
     label: "Serve the base domain",
-    manual: "guides/dns#https-certificates",
+    manual: "guides/https",
     help: "Runs a public name server on port 53 of each replica.",
   },
   "dns.authoritative.name_servers": {
     label: "Authoritative name servers",
-    manual: "guides/dns#https-certificates",
+    manual: "guides/https",
     help: "The names in the base domain's NS records.",
   },
   "dns.authoritative.certificate_authorities": {
     label: "Certificate authorities",
-    manual: "guides/dns#https-certificates",
+    manual: "guides/https",
     help: "The CAs that may issue certificates. Empty allows all.",
   },
   "dns.rfc2136.server": {
     label: "Dynamic update server",
-    manual: "guides/dns#use-other-name-servers",
+    manual: "guides/https#use-other-name-servers",
     help: "The primary name server of a domain hosted elsewhere.",
   },
-  "dns.rfc2136.zone": { label: "Zone", manual: "guides/dns#use-other-name-servers" },
+  "dns.rfc2136.zone": { label: "Zone", manual: "guides/https#use-other-name-servers" },
   "dns.rfc2136.key_name": {
     label: "TSIG key name",
-    manual: "guides/dns#use-other-name-servers",
+    manual: "guides/https#use-other-name-servers",
     help: "The name of the key that signs updates.",
   },
-  "dns.rfc2136.secret": { label: "TSIG secret", manual: "guides/dns#use-other-name-servers" },
-  "dns.rfc2136.algorithm": { label: "TSIG algorithm", manual: "guides/dns#use-other-name-servers" },
+  "dns.rfc2136.secret": { label: "TSIG secret", manual: "guides/https#use-other-name-servers" },
+  "dns.rfc2136.algorithm": { label: "TSIG algorithm", manual: "guides/https#use-other-name-servers" },
   "dns.rfc2136.propagation_delay": {
     label: "Propagation delay",
-    manual: "guides/dns#use-other-name-servers",
+    manual: "guides/https#use-other-name-servers",
     help: "How long secondary servers need to get a change.",
   },
   "funnel.addresses": {
@@ -168,6 +177,11 @@ export const LABELS = {
     manual: "guides/routing#regional-routing",
     help: "Each machine uses a subnet router in its own relay region.",
   },
+  "node.offline_alerts.nodes": { label: "Watched machines and tags", manual: "guides/offline#offline-alerts" },
+  "node.offline_alerts.delay": { label: "Alert after", manual: "guides/offline#offline-alerts" },
+  "node.offline_alerts.emails": { label: "Send alerts to", manual: "guides/offline#offline-alerts" },
+  "node.cleanup.owners": { label: "Delete absent machines of", manual: "guides/offline#delete-absent-nodes" },
+  "node.cleanup.after": { label: "Delete after", manual: "guides/offline#delete-absent-nodes" },
   "oidc.issuer": {
     label: "Issuer URL",
     manual: "guides/oidc#set-up-a-provider",
@@ -295,6 +309,10 @@ export const LABELS = {
   "smtp.security": { label: "Encryption", manual: "guides/accounts#email" },
   "smtp.username": { label: "SMTP user name", manual: "guides/accounts#email" },
   "smtp.password": { label: "SMTP password", manual: "guides/accounts#email" },
+  "smtp.oauth.token_url": { label: "OAuth token URL", manual: "guides/accounts#email" },
+  "smtp.oauth.client_id": { label: "OAuth client ID", manual: "guides/accounts#email" },
+  "smtp.oauth.client_secret": { label: "OAuth client secret", manual: "guides/accounts#email" },
+  "smtp.oauth.scope": { label: "OAuth scope", manual: "guides/accounts#email" },
   "smtp.from": { label: "Sender", manual: "guides/accounts#email" },
   "recordings.directory": { label: "Directory", manual: "guides/session-recording#play-a-recording" },
   "recordings.s3.url": { label: "S3 bucket", manual: "guides/session-recording#play-a-recording" },
@@ -376,6 +394,7 @@ export const LABELS = {
     manual: "guides/client-access#large-fleets",
     help: "A larger fleet is spread over all replicas, and fails over more slowly.",
   },
+  "cluster.manage_dns_records": { label: "Manage the DNS records", manual: "guides/client-access#managed-dns-records" },
   "cluster.load_balancer": {
     label: "Behind a load balancer",
     manual: "guides/client-access#load-balancer",

@@ -6,7 +6,7 @@ import { copyable } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { notify } from "../../ui/toast.js";
-import { splitList } from "../policy/list-input.js";
+import { splitList } from "../keys/shared.js";
 import { moveUsers } from "./move-users.js";
 import { saveSettings } from "./save.js";
 

@@ -9,6 +9,7 @@ import { confirm } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
 import { callout, emptyState, pageHeader, tabStrip } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
+import { cleanupPreview } from "./cleanup.js";
 import { sectionTitle } from "./labels.js";
 import { BACKUP_DESTINATIONS, BACKUPS_ENABLED } from "./save.js";
 import { SettingsSection } from "./section.js";
@@ -22,13 +23,32 @@ import { providerActions } from "./provider.js";
  * @type {import("../../types").Page}
  */
 export default async function settingsPage(app) {
+  const { content, actions } = await settingsView(app, "settings", app.path[0]);
+  const description = [
+    isHosted()
+      ? "Saved changes apply to this tailnet immediately. "
+      : "Saved changes apply to all replicas immediately, and override their configuration files. ",
+    "Names and HTTPS are under ",
+    h("a", { href: "#/network" }, "DNS and relays"),
+    ".",
+  ];
+  return h("div", {}, pageHeader({ title: "Settings", description, manual: "guides/settings", actions }), content);
+}
+
+/**
+ * Returns the forms for the settings that belong on a page.
+ * @param {import("../../types").App} app
+ * @param {"settings" | "network/advanced"} page
+ * @param {string} target The setting to scroll to.
+ */
+export async function settingsView(app, page, target = "") {
   const [initial, status] = await Promise.all([get("/settings"), get("/cluster")]);
   /** @param {Setting[]} settings */
   const update = (settings) => {
     for (const setting of withBackupDefault(settings)) rows.get(setting.key)?.update(setting);
   };
   const options = { replicas: status.members.map(({ id }) => id), onSaved: update };
-  const all = withBackupDefault(initial.settings);
+  const all = withBackupDefault(initial.settings).filter(({ key }) => key.startsWith("dns.") !== (page === "settings"));
   const sections = [...new Set(all.map(sectionTitle))].map(
     (title) =>
       new SettingsSection(
@@ -60,25 +80,18 @@ export default async function settingsPage(app) {
       if (change.kinds.includes("settings")) get("/settings").then(render, () => {});
     }),
   );
-  const [key = ""] = app.path;
-  rows.get(key)?.element.classList.add("target");
-  const header = pageHeader({
-    title: "Settings",
-    description: isHosted()
-      ? "Saved changes apply to this tailnet immediately."
-      : "Saved changes apply to all replicas immediately, and override their configuration files.",
-    manual: "guides/settings",
-    actions: app.canWrite && !isHosted() && importing,
-  });
-  return h("div", {}, header, notices, navigation(sections, key));
+  rows.get(target)?.element.classList.add("target");
+  rows.get("node.cleanup.after")?.element.after(cleanupPreview((key) => rows.get(key)?.value()));
+  return { content: [notices, navigation(sections, target, page)], actions: app.canWrite && !isHosted() && importing };
 }
 
 /**
  * Shows one section, or the search results from all of them. Hidden sections keep their unsaved input.
  * @param {SettingsSection[]} sections
  * @param {string} key The setting to start at, if any.
+ * @param {string} page
  */
-function navigation(sections, key) {
+function navigation(sections, key, page) {
   const linked = sections.find(({ rows }) => rows.some((row) => row.key === key));
   let current = linked ?? sections.find(({ title }) => title === query().get("section")) ?? sections[0];
   const empty = emptyState({
@@ -101,7 +114,7 @@ function navigation(sections, key) {
   };
   /** @param {string} text */
   const onSearch = (text) => {
-    history.replaceState(null, "", href("settings", text ? { q: text } : { section: current?.title }));
+    history.replaceState(null, "", href(page, text ? { q: text } : { section: current?.title }));
     filter(text);
   };
   const value = linked ? "" : (query().get("q") ?? key);

@@ -6,7 +6,7 @@ import { linkButton, markAsWrite, whileBusy } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { fieldGroup, form } from "../../ui/form.js";
 import { errorText } from "../../ui/format.js";
-import { callout, card, pageHeader } from "../../ui/layout.js";
+import { callout, card, definitions, pageHeader } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 import { ownerChoice } from "../approve/owner.js";
 
@@ -41,6 +41,15 @@ export async function acceptPage(app, code) {
     const text = "Send this page's link to an admin of your tailnet, who can accept it for you.";
     return h("div", {}, header, callout("info", "Only admins can accept an invitation", text));
   }
+  const offer = await request("POST", "/shares/preview", { code }).catch(errorText);
+  if (typeof offer === "string")
+    return h("div", {}, header, callout("bad", "This invitation cannot be accepted", offer));
+  const facts = definitions([
+    ["Machine", offer.node],
+    ["Shared by", `${offer.sender} in ${offer.tailnet}`],
+    ["Ports", offer.ports.join(", ") || "All"],
+    offer.allowsExitNode && ["Exit node", "Allowed"],
+  ]);
   const choice = await ownerChoice("User");
   const [group, problem] = [fieldGroup(choice.fields), h("p", { class: "problem", role: "alert" })];
   const submit = markAsWrite(h("button", { class: "main" }, "Accept"));
@@ -56,6 +65,6 @@ export async function acceptPage(app, code) {
     show(problem);
     whileBusy(submit, save).catch((error) => show(problem, errorText(error)));
   });
-  const title = `Add a shared machine to ${currentTailnet()?.name ?? "this tailnet"}?`;
-  return h("div", { class: "shares-accept" }, header, card({ title, description: EFFECT }, controls));
+  const title = `Add ${offer.node} to ${currentTailnet()?.name ?? "this tailnet"}?`;
+  return h("div", { class: "shares-accept" }, header, card({ title, description: EFFECT }, facts, controls));
 }

@@ -15,6 +15,7 @@ import { EXIT_ROUTES } from "../machines/labels.js";
 export async function share({ id, givenName, approvedRoutes, availableRoutes }) {
   const isExitNode = EXIT_ROUTES.some((route) => approvedRoutes.includes(route) && availableRoutes.includes(route));
   const fields = [
+    { name: "ports", label: "Ports", placeholder: "All ports", hint: "For example, 443, 8000-8080." },
     { name: "reusable", label: "Reusable", type: "switch", hint: "Several users can accept the invitation." },
     isExitNode && {
       name: "exit",
@@ -24,13 +25,18 @@ export async function share({ id, givenName, approvedRoutes, availableRoutes }) 
     },
   ];
   const description = [
-    "A user of another tailnet can connect to all of its ports, unless your policy has rules for ",
+    "A user of another tailnet can connect to these ports. Your policy can restrict that further with rules for ",
     h("code", {}, "autogroup:shared"),
     ". The machine cannot connect back.",
   ];
   /** @param {Record<string, string>} values */
-  const save = ({ reusable, exit }) =>
-    request("POST", "/shares", { nodeId: id, isMultiUse: reusable === "true", allowsExitNode: exit === "true" });
+  const save = ({ reusable, exit, ports }) =>
+    request("POST", "/shares", {
+      nodeId: id,
+      ports: ports?.match(/[^\s,]+/g) ?? undefined,
+      isMultiUse: reusable === "true",
+      allowsExitNode: exit === "true",
+    });
   const sent = await form(`Share ${givenName}`, fields, "Create link", save, { description });
   if (sent) await showInvitation(/** @type {SentShare} */ (sent));
 }

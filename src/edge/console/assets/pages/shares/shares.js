@@ -77,8 +77,12 @@ function sentTable(canWrite) {
     ]);
   };
   /** @param {SentShare} share */
-  const options = ({ isMultiUse, allowsExitNode }) =>
-    badges(badge(isMultiUse ? "Reusable" : "Single-use"), allowsExitNode && badge("Exit node", "info"));
+  const options = ({ isMultiUse, allowsExitNode, ports }) =>
+    badges(
+      badge(isMultiUse ? "Reusable" : "Single-use"),
+      ports?.length ? badge(`Ports ${ports.join(", ")}`) : null,
+      allowsExitNode && badge("Exit node", "info"),
+    );
   const text = canWrite && [
     "Choose Share in a machine's menu on the ",
     h("a", { href: "#/machines" }, "Machines"),

@@ -42,17 +42,24 @@ export function columns(app, reload) {
  * @param {string} page
  * @param {import("../../types").User} user
  */
-const ownedBy = (page, user) => href(page, { user: user.name, userId: user.id });
+export const ownedBy = (page, user) => href(page, { user: user.name, userId: user.id });
 
 /** @param {UserSummary} row */
 function profile({ user }) {
   const details = [user.displayName, user.email].filter(Boolean).join(" · ");
-  return h("div", { class: "user-profile" }, avatar(user.displayName || user.name), cell(user.name, details));
+  return h(
+    "div",
+    { class: "user-profile" },
+    avatar(user.displayName || user.name),
+    cell(h("a", { href: `#/users/${user.id}` }, user.name), details),
+  );
 }
 
 /** @param {UserSummary} row */
 function roleAndGroups({ access: { role, groups: stored }, groups = stored }) {
-  const list = badges(groups.map((group) => badge(group)));
+  const list = badges(
+    groups.map((group) => badge(h("a", { href: href(`groups/${encodeURIComponent(group)}`) }, group))),
+  );
   return h(
     "div",
     {},
@@ -64,7 +71,7 @@ function roleAndGroups({ access: { role, groups: stored }, groups = stored }) {
 }
 
 /** @param {UserSummary} row */
-function status({ access, needsApproval, isInvited, endsAt }) {
+export function status({ access, needsApproval, isInvited, endsAt }) {
   if (needsApproval) return statusDot("warn", "Needs approval");
   if (access.disabled)
     return cell(statusDot("bad", "Disabled"), access.disabledByAdmin ? "By an admin" : "By the identity provider");
@@ -106,7 +113,7 @@ function links({ user }) {
  * @param {() => Promise<void>} reload
  * @returns {MenuItem[]}
  */
-function edits({ user, access, hasAccount = false, endsAt }, reload) {
+export function edits({ user, access, hasAccount = false, endsAt }, reload) {
   /** @type {(label: string, icon: import("../../ui/types").IconName, run: () => Promise<unknown>) => MenuItem} */
   const item = (label, icon, run) => ({ label, icon, writes: true, action: () => run().then(reload) });
   return [

@@ -11,6 +11,7 @@ import { date, relativeTime } from "../../ui/format.js";
 import { callout, card, section } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
 import { getOptional } from "../account/optional.js";
+import { deliveryState } from "./emails.js";
 import { ROLES } from "./actions.js";
 
 /** @typedef {import("../../../api").V1["UserInvite"]} Invite */
@@ -24,14 +25,23 @@ const NAME = {
 const EMAIL = { name: "email", label: "Email address", type: "email", placeholder: "Optional" };
 
 /** @param {Invite} invite */
-function showLink({ user, email, url, expiresAt, emailError, isExistingUser }, wasEmailed = false) {
+function showLink({ user, email, url, expiresAt, emailError, emailState, isExistingUser }) {
   resync();
   return dialog(`Invitation for ${user}`, (close) => [
-    emailError && callout("warn", "The email was not sent", emailError),
+    emailError &&
+      callout(
+        "warn",
+        emailState === "retrying" ? "The email is delayed, and will be retried" : "The email was not sent",
+        emailError,
+      ),
     h(
       "p",
       {},
-      wasEmailed ? `This link was emailed to ${email}.` : "Send them this link.",
+      emailState === "sent"
+        ? `This link was emailed to ${email}.`
+        : emailState === "queued"
+          ? `This link is being emailed to ${email}.`
+          : "Send them this link.",
       " It works once, until ",
       date(expiresAt),
       ".",
@@ -41,9 +51,6 @@ function showLink({ user, email, url, expiresAt, emailError, isExistingUser }, w
     h("div", { class: "actions" }, button("Done", close, { class: "main" })),
   ]);
 }
-
-/** @param {Invite} invite */
-const showNewLink = (invite) => showLink(invite, Boolean(invite.emailedAt) && !invite.emailError);
 
 export async function inviteUser() {
   const fields = [
@@ -56,7 +63,7 @@ export async function inviteUser() {
     },
   ];
   const invite = await form("Invite a user", fields, "Create link", (values) => request("POST", "/invites", values));
-  if (invite) await showNewLink(/** @type {Invite} */ (invite));
+  if (invite) await showLink(/** @type {Invite} */ (invite));
 }
 
 /**
@@ -68,18 +75,23 @@ export async function inviteAgain({ name, email, provider }, reset) {
     "Their passkeys, password and sessions are deleted, and you get a new invitation link. Their machines stay connected.";
   if (reset && !(await confirm({ title: `Reset the account of ${name}?`, text, action: "Reset" }))) return;
   // A name that two users share refers to the local one.
-  await showNewLink(await request("POST", "/invites", { name: (provider && email) || name, reset }));
+  await showLink(await request("POST", "/invites", { name: (provider && email) || name, reset }));
 }
 
-/** Offers an account to an admin who signed in with a link or an API key. */
+export function createOwnAccount() {
+  return form("Create your account", [NAME, EMAIL], "Continue", async (values) => {
+    const { url } = await request("POST", "/invites", { ...values, role: "admin" });
+    location.assign(new URL(url).hash);
+  });
+}
+
 export function accountOffer() {
-  const create = () =>
-    form("Create your account", [NAME, EMAIL], "Continue", async (values) => {
-      const { url } = await request("POST", "/invites", { ...values, role: "admin" });
-      location.assign(new URL(url).hash);
-    });
   const description = "Sign in with a passkey or password next time, without a shell on the server.";
-  return card({ title: "Your admin account", description, actions: writeButton("Create my account", create) });
+  return card({
+    title: "Your admin account",
+    description,
+    actions: writeButton("Create my account", createOwnAccount),
+  });
 }
 
 /** Offers a cluster operator to hand a hosted tailnet over to its first admin. */
@@ -88,7 +100,7 @@ export function adminOffer() {
     /** @param {Record<string, string>} values */
     const save = (values) => request("POST", "/invites", { ...values, role: "admin" });
     const created = await form("Invite an admin", [NAME, EMAIL], "Create link", save);
-    if (created) await showNewLink(/** @type {Invite} */ (created));
+    if (created) await showLink(/** @type {Invite} */ (created));
   };
   const description = "Its admins manage only this tailnet, and have no access to the cluster.";
   return card({
@@ -105,6 +117,7 @@ export async function openInvites(app) {
   /** @param {Invite} invite */
   const row = (invite) => [
     cell(invite.user, invite.email),
+    deliveryState(invite.emailState, invite.emailError),
     relativeTime(invite.expiresAt),
     h(
       "div",
@@ -119,7 +132,10 @@ export async function openInvites(app) {
       element,
       all &&
         all.invites.length > 0 &&
-        section({ title: "Open invitations" }, pagedTable(["User", "Expires", "Actions"], all.invites.map(row), "")),
+        section(
+          { title: "Open invitations" },
+          pagedTable(["User", "Email", "Expires", "Actions"], all.invites.map(row), ""),
+        ),
     );
   await follow(app, () => getOptional("/invites"), render, 2000)();
   return element;

@@ -47,7 +47,7 @@ export async function offboardUser(user) {
   const fields = [
     ...assets.map(({ id, name }) => ({
       name: id,
-      label: `${KINDS[id.replace(/:.*/, "")] ?? ""} ${name}`,
+      label: assetLabel({ id, name }),
       type: "segmented",
       options: ["Revoke", "Transfer"],
     })),
@@ -109,3 +109,6 @@ export function setEndDate(user, current) {
     request("PUT", `/user/${user.id}/end-date`, { end: day ? new Date(`${day}T00:00`).toISOString() : "never" }),
   );
 }
+
+/** @param {{ id: string, name: string }} asset */
+export const assetLabel = ({ id, name }) => `${KINDS[id.replace(/:.*/, "")] ?? ""} ${name}`;

@@ -10,6 +10,9 @@ import { emptyState, pageHeader, toolbar } from "../../ui/layout.js";
 import { dataTable, pager } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
 import { follow } from "../../core/follow.js";
+import { inviteMany } from "./bulk-invite.js";
+import { emailLog } from "./emails.js";
+import { personPage } from "./person.js";
 import { ROLES, createUser } from "./actions.js";
 import { columns } from "./columns.js";
 import { inviteUser, openInvites } from "./invites.js";
@@ -31,6 +34,7 @@ const activeFilters = () => [...query()].filter(([name, value]) => FILTERS.inclu
 
 /** @type {import("../../types").Page} */
 export default async function usersPage(app) {
+  if (app.path[0]) return personPage(app, app.path[0]);
   const [summary, footer] = [h("span", { class: "soft push", role: "status" }), h("div")];
   const shown = columns(app, () => reload());
   const order = () => sortInQuery(shown, { key: "name", descending: false });
@@ -67,6 +71,7 @@ export default async function usersPage(app) {
     actions: app.canWrite && [
       writeButton("SCIM", manageScim),
       writeButton("Create a user", () => createUser().then(reload)),
+      writeButton("Invite many", () => inviteMany().then(reload)),
       writeButton("Invite a user", () => inviteUser().then(reload), { class: "main", icon: "plus" }),
     ],
   });
@@ -77,7 +82,7 @@ export default async function usersPage(app) {
     toolbar(filters(navigate), summary),
     list.element,
     footer,
-    app.session.role === "admin" && (await openInvites(app)),
+    app.session.role === "admin" && (await Promise.all([openInvites(app), emailLog(app)])),
   );
 }
 

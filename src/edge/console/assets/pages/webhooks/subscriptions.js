@@ -50,6 +50,8 @@ const CATEGORIES = [
       certificateExpiring: "Certificate expires soon",
       routeUnavailable: "Route has no healthy router",
       serviceUnavailable: "Service has no healthy host",
+      nodeOffline: "Watched machine offline",
+      nodeOnline: "Watched machine back online",
     },
   },
   {

@@ -1,0 +1,118 @@
+// Answers access questions from the policy, and offers the change that allows a connection.
+
+import { request } from "../../core/api.js";
+import { writeButton } from "../../ui/buttons.js";
+import { h } from "../../ui/dom.js";
+import { callout, section } from "../../ui/layout.js";
+import { pagedTable } from "../../ui/table.js";
+import { renderExplanation } from "../machines/explain.js";
+import { definedNames } from "../policy/hujson.js";
+import { insert } from "../policy/insert.js";
+import { addRule } from "../policy/rule-form.js";
+import { rules } from "../policy/rules.js";
+import { editablePolicy, savePolicy, unlessCanceled } from "../policy/save.js";
+import { lineHref } from "../policy/shown.js";
+import { nameList } from "../policy/tables.js";
+import { lineNumber } from "../policy/text.js";
+
+/** @typedef {{ source: string, destination: string, protocol: string }} Question */
+
+/** Each is tried on the server. */
+const MAX_GROUPS = 3;
+
+/** @param {string} destination */
+export function splitDestination(destination) {
+  const [, login, target = "", port] = /^(?:([^@:]+)@(?!.*:\d+$))?(.+?)(?::(\d+))?$/.exec(destination) ?? [];
+  return { login, target: target.replace(/^\[|\]$/g, ""), port };
+}
+
+/** @type {(question: Question, policy?: string) => Promise<import("../../types").AccessExplanation | null>} */
+const explain = (question, policy) =>
+  request("POST", "/policy/explain/access", { ...question, protocol: question.protocol || undefined, policy }).then(
+    (result) => ("access" in result ? result.access : null),
+  );
+
+/**
+ * @param {Question} question
+ * @param {() => Promise<import("../../types").Children>} offerFixes
+ */
+export async function policyAnswer(question, offerFixes) {
+  const access = await explain(question);
+  if (!access) return null;
+  const isAllowed = access.verdict === "allowed";
+  const title = `${question.source} ${isAllowed ? "can" : access.allowed ? "can partly" : "cannot"} reach ${question.destination}`;
+  return callout(isAllowed ? "good" : "bad", title, renderExplanation({ access }), !isAllowed && (await offerFixes()));
+}
+
+/**
+ * Returns a button for each way to allow a connection.
+ * @param {Question} question
+ * @param {string} who The source's name in the policy.
+ * @param {() => unknown} onSaved
+ */
+export async function fixes(question, who, onSaved) {
+  const { login, target, port } = splitDestination(question.destination);
+  /** @type {(policy: string, group: string) => string} */
+  const withMember = (policy, group) => insert(policy, [{ path: ["groups", group], value: who }]).text;
+  const groups = port && /^[^:]*@/.test(who) ? await helpfulGroups(question, withMember).catch(() => []) : [];
+  const preset = login
+    ? { kind: "ssh", users: [login] }
+    : { ip: port ? [`${question.protocol || "tcp"}:${port}`] : [] };
+  return h(
+    "div",
+    { class: "actions" },
+    groups.map((group) => {
+      const title = `Add ${who} to ${group}`;
+      return writeButton(
+        title,
+        () => savePolicy(`${title}?`, (policy) => withMember(policy, group)).then(onSaved, unlessCanceled),
+        { class: "main" },
+      );
+    }),
+    writeButton(
+      "Add a rule that allows it",
+      async () => (await addRule({ src: [who], dst: [target], ...preset })) && onSaved(),
+    ),
+  );
+}
+
+/**
+ * Returns the groups whose members may connect, except those that may reach everything.
+ * @param {Question} question
+ * @param {(policy: string, group: string) => string} withMember
+ */
+async function helpfulGroups(question, withMember) {
+  const [policy, access] = await Promise.all([editablePolicy(), explain(question)]);
+  const [all, defined] = [rules(policy), definedNames(policy, "groups")];
+  const broad = all.filter(({ destinations }) => destinations.includes("*")).flatMap(({ sources }) => sources);
+  const close = access?.nearMisses.flatMap(({ rule }) =>
+    all.filter(({ span }) => lineNumber(policy, span.from) === rule.line),
+  );
+  const candidates = [...new Set(close?.flatMap(({ sources }) => sources))].filter(
+    (name) => defined.includes(name) && !broad.includes(name),
+  );
+  const helps = async (/** @type {string} */ group) =>
+    (await explain(question, withMember(policy, group)))?.verdict === "allowed";
+  const helpful = [];
+  for (const group of candidates.slice(0, MAX_GROUPS)) if (await helps(group).catch(() => false)) helpful.push(group);
+  return helpful;
+}
+
+/**
+ * Lists the rules for a person or a destination.
+ * @param {string} subject
+ * @param {string} [policy] A draft.
+ */
+export async function matchingRules(subject, policy) {
+  const { matches } = await request("POST", "/policy/explain/rules", { subject, policy });
+  const rows = matches.map(({ users, ports, lineNumber: line, postures = [] }) => [
+    nameList(users),
+    ports.join(", "),
+    postures.join(", ") || "Any",
+    line ? h("a", { href: lineHref(line) }, `Line ${line}`) : "Default",
+  ]);
+  return section(
+    { title: `Rules for ${subject}` },
+    pagedTable(["Who", "Can reach", "Postures", "Rule"], rows, "No rule applies."),
+  );
+}

@@ -1,0 +1,82 @@
+// Invites a pasted list of people.
+
+import { get, request, resync } from "../../core/api.js";
+import { button } from "../../ui/buttons.js";
+import { copy } from "../../ui/copy.js";
+import { downloadCsv } from "../../ui/csv.js";
+import { dialog } from "../../ui/dialog.js";
+import { h, show } from "../../ui/dom.js";
+import { form } from "../../ui/form.js";
+import { errorText } from "../../ui/format.js";
+import { pagedTable } from "../../ui/table.js";
+
+const MAX_PEOPLE = 500;
+
+/**
+ * Reads addresses as mail programs and spreadsheets copy them.
+ * @param {string} text
+ */
+function parse(text) {
+  const parts = text.replace(/("[^"\n]*"\s*|[^,;\n<>@]*)<([^<>]*)>/g, " $2 ").match(/[^\s,;"]+/g) ?? [];
+  const invalid = parts.find((part) => !/^[^@]+@[^@]+\.[^@.]+$/.test(part));
+  if (invalid) throw new Error(`"${invalid}" is not an email address. Correct it or remove it.`);
+  const addresses = [...new Set(parts.map((part) => part.toLowerCase()))];
+  if (!addresses.length || addresses.length > MAX_PEOPLE)
+    throw new Error(`Enter 1 to ${MAX_PEOPLE} addresses, not ${addresses.length}.`);
+  return addresses;
+}
+
+export async function inviteMany() {
+  const progress = h("span", { role: "status" }, "Each becomes a member, named after their address.");
+  const field = { name: "emails", label: "Email addresses", type: "textarea", required: true, hint: progress };
+  /** @type {{ email: string, result: string, url: string }[]} */
+  const results = [];
+  await form("Invite many people", [field], "Invite", async ({ emails = "" }) => {
+    const addresses = parse(emails);
+    // An invitation for an existing name would let its recipient sign in as that user.
+    const taken = new Set(
+      (await get("/user")).users.flatMap(({ name, email }) => [name.toLowerCase(), email.toLowerCase()]),
+    );
+    for (const email of addresses) {
+      if (!progress.isConnected) break;
+      show(progress, `Inviting ${results.length + 1} of ${addresses.length}…`);
+      results.push({ email, ...(taken.has(email) ? { result: "Already a user", url: "" } : await invite(email)) });
+    }
+  });
+  if (!results.length) return;
+  resync();
+  const rows = results.map(({ email, result, url }) => [
+    email,
+    result,
+    url && button("Copy link", () => copy(url), { class: "small" }),
+  ]);
+  const download = () =>
+    downloadCsv(
+      "invitations.csv",
+      ["email", "result", "link"],
+      results.map(({ email, result, url }) => [email, result, url]),
+    );
+  await dialog(
+    `Invited ${results.filter(({ url }) => url).length} of ${results.length}`,
+    (close) => [
+      pagedTable(["Address", "Result", "Link"], rows, "", 8),
+      h(
+        "div",
+        { class: "actions" },
+        button("Download the links", download, { icon: "download" }),
+        button("Done", close, { class: "main" }),
+      ),
+    ],
+    { wide: true },
+  );
+}
+
+/** @param {string} email */
+const invite = (email) =>
+  request("POST", "/invites", { name: email, email }).then(
+    ({ url, emailState, emailError }) => ({
+      url,
+      result: emailError || (emailState ? `Email ${emailState}` : "Send them the link"),
+    }),
+    (error) => ({ url: "", result: errorText(error) }),
+  );

@@ -1,0 +1,140 @@
+// One person: their machines, access, credentials and history.
+
+import { get } from "../../core/api.js";
+import { follow } from "../../core/follow.js";
+import { href } from "../../core/url.js";
+import { linkButton, writeButton } from "../../ui/buttons.js";
+import { h, show } from "../../ui/dom.js";
+import { count, date } from "../../ui/format.js";
+import { card, definitions, pageHeader, section } from "../../ui/layout.js";
+import { menu } from "../../ui/menu.js";
+import { pagedTable } from "../../ui/table.js";
+import { fetchEntries } from "../audit/filters.js";
+import { timeline } from "../audit/timeline.js";
+import { machineTable } from "../machines/summary.js";
+import { definedNames } from "../policy/hujson.js";
+import { isNameOf, policyName } from "../policy/names.js";
+import { editablePolicy } from "../policy/save.js";
+import { nameList } from "../policy/tables.js";
+import { accessHistory, accessSection } from "./access.js";
+import { ROLES } from "./actions.js";
+import { edits, ownedBy, status } from "./columns.js";
+import { assetLabel, offboardUser } from "./lifecycle.js";
+
+const LIMIT = 10;
+const BACK = { label: "Users", href: "#/users" };
+
+/**
+ * @param {import("../../types").App} app
+ * @param {string} id
+ */
+async function load(app, id) {
+  const [summary] = /^\d+$/.test(id) ? (await get(`/user/search?id=${id}`)).users : [];
+  if (!summary) return null;
+  const [machines, owned, policy, records] = await Promise.all([
+    get(`/machines?userId=${id}&limit=${LIMIT}`),
+    app.session.role === "admin" ? get(`/user/${id}/assets`) : null,
+    editablePolicy(),
+    fetchEntries({ resource: `user:${id}` }, LIMIT, null),
+  ]);
+  return {
+    summary,
+    machines,
+    credentials: owned?.assets.filter((asset) => !asset.id.startsWith("node:")),
+    policy,
+    records,
+  };
+}
+
+/**
+ * @param {import("../../types").App} app
+ * @param {string} id
+ */
+export async function personPage(app, id) {
+  const [page, history] = [h("div"), accessHistory()];
+  const reload = follow(
+    app,
+    () => load(app, id),
+    (data) => {
+      if (!data)
+        return show(
+          page,
+          pageHeader({ title: "User not found", description: "They may have been deleted or merged.", back: BACK }),
+        );
+      const { summary, machines, credentials, policy, records } = data;
+      const { user, access, groups } = summary;
+      const defined = definedNames(policy, "groups");
+      /** @param {string[]} names */
+      const subject = (names) => ({
+        name: policyName(user),
+        matches: (/** @type {string} */ name) =>
+          isNameOf(user, name) ||
+          [`autogroup:${access.role}`, user.email.replace(/.*@/, "user:*@"), ...names].includes(name),
+      });
+      show(
+        page,
+        header(app, summary, reload),
+        card(
+          {},
+          definitions([
+            ["Status", status(summary)],
+            ["Role", ROLES.find(({ value }) => value === access.role)?.label],
+            ["Groups", groups.length ? nameList(groups) : "None"],
+            [
+              "Signs in with",
+              user.provider ? "Single sign-on" : summary.hasAccount ? "A passkey or password" : "No account yet",
+            ],
+            ["Joined", date(user.createdAt)],
+          ]),
+        ),
+        section(
+          {
+            title: "Machines",
+            actions:
+              machines.total > LIMIT &&
+              linkButton(`All ${count(machines.total, "machine")}`, ownedBy("machines", user)),
+          },
+          machineTable(machines.machines),
+        ),
+        accessSection(app, policy, subject(groups)),
+        credentials &&
+          section(
+            { title: "Credentials", description: "What they own, created or could read." },
+            pagedTable(
+              ["Credential"],
+              credentials.map((asset) => [assetLabel(asset)]),
+              "None.",
+              LIMIT,
+            ),
+          ),
+        history(subject(groups.filter((name) => !defined.includes(name)))),
+        section(
+          { title: "Account history", actions: linkButton("Audit log", href("audit", { resource: `user:${id}` })) },
+          timeline(records, `user:${id}`),
+        ),
+      );
+    },
+    2000,
+  );
+  await reload();
+  return page;
+}
+
+/**
+ * @param {import("../../types").App} app
+ * @param {import("./types").UserSummary} summary
+ * @param {() => Promise<void>} reload
+ */
+function header({ canWrite }, summary, reload) {
+  const { user } = summary;
+  return pageHeader({
+    title: user.name,
+    back: BACK,
+    description: [user.displayName, user.email].filter(Boolean).join(" · "),
+    actions: [
+      linkButton("Check access", href("diagnose", { from: policyName(user) }), { icon: "activity" }),
+      canWrite && writeButton("Offboard", () => offboardUser(user).then(reload), { icon: "sign-out" }),
+      canWrite && menu(`Actions for ${user.name}`, edits(summary, reload).slice(1), { text: "Actions" }),
+    ],
+  });
+}
