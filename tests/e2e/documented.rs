@@ -140,6 +140,14 @@ async fn dns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn offline_nodes() {
+    let cluster = Cluster::start(1).await;
+    cluster.create_user(1, "alice");
+    cluster.set_policy(1, r#"{"tagOwners": {"tag:server": [], "tag:ci": []}}"#);
+    Page::open("docs/guides/offline.md").with(&cluster).finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn managing_nodes() {
     let cluster = Cluster::start(3).await;
     for name in ["alice", "bob"] {
@@ -283,7 +291,7 @@ async fn backups() {
     page.next().await;
     // `disaster_recovery::archive` restores an earlier time.
     page.skip_mention("sudo quorumscale setup").await;
-    page.run_until("quorumscale cluster snapshot restore").await;
+    page.run_until("quorumscale backup restore").await;
 
     // "Restore with your own configuration"
     for id in 1..=3 {
@@ -495,7 +503,7 @@ async fn command_reference() {
     page.run_until("quorumscale cluster add").await;
     let fourth = cluster.start_spare().await;
     page.fill("192.0.2.4:7946", &cluster.peer_address(fourth));
-    page.run_until("quorumscale cluster snapshot restore").await;
+    page.run_until("quorumscale backup restore").await;
     for id in 1..=fourth {
         cluster.kill(id);
         std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("the data can be removed");
