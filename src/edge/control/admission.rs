@@ -16,6 +16,10 @@ use std::net::IpAddr;
 /// three connections. The limit also bounds the effect of replaying a node's handshake.
 const PER_MACHINE: usize = 8;
 
+/// The handshakes that a processor computes before other tasks get their turn. With only one, a busy replica completes
+/// so few that clients time out in the queue and start over, which keeps it busy.
+const HANDSHAKES_PER_TURN: usize = 16;
+
 /// The limiters shared by all connections of a replica.
 pub(super) struct Admission {
     /// Bounds concurrent handshake computations, to leave CPU time for other work.
@@ -45,9 +49,9 @@ pub(super) struct EvictionPermit {
 impl Admission {
     pub fn new(limits: Limits, updates: RoundGate) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let computations = processors.saturating_sub(1).max(1);
+        let computations = processors * HANDSHAKES_PER_TURN;
         Self {
-            computations: FairQueue::new(computations, computations),
+            computations: FairQueue::new(computations, computations / 2),
             unregistered_handshakes: FairQueue::new(limits.handshakes, limits.handshakes_per_address),
             node_handshakes: FairQueue::new(limits.handshakes, PER_MACHINE),
             unregistered: ConnectionLimiter::new(limits.strangers),
