@@ -69,18 +69,25 @@ async fn publish(
     name: &str,
     addresses: &BTreeSet<IpAddr>,
 ) -> Result<(), String> {
-    // Behind NAT, a replica's own address is not the one that clients use.
-    let mut known = quorumscale_client_access::lookup(name.into()).await.unwrap_or_default();
-    known.extend(cluster.view().replicas().flat_map(|replica| replica.client_addresses.clone()));
-    let is_public = known.iter().any(|ip| !is_private(*ip) && !ip.is_loopback());
+    let current = provider.addresses(name).await.ok_or("its name servers do not respond")?;
+    let own: Vec<_> = cluster.view().replicas().flat_map(|replica| replica.client_addresses.clone()).collect();
+    // The name may lead to a proxy, or to the cluster that this one is a copy of.
+    if let Some(other) = current.first().filter(|_| !current.iter().any(|ip| own.contains(ip))) {
+        return Err(format!(
+            "it points at {other}, and at no replica of this cluster. Add a replica's address yourself, or set \
+             cluster.client_addresses"
+        ));
+    }
+    let is_public = current.iter().chain(&own).any(|ip| !is_private(*ip) && !ip.is_loopback());
     let usable: Vec<_> = addresses.iter().filter(|ip| !(is_public && (is_private(**ip) || ip.is_loopback()))).collect();
     if usable.is_empty() {
         return Err("no healthy replica has an address that clients can reach: set cluster.client_addresses".into());
     }
     for (kind, is_ipv4) in [("A", true), ("AAAA", false)] {
         let values: Vec<_> = usable.iter().filter(|ip| ip.is_ipv4() == is_ipv4).map(ToString::to_string).collect();
+        let has_family = |all: &[IpAddr]| all.iter().any(|ip| ip.is_ipv4() == is_ipv4);
         // Resolvers would cache an empty response, beyond the replica's return.
-        if !values.is_empty() {
+        if !values.is_empty() || has_family(&current) && !has_family(&own) {
             provider.replace(name, kind, &values).await.map_err(|error| error.to_string())?;
             tracing::info!(name, ?values, "updated the address records");
         }

@@ -73,6 +73,12 @@ async fn private_server_gets_a_certificate_and_keeps_its_records() {
     cluster.kill(leader);
     eventually("the dead leader is removed", TIMEOUT, || dns.records(NAME, "A") == running(&cluster)).await;
 
+    // A restored copy has the same settings at another address.
+    let copy = with_acme(1, &pebble, &config, &format!("https://{NAME}:8080")).await;
+    copy.cli(1, "settings set cluster.manage_dns_records true");
+    wait_for_warning(&copy, 1, "no replica of this cluster").await;
+    assert_eq!(dns.records(NAME, "A"), running(&cluster));
+
     dns.process.kill();
     cluster.start_replica(leader);
     wait_for_warning(&cluster, leader, "cannot update the records").await;

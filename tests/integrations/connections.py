@@ -8,7 +8,6 @@ import socket
 import struct
 import sys
 import threading
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from server import CONFIG, certify, eventually, replica, shell
@@ -32,9 +31,11 @@ KINDS = {
     "DNS API": f"{DNS} powerdns --dns-credential server_url=URL --dns-credential api_token=@secret",
     "DNS update": f"{DNS} rfc2136 --dns-credential server={HOST}:PORT --dns-credential key_name=k --dns-credential key=@secret",
     "SMTP": f"{MAIL}; users invite bob --email bob@example.com",
+    "STARTTLS": f"{MAIL.replace(' tls', ' starttls')}; users invite carol --email carol@example.com",
+    "SMTP token": "settings set smtp.username vpn smtp.oauth.token_url URL smtp.oauth.client_id id smtp.oauth.client_secret secret",
 }
 PORTS = {kind: 9000 + n for n, kind in enumerate(KINDS)}
-HTTP = set(KINDS) - {"PostgreSQL", "DNS update", "SMTP"}
+HTTP = set(KINDS) - {"PostgreSQL", "DNS update", "SMTP", "STARTTLS"}
 
 # The host's first address, the firewall's rule for it, the environment, and what should happen to HTTP.
 CONDITIONS = {
@@ -72,6 +73,11 @@ def service(kind, stream, peer):
     if kind == "PostgreSQL":
         stream.recv(8)
         stream.send(b"S")
+    if kind == "STARTTLS":
+        for reply in [b"220 ready", b"250-hello\r\n250 STARTTLS"]:
+            stream.send(reply + b"\r\n")
+            stream.recv(4096)
+        stream.send(b"220 go on\r\n")
     try:
         stream = stream if kind == "DNS update" else tls.wrap_socket(stream, server_side=True)
     except OSError:
@@ -81,6 +87,9 @@ def service(kind, stream, peer):
         stream.send(b"220 ready\r\n")
     if stream.recv(65536):
         results[kind] = "proxied" if peer == "127.0.0.9" else "direct"
+    if kind == "STARTTLS":
+        stream.send(b"250-hello\r\n250 AUTH XOAUTH2\r\n")
+        stream.recv(4096)
     stream.send(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n")
 
 
@@ -119,7 +128,10 @@ def check(first, rule, environment, route):
                 shell("curl -so /dev/null --noproxy '*' --unix-socket socket http://a/api/v1/session-recording/recordings")
             return outputs
 
-        outputs = dict(zip(KINDS, ThreadPoolExecutor(2).map(trigger, KINDS)))
+        outputs = dict(zip(KINDS, map(trigger, KINDS)))
+        if route == "refused":
+            # The token is requested only once the mail server is trusted.
+            seen.setdefault("SMTP token", "refused")
         eventually(lambda: len(seen) == len(KINDS), 15)
     affected = set(KINDS) - {"DNS update"} if route == "refused" else HTTP
     return {kind: (seen.get(kind), outputs[kind]) for kind in KINDS if seen.get(kind) != (route if kind in affected else "direct")}

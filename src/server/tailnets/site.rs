@@ -338,7 +338,7 @@ fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop:
 }
 
 fn watch_absence(common: &Common, api: quorumscale_api::Options, config: LiveConfig, stop: &CancellationToken) {
-    // By default 150 s, because the clients of a frozen replica take two minutes to leave it.
+    // By default 225 s, because the clients of a frozen replica take two minutes to leave it.
     let (root, settle) = (common.tailnets.root().clone(), common.file.offline_grace * 15);
     quorumscale_cluster::crashes::spawn_restarting(stop, &api.cluster.clone(), "offline alerts", move |_| {
         quorumscale_admin::absence::run(api.clone(), root.clone(), config.clone(), settle)

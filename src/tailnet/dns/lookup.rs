@@ -55,3 +55,26 @@ pub async fn has_text(server: SocketAddr, name: &str, value: &str) -> Option<boo
     // The response is truncated if a service has many hosts.
     (!response.metadata.truncation).then(|| response.answers.iter().any(|record| is_match(&record.data)))
 }
+
+/// Returns a name's addresses from the first server that has an answer, or `None` if none has.
+pub async fn addresses(servers: &[SocketAddr], name: &str) -> Option<Vec<IpAddr>> {
+    let is_answer = |it: &Message| {
+        matches!(it.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain) && !it.metadata.truncation
+    };
+    for server in servers {
+        let (v4, v6) = tokio::join!(query(*server, name, RecordType::A), query(*server, name, RecordType::AAAA));
+        if let Some((v4, v6)) = v4.filter(is_answer).zip(v6.filter(is_answer)) {
+            return Some(v4.answers.iter().chain(&v6.answers).filter_map(|record| record.data.ip_addr()).collect());
+        }
+    }
+    None
+}
+
+pub async fn alias_of(servers: &[SocketAddr], name: &str) -> Option<String> {
+    for server in servers {
+        if let Some(response) = query(*server, name, RecordType::CNAME).await {
+            return response.answers.first().map(|record| record.data.to_string());
+        }
+    }
+    None
+}

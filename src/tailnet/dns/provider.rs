@@ -13,6 +13,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BLIND_WAIT: Duration = Duration::from_secs(30);
 /// An admin waits for a test.
 const TEST_WAIT: Duration = Duration::from_secs(10);
+const MAX_TESTED: usize = 32;
 
 /// The `dns.challenge` section.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +67,19 @@ impl DnsProvider {
         }
     }
 
+    /// Returns the current addresses of a name, or `None` if no name server responds.
+    pub async fn addresses(&self, name: &str) -> Option<Vec<std::net::IpAddr>> {
+        lookup::addresses(&self.servers_for(&format!("_.{name}")).await, name).await
+    }
+
+    /// Ends with the system's resolvers, for networks that block port 53.
+    async fn servers_for(&self, name: &str) -> Vec<SocketAddr> {
+        match self.resolvers.is_empty() {
+            true => [lookup::authoritative_servers(name).await, lookup::system_resolvers()].concat(),
+            false => self.resolvers.clone(),
+        }
+    }
+
     /// Waits until a CA would find a TXT record.
     pub async fn wait_for(&self, name: &str, value: &str) -> Result<(), ProviderError> {
         if self.propagation_timeout.is_zero() || self.is_acme_dns() {
@@ -96,12 +110,14 @@ impl DnsProvider {
     pub async fn test(&self, domain: &str) -> Result<Vec<String>, ProviderError> {
         let value = [format!("{:043x}", rand::random::<u128>())];
         if let Backend::Api(Api { account: Account::AcmeDns(registrations), .. }) = &self.backend {
-            let Some((name, own)) = registrations.first_key_value() else { return Ok(Vec::new()) };
-            self.replace(name, "TXT", &value).await?;
-            return Ok(vec![format!(
-                "each name needs its own registration and a CNAME record, such as from _acme-challenge.{name} to {} in the acme-dns zone",
-                own.subdomain
-            )]);
+            let covers =
+                |name: &str| name == domain || name.split_once('.').is_some_and(|(_, parent)| parent == domain);
+            let own: Vec<_> = registrations.iter().filter(|(name, _)| covers(name)).take(MAX_TESTED).collect();
+            self.replace(own.first().map_or(domain, |(name, _)| name), "TXT", &value).await?;
+            let checks = Vec::from_iter(
+                own.iter().map(|(name, registration)| self.missing_alias(name, &registration.subdomain)),
+            );
+            return Ok(futures::future::join_all(checks).await.into_iter().flatten().collect());
         }
         // The domain's own challenge record may belong to another ACME client.
         let name = format!("_acme-challenge.quorumscale-test.{domain}");
@@ -110,6 +126,14 @@ impl DnsProvider {
         let visible = brief.wait_for(&name, &value[0]).await;
         self.replace(&name, "TXT", &[]).await?;
         Ok(visible.err().map(|error| format!("{error}. Some providers need a minute")).into_iter().collect())
+    }
+
+    async fn missing_alias(&self, name: &str, subdomain: &str) -> Option<String> {
+        let record = format!("_acme-challenge.{name}");
+        let target = lookup::alias_of(&self.servers_for(&record).await, &record).await;
+        target
+            .is_none_or(|it| !it.starts_with(subdomain))
+            .then(|| format!("add a CNAME record from {record} to {subdomain} in the acme-dns zone"))
     }
 
     /// acme-dns is its own name server, so its records need no time to spread.

@@ -38,18 +38,20 @@ async fn show(
 
 async fn enable(
     State(options): State<Arc<Options>>,
+    local: Option<Extension<LocalSettings>>,
     principal: Principal,
     ctx: WriteContext,
     OptionalBody(setup): OptionalBody<HttpsSetup>,
 ) -> Result<Json<HttpsStatus>, OperationError> {
-    https::enable(&options, &principal, ctx, &setup).await.map(Json)
+    https::enable(&options, local.as_deref(), &principal, ctx, &setup).await.map(Json)
 }
 
 async fn disable(
     State(options): State<Arc<Options>>,
+    local: Option<Extension<LocalSettings>>,
     principal: Principal,
     ctx: WriteContext,
     _: OptionalBody<Empty>,
 ) -> Result<Json<HttpsStatus>, OperationError> {
-    https::disable(&options, &principal, ctx).await.map(Json)
+    https::disable(&options, local.as_deref(), &principal, ctx).await.map(Json)
 }

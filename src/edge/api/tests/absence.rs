@@ -36,3 +36,17 @@ async fn only_observed_absence_leads_to_the_trash() {
     pass("restored", 1).await;
     assert_eq!(exist(), [true; 3]);
 }
+
+#[tokio::test]
+async fn settings_follow_people_and_nodes_instead_of_names() {
+    let world = World::new();
+    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let nas = world.join("nas", Owner::User(alice)).await;
+    let values = json!({"node.cleanup.owners": ["alice@", "bob"], "node.offline_alerts.nodes": ["NAS"]});
+    world.ok("PATCH", "/settings", json!({ "values": values })).await;
+    world.ok("POST", &format!("/user/{alice}/rename/ali"), Value::Null).await;
+    world.ok("POST", &format!("/node/{nas}/rename/storage"), Value::Null).await;
+    world.ok("DELETE", &format!("/user/{bob}"), Value::Null).await;
+    assert_eq!(world.ok("GET", "/absent-nodes", Value::Null).await["owners"], json!(["ali"]));
+    assert!(world.ok("GET", "/settings", Value::Null).await.to_string().contains(r#"["storage"]"#));
+}

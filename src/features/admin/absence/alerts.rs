@@ -24,7 +24,7 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub async fn round(&mut self, options: &Options, may_report: bool) {
+    pub async fn round(&mut self, options: &Options, min_delay: Duration) {
         let (view, delay) = (options.cluster.view(), options.setting(key::NODE_OFFLINE_ALERTS_DELAY));
         let selection = Selection::of_nodes(&view, &options.setting(key::NODE_OFFLINE_ALERTS_NODES));
         let mut unwatched: BTreeSet<_> = absence::alerted(&view).collect();
@@ -39,13 +39,14 @@ impl Watch {
             let seen = node.last_seen.filter(|_| !is_online).map(|time| options.cluster.now().since(time));
             let since =
                 *self.changed.entry(node.id).or_insert(before.get(&node.id).copied().unwrap_or_else(Instant::now));
-            let (list, wait) = if is_online { (&mut online, delay.min(PAUSE)) } else { (&mut offline, delay) };
+            let (list, wait) =
+                if is_online { (&mut online, delay.min(PAUSE)) } else { (&mut offline, delay.max(min_delay)) };
             if since.elapsed().min(seen.unwrap_or(Duration::MAX)) >= wait && list.len() < MAX_REPORTED {
                 list.push(node.id);
             }
         }
         let is_paused = self.last_report.is_some_and(|time| time.elapsed() < delay.min(PAUSE));
-        if !may_report || is_paused || offline.is_empty() && online.is_empty() && unwatched.is_empty() {
+        if is_paused || offline.is_empty() && online.is_empty() && unwatched.is_empty() {
             return;
         }
         let emails =

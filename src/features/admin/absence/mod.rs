@@ -48,16 +48,15 @@ pub async fn run(options: Options, root: Cluster, mut config: LiveConfig, settle
         };
         let is_working = root.is_leader() && *quorum.borrow() && root.reported(Concern::JoinsFail).is_none();
         options.cluster.report(Concern::OfflineNodes, root.is_leader().then(|| problem(&options)).flatten());
-        if std::mem::replace(&mut known, replicas()) != known
-            || was_disturbed
-            || !is_working
-            || !options.cluster.view().is_active()
-        {
+        if std::mem::replace(&mut known, replicas()) != known {
+            calm_since = Instant::now();
+        }
+        if was_disturbed || !is_working || !options.cluster.view().is_active() {
             (calm_since, watch) = (Instant::now(), alerts::Watch::default());
             continue;
         }
         let is_settled = calm_since.elapsed() >= settle;
-        watch.round(&options, is_settled).await;
+        watch.round(&options, if is_settled { Duration::ZERO } else { settle }).await;
         // If no client at all gets through, the fault is probably on our side.
         if is_settled && options.cluster.view().online_count() > ingresses(&options) {
             observed += round;

@@ -78,9 +78,14 @@ impl Selection {
 
 /// Refuses new settings that name something that doesn't exist.
 pub(crate) async fn check_names(options: &Options, changes: &Changes) -> Result<(), OperationError> {
-    let [nodes, owners] = [NODES, OWNERS].map(|key| {
+    let [nodes, owners, emails] = [NODES, OWNERS, key::NODE_OFFLINE_ALERTS_EMAILS.name()].map(|key| {
         changes.value(key).and_then(|it| serde_json::from_value::<Vec<String>>(it.clone()).ok()).unwrap_or_default()
     });
+    if let Some(text) = emails.iter().find(|text| !quorumscale_accounts::mail::is_address(text)) {
+        return Err(OperationError::conflict(format!(
+            "{text:?} is not an email address: separate addresses with commas"
+        )));
+    }
     if nodes.is_empty() && owners.is_empty() {
         return Ok(());
     }

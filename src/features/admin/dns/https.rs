@@ -110,6 +110,7 @@ pub fn status(options: &Options, local: Option<&LocalSettings>) -> HttpsStatus {
 /// Tests a setup with the real name servers, and stores it unless the provider refuses.
 pub async fn enable(
     options: &Options,
+    local: Option<&LocalSettings>,
     principal: &Principal,
     ctx: WriteContext,
     setup: &HttpsSetup,
@@ -120,6 +121,9 @@ pub async fn enable(
     let mut values = setup.values(options.cluster.tailnet().is_default());
     let current = options.settings.config(&*options.cluster.linearizable().await?);
     if setup.method.is_empty() && current.dns_settings().certificates == Certificates::Nowhere {
+        if is_inherited(options, local) {
+            return Ok(status(options, local));
+        }
         if current.https().provider.is_none() {
             let names = PROVIDERS.map(|kind| kind.name).join(", ");
             return Err(OperationError::conflict(format!("choose the domain's DNS provider: {names} or {REPLICAS}")));
@@ -136,6 +140,7 @@ pub async fn enable(
 /// Keeps the provider's credentials, which the server's own certificate may need.
 pub async fn disable(
     options: &Options,
+    local: Option<&LocalSettings>,
     principal: &Principal,
     ctx: WriteContext,
 ) -> Result<HttpsStatus, OperationError> {
@@ -146,11 +151,20 @@ pub async fn disable(
              dns.challenge_command from it",
         ));
     }
+    if is_inherited(options, local) {
+        return Err(OperationError::conflict(
+            "this tailnet uses the default tailnet's method for certificates: turn it off there",
+        ));
+    }
     if options.cluster.view().is_funnel_enabled() {
         return Err(OperationError::conflict("Funnel needs certificates: disable it first"));
     }
     settings::change(options, principal, ctx, &changes).await?.map_err(refusal)?;
     Ok(status(options, None))
+}
+
+fn is_inherited(options: &Options, local: Option<&LocalSettings>) -> bool {
+    status(options, local).enabled && !status(options, None).enabled
 }
 
 /// Returns the remaining steps for a configuration, or the provider's refusal.

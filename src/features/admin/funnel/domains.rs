@@ -118,7 +118,9 @@ async fn dns_problem(view: &View, domain: &str) -> Option<String> {
         _ if ours.is_empty() => return Some("no replica has a public address for Funnel yet".into()),
         _ if found.is_empty() => "does not resolve".into(),
         (Some(other), _) => format!("points at {other}, which is not a replica"),
-        (None, Some(_)) if found.len() == 1 => "depends on one replica".into(),
+        (None, Some(missing)) if found.iter().any(|ip| ip.is_ipv4() == missing.is_ipv4()) => {
+            format!("has no record for {missing}")
+        }
         (None, _) => return None,
     };
     Some(format!(

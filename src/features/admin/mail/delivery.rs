@@ -18,11 +18,11 @@ pub async fn run(options: Options) {
     let cluster = &options.cluster;
     let (mut applied, mut leadership) = (cluster.applied(), cluster.leadership());
     let (mut version, mut reported) = (cluster.view().settings_version(), None);
+    let mut last_failure = None;
     loop {
         let (is_leader, now) = (*leadership.borrow_and_update(), cluster.now());
         let next = outbox::waiting(&cluster.view()).next().filter(|_| is_leader).cloned();
-        let error = next.as_ref().filter(|it| it.attempts >= REPORT_AFTER).and_then(|it| it.delivery.error());
-        let problem = error.map(|error| format!("{error}. \"quorumscale users emails\" lists the waiting messages"));
+        let problem = problem(&cluster.view(), last_failure.as_ref().filter(|_| next.is_some())).filter(|_| is_leader);
         if problem != reported {
             cluster.report(Concern::Mail, problem.clone());
             reported = problem;
@@ -30,7 +30,12 @@ pub async fn run(options: Options) {
         let has_new_settings = std::mem::replace(&mut version, cluster.view().settings_version()) != version;
         match next {
             Some(_) if has_new_settings => write(&options, OutboxEdit::RetryNow).await,
-            Some(email) if email.time <= now => deliver_next(&options).await,
+            Some(email) if email.time <= now => {
+                last_failure = match deliver_next(&options).await {
+                    Some(Delivery::Retrying(error)) => Some((last_failure.map_or(1, |(count, _)| count + 1), error)),
+                    _ => None,
+                }
+            }
             _ => tokio::select! {
                 () = sleep(next.as_ref().map_or(now, |it| it.time).since(now)), if next.is_some() => {}
                 Ok(()) = applied.changed(), if is_leader => {}
@@ -41,17 +46,26 @@ pub async fn run(options: Options) {
     }
 }
 
-async fn deliver_next(options: &Options) {
+/// `last_failure` counts the attempts in a row, for any message. An invitation's sender sees its failure, but no one
+/// would miss a notice.
+fn problem(view: &quorumscale_state::State, last_failure: Option<&(u32, String)>) -> Option<String> {
+    let repeated = last_failure.filter(|(count, _)| *count >= REPORT_AFTER).map(|(_, error)| error);
+    let notice = outbox::finished(view).next().filter(|it| it.message.topic == outbox::Topic::Notice);
+    let error = repeated.or(notice.and_then(|it| it.delivery.error()))?;
+    Some(format!("{error}. \"quorumscale users emails\" lists the messages"))
+}
+
+async fn deliver_next(options: &Options) -> Option<Delivery> {
     // A leader that was cut off would send messages that its successor sends too.
-    let Ok(view) = options.cluster.linearizable().await else { return sleep(WRITE_RETRY).await };
-    let Some(message) =
-        outbox::waiting(&view).next().filter(|_| options.cluster.is_leader()).map(|it| it.message.clone())
-    else {
-        return;
+    let Ok(view) = options.cluster.linearizable().await else {
+        sleep(WRITE_RETRY).await;
+        return None;
     };
+    let message = outbox::waiting(&view).next().filter(|_| options.cluster.is_leader())?.message.clone();
     drop(view);
     let delivery = attempt(options, &message, TIMEOUT).await;
-    write(options, OutboxEdit::Record { key: message.key(), id: message.id, delivery }).await;
+    write(options, OutboxEdit::Record { key: message.key(), id: message.id, delivery: delivery.clone() }).await;
+    Some(delivery)
 }
 
 pub(super) async fn attempt(options: &Options, message: &Message, time_limit: Duration) -> Delivery {

@@ -70,6 +70,9 @@ fn target(names: &Names, kind: usize, text: &str) -> Result<Alias, String> {
     match names.alias(text) {
         Ok(alias) if kind_of(&alias) == Some(kind) => Ok(alias),
         Ok(_) => Err(format!("dns: {text:?} does not belong in {field:?}, which takes values such as {example:?}")),
+        Err(AliasError::NotFound(_)) if kind == 0 => {
+            Err(format!("dns: {text:?} is not in \"hosts\": add it there, or use the node's address"))
+        }
         Err(AliasError::NotFound(kind)) => Err(format!("dns: {}", UndefinedName::new(kind, text))),
         Err(AliasError::Invalid(error)) => Err(format!("dns: {error}")),
     }

@@ -24,6 +24,7 @@ async fn terraform_destroy_does_not_open_the_tailnet() {
         world.join(name, Owner::User(alice)).await;
     }
     world.set_policy(json!({"grants": [{"src": ["*"], "dst": ["*"], "ip": ["80"]}]})).await;
+    assert!(world.call("PUT", "/policy", json!({"policy": null})).await.status.is_client_error());
     world.ok("PUT", "/policy", json!({})).await;
     let result = world.ok("POST", "/policy/explain/access", json!({"source": "laptop", "destination": "db:22"})).await;
     assert_eq!(result["access"]["verdict"], "denied");
