@@ -73,7 +73,9 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let Groups { groups } = context.client()?.call("listing groups", V1::listGroups).await?;
     let mut table = Table::new(&["Group", "Managed in", "Members"]);
     for group in &groups {
-        let members = Cell::list(&Vec::from_iter(group.members.values().cloned()));
+        let members = Cell::list(&Vec::from_iter(
+            group.members.values().cloned().chain(group.unmatched.iter().map(|it| format!("{it} (no user)"))),
+        ));
         table.row(vec![
             group.name.as_str().into(),
             if group.in_policy { "policy" } else { "identity provider" }.into(),

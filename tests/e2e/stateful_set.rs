@@ -176,7 +176,7 @@ async fn rejoin_and_resize_are_reported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn guide_recovers_from_lost_volumes() {
     let mut pods = Pods::start_three().await;
-    pods.ok(2, "cluster snapshot save backup.snapshot --key-file backup.key");
+    pods.ok(2, "backup save backup.snapshot --key-file backup.key");
     pods.ok(2, "users create bob");
 
     pods.lose_volumes(&[0, 1]);
@@ -189,7 +189,7 @@ async fn guide_recovers_from_lost_volumes() {
 
     pods.lose_volumes(&[0, 1, 2]);
     pods.wait_for_status(0, "all pods are empty").await;
-    pods.run_documented("cluster snapshot restore");
+    pods.run_documented("backup restore");
     pods.wait_for_voters(&[1, 2, 3]).await;
     let users = pods.ok(2, "users list");
     assert!(users.contains("alice") && !users.contains("bob"), "{users}");

@@ -297,7 +297,7 @@ class Pods(unittest.TestCase):
         release.helm("upgrade", bootstrapUntil="never")
         release.lose_volumes(0, 1, 2)
         log = release.pod(0).container.log
-        wait_for("the pods wait for a backup", lambda: "cluster snapshot restore" in log.read_text())
+        wait_for("the pods wait for a backup", lambda: "backup restore" in log.read_text())
         self.assertFalse(any(release.pod(ordinal).is_ready for ordinal in range(3)))
         release.cli("cluster", "snapshot", "restore", "s3://backups/vpn", "--key-file", BACKUP_KEY, "--force")
         release.wait_until_healthy()

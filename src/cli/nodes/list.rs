@@ -75,6 +75,9 @@ impl List {
 
 pub(super) async fn run(context: &mut Context<'_>, args: &List) -> Result<(), Error> {
     let page = fetch(context, args).await.map_err(|error| error.suggest_stale(args.stale))?;
+    if page.list.machines.is_empty() {
+        crate::cli::tags::warn_if_undefined(context, &args.tag).await;
+    }
     if args.details || context.is_on_screen() {
         let text = summary::render(&page.list, context.terminal, Timestamp::now());
         return context.show(with_warnings(text, &page), &page.list.machines);

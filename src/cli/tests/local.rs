@@ -412,6 +412,7 @@ Aliases:
   nodes, node
 
 Available Commands:
+  absent           List the offline nodes that the cleanup would move to the trash, and when
   add-wireguard    Add a plain WireGuard peer, such as a router or a commercial VPN server
   approve          Approve a node that is waiting for device approval
   approve-routes   Replace a node's approved routes
@@ -432,6 +433,7 @@ Available Commands:
   stranded         List the clients that have to log in again after the cluster was restored from a backup
   tag              Replace a node's tags
   update-client    Update the Tailscale client on one node, or on many in batches
+  wake             Wake a node with Wake-on-LAN, through an online node on the same LAN
   wireguard-config Print the client keys and addresses to configure on a WireGuard peer
 
 Flags:
@@ -465,7 +467,7 @@ fn help_lists_flags_and_defaults() {
     assert_eq!(output.code, 0);
     assert!(output.out.contains("  headscale preauthkeys create [flags]\n"), "{}", output.out);
     assert!(output.out.contains("Aliases:\n  create, c, new\n"), "{}", output.out);
-    assert!(output.out.contains("  -e, --expiration string    How long"), "{}", output.out);
+    assert!(output.out.contains("  -e, --expiry string        How long"), "{}", output.out);
     assert!(output.out.contains("(default \"1h\")"), "{}", output.out);
     assert!(call("users create -h").run().out.contains("  headscale users create NAME [flags]\n"));
 }

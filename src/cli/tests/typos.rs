@@ -26,7 +26,7 @@ fn nearest_command_is_suggested() {
         ("nodes lst", "list"),
         ("node LIST --user alice", "list"),
         ("--force nodes -o text lsit --help", "list"),
-        ("users delte -n bob", "destroy"),
+        ("users delte -n bob", "delete"),
         ("cluster snapshot sav file", "save"),
         ("nodes appro", "approve\n\tapprove-routes"),
         ("help nodes lst", "list"),

@@ -301,7 +301,7 @@ async fn empty_pods_need_permission_to_create_a_cluster() {
     pods.bootstrap_until = Some(Time::now());
     (0..3).for_each(|ordinal| pods.start(ordinal));
     for ordinal in 0..3 {
-        pods.wait_for_reason(ordinal, "cluster snapshot restore").await;
+        pods.wait_for_reason(ordinal, "backup restore").await;
     }
     allow_bootstrap(&pods.volume(0)).unwrap();
     pods.wait_for_voters(&[1, 2, 3]).await;

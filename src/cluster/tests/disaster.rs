@@ -344,5 +344,5 @@ async fn wiped_first_replica_does_not_bootstrap() {
 
     std::fs::remove_dir_all(replicas.data_dir(1)).unwrap();
     let error = replicas.try_start(options(&replicas)).await.err().expect("startup should fail").to_string();
-    assert!(error.contains("replica 1 has lost its data") && error.contains("cluster snapshot restore"), "{error}");
+    assert!(error.contains("replica 1 has lost its data") && error.contains("backup restore"), "{error}");
 }

@@ -329,7 +329,7 @@ async fn lost_data_dir_is_fatal_unless_only_voter() {
     std::fs::rename(replicas.data_dir(1), &elsewhere).unwrap();
     eventually("the missing directory is detected", || replicas.replica(1).health.space().is_low()).await;
     let reason = refused(replicas.at(1), "data directory is missing").await;
-    assert!(reason.contains("cluster snapshot save"), "{reason}");
+    assert!(reason.contains("backup save"), "{reason}");
     assert!(replicas.at(1).linearizable().await.unwrap().user_by_name("alice").is_some(), "the data is still readable");
     assert_eq!(replicas.replica(1).health.fatal_error(), None);
     std::fs::rename(&elsewhere, replicas.data_dir(1)).unwrap();

@@ -149,6 +149,7 @@ fn all_keys_can_be_set_in_environment() {
         // These keys are not part of `Config`, so only an invalid value or a conflict with the role shows their effect.
         let (environment, baseline) = match key.path.starts_with("recordings.s3.") && !key.path.ends_with("use_role") {
             true => (with_env([(&variable, "bogus!"), ROLE]), with_env([ROLE])),
+            false if key.path == "dns.certificates.zone" => (with_env([(&variable, "bogus!")]), with_env([])),
             false => (with_env([(&variable, "bogus")]), with_env([])),
         };
         let baseline = load(None, &baseline).unwrap();

@@ -5,7 +5,7 @@ use quorumscale_state::{State, User};
 
 /// `alice@` or `alice@example.com`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct UserToken(String);
+pub(super) struct UserToken(pub(super) String);
 
 /// An error from parsing a [`UserToken`].
 #[derive(Debug, thiserror::Error)]

@@ -62,6 +62,11 @@ impl PolicyView {
         self.policy.names.groups.keys()
     }
 
+    #[doc(hidden)]
+    pub fn listed_in(&self, group: &str) -> impl Iterator<Item = &str> {
+        self.policy.names.groups.get(group).into_iter().flatten().map(|token| &*token.0)
+    }
+
     fn groups_by_user(&self) -> GroupsByUser {
         let names = &self.policy.names;
         let aliases = || names.groups.keys().cloned().map(Alias::Group);

@@ -113,7 +113,7 @@ async fn home_lab_takes_25_steps() {
     phone.prints(&["status"], "laptop").await;
     owner.open("bob").await;
     owner.submit("Give access", &[("dst", "nas"), ("ip", "8096"), ("restrict", "true")], &["Review", "Save"]).await;
-    owner.sees("Gained bob@ → nas (8096)").await;
+    owner.sees("Gained bob@ → nas, nas-ipv6 (8096)").await;
     phone.omits(&["status", "--json"], "10.1.0.0/24").await;
     for (connection, is_allowed) in [("phone nas:8096", true), ("phone nas:22", false), ("laptop nas:22", true)] {
         let arguments: Vec<_> = ["policy", "explain"].into_iter().chain(connection.split(' ')).collect();

@@ -49,7 +49,8 @@ async fn key(world: &World, body: Value) -> String {
 
 #[tokio::test]
 async fn auditor_key_reads_everything_but_secrets() {
-    const SECRETS: [&str; 7] = [
+    const SECRETS: [&str; 8] = [
+        "listEmails",
         "exportTailnet",
         "listRecordings",
         "getRecording",
@@ -88,8 +89,9 @@ fn network_admins_change_only_the_network() {
     };
     let mut ids: Vec<_> = operations().into_iter().filter(allowed).map(|operation| operation.id).collect();
     ids.sort_unstable();
-    let expected = "addDnsRecord addNameserver approveRoutes approveServiceHost changeSettings createService \
-                    deleteService rebalanceService rejectRoutes rejectServiceHost releaseAddresses removeDnsRecords \
+    let expected = "addDnsRecord addNameserver approveRoutes approveServiceHost changeGroup changeSettings \
+                    createService deleteGroup deleteService \
+                    rebalanceService rejectRoutes rejectServiceHost releaseAddresses removeDnsRecords \
                     removeNameservers reserveAddresses resetServiceHost rollBackPolicy setApprovedRoutes \
                     setBaseDomain setNodeAddresses setPolicy updateService";
     assert_eq!(ids.join(" "), expected);

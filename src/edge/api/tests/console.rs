@@ -11,7 +11,8 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 38] = [
+const OPEN: [&str; 39] = [
+    "wakeNode",
     "addSignInMethod",
     "approveOwnLogin",
     "authRegister",

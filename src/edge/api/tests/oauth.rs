@@ -112,7 +112,7 @@ async fn token_is_limited_to_its_scopes() {
             "keys" => &["auth_keys", "oauth_keys", "federated_keys"],
             "acl" | "validate" | "preview" => &["policy_file"],
             "routes" => &["devices:routes"],
-            "attributes" | "device-attributes" => &["devices:posture_attributes"],
+            "attributes" | "device-attributes" | "integrations" => &["devices:posture_attributes"],
             "settings" => &["feature_settings"],
             "tailnet" => &["all"],
             "tailnets" => &["tailnets"],

@@ -50,7 +50,7 @@ async fn check_and_set_return_warnings() {
 async fn empty_policy_is_rejected() {
     let world = World::new();
     set(&world, VALID_POLICY).await;
-    for empty in [json!({}), json!({"policy": ""}), json!({"policy": " // nothing\n"})] {
+    for empty in [json!({"policy": null}), json!({"policy": ""}), json!({"policy": " // nothing\n"})] {
         for (method, path) in [("PUT", "/policy"), ("POST", "/policy/check")] {
             let (status, text) = world.error(method, path, empty.clone()).await;
             assert_eq!(status, 409, "{empty}");

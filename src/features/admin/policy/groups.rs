@@ -24,6 +24,8 @@ pub struct Group {
     pub in_policy: bool,
     /// The members' names by user ID.
     pub members: BTreeMap<String, String>,
+    /// The names in the policy that match no user yet.
+    pub unmatched: Vec<String>,
 }
 
 /// Users are given by name or email address.
@@ -47,6 +49,7 @@ pub fn all(options: &Options, view: &View) -> Groups {
     let groups = members.into_iter().map(|(name, members)| Group {
         name: name.clone(),
         in_policy: policy.defines_group(name),
+        unmatched: policy.listed_in(name).filter(|it| user_named(view, it).is_none()).map(Into::into).collect(),
         members,
     });
     Groups { groups: groups.collect() }
@@ -64,7 +67,14 @@ pub async fn edit(
     if ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
         return Ok(());
     }
-    let (version, action) = (view.policy_version(), format!("changing {name}"));
+    let (version, action) = (
+        view.policy_version(),
+        if change.is_some() {
+            format!("changing {name}")
+        } else {
+            format!("deleting {name}, which the policy must no longer use")
+        },
+    );
     let text = WRITES.run(options, view, move |view, _| rewrite(view, &name, change.as_ref())).await??;
     let saved = super::set(options, author, ctx, text, Some(&|view: &View| view.policy_version() == version)).await?;
     saved.map(drop).map_err(|error| refused(&action, &error))
@@ -115,7 +125,8 @@ impl GroupChange {
             let unknown = || {
                 OperationError::not_found(format!("no single user is named {text:?}: see \"quorumscale users list\""))
             };
-            let entry = entry_for(view, user_named(view, text).ok_or_else(unknown)?);
+            let future = quorumscale_accounts::mail::is_address(text).then(|| text.clone());
+            let entry = user_named(view, text).map(|user| entry_for(view, user)).or(future).ok_or_else(unknown)?;
             if listed.insert(entry.clone()) {
                 list.append(entry.into());
             }

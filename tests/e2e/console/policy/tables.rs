@@ -55,7 +55,7 @@ async fn rule_is_added_edited_turned_off_and_deleted() {
 
     browser.press("Add a rule").await;
     browser.click("#field-kind [value=ssh]").await;
-    for (name, value) in [("src", "alice"), ("dst", "tag:new"), ("users", "root"), ("check", "true")] {
+    for (name, value) in [("src", "alice"), ("hosts", "tag:new"), ("users", "root"), ("check", "true")] {
         browser.fill(&format!("#field-{name}"), value).await;
     }
     inspect(&browser, "policy-ssh-rule", "light").await;

@@ -40,6 +40,8 @@ fn masked(text: &str) -> String {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
     let mut words: Vec<_> = words.filter(|word| !is_variable(word) && !word.is_empty()).collect();
     words.sort_unstable();
+    // The number of empty slots in a history depends on the time of day.
+    words.dedup_by(|a, b| a == b && *a == "unknown");
     words.join(" ")
 }
 

@@ -32,7 +32,7 @@ async fn rejected_field_changes_nothing() {
         ("networkFlowLoggingOn", json!(true), 409, "flow logs"),
         ("routeSelection", json!("magicroute"), 409, "active-passive-failover"),
         ("postureIdentityCollectionOn", json!(true), 409, "serial numbers"),
-        ("httpsEnabled", json!(true), 409, "dns.authoritative.listen_addr"),
+        ("httpsEnabled", json!(true), 409, "dns https enable"),
         ("aclsExternalLink", json!("git.example.com"), 400, "https://"),
         ("devicesKeyDurationDays", json!(1_000_000), 400, "node.expiry"),
         ("devicesKeyDurationDays", json!(-1), 422, "-1"),

@@ -10,6 +10,7 @@ import { isShareLink, pathSegments } from "../core/url.js";
  * @property {import("../ui/types").IconName} icon
  * @property {() => Promise<{ default: import("../types").Page }>} load
  * @property {string} [parent] The sidebar entry that this page belongs to, if it has none of its own.
+ * @property {boolean} [isOptional] True if it is listed under "More" until it has been opened in this browser.
  * @property {boolean} [isUnlisted] True if only a button or a link leads to it.
  * @property {string} keywords Other terms that the search finds this page by.
  * @property {(session: import("../types").Session) => boolean} [when] Whether this tailnet and role have the page.
@@ -57,6 +58,7 @@ const ROUTES = [
   },
   {
     path: "shares",
+    isOptional: true,
     parent: "machines",
     title: "Shares",
     icon: "share",
@@ -66,6 +68,7 @@ const ROUTES = [
   },
   {
     path: "funnel",
+    isOptional: true,
     parent: "machines",
     title: "Funnel",
     icon: "funnel",
@@ -123,6 +126,7 @@ const ROUTES = [
   },
   {
     path: "recording",
+    isOptional: true,
     parent: "policy",
     title: "Session recording",
     icon: "terminal",
@@ -138,6 +142,7 @@ const ROUTES = [
   },
   {
     path: "lock",
+    isOptional: true,
     parent: "keys",
     title: "Tailnet lock",
     icon: "lock",
@@ -168,6 +173,7 @@ const ROUTES = [
   },
   {
     path: "tailnets",
+    isOptional: true,
     parent: "cluster",
     title: "Tailnets",
     icon: "layers",
@@ -184,6 +190,7 @@ const ROUTES = [
   },
   {
     path: "webhooks",
+    isOptional: true,
     parent: "settings",
     title: "Webhooks",
     icon: "webhook",

@@ -6,11 +6,14 @@ import { iconButton } from "../ui/buttons.js";
 import { h, show } from "../ui/dom.js";
 import { number } from "../ui/format.js";
 import { icon } from "../ui/icons.js";
+import { menu } from "../ui/menu.js";
 import { findRoute, routesFor } from "./routes.js";
 import { searchButton } from "./search.js";
 import { consoleSources } from "./sources.js";
 import { tailnetLabel } from "./tailnet.js";
 import { themeSwitch } from "./theme.js";
+
+const OPENED = "quorumscale-opened-";
 
 export const sidebar = h("header", { class: "sidebar" });
 /** The pages that share the current entry of the sidebar. */
@@ -76,9 +79,18 @@ export function markCurrent(session) {
     link.ariaCurrent = link.getAttribute("href") === `#/${entry}` ? "page" : null;
   const pages = routesFor(session).filter(({ path, parent = path, isUnlisted }) => parent === entry && !isUnlisted);
   relatedPages.hidden = pages.length < 2 || Boolean(current?.isUnlisted);
+  if (current?.isOptional) localStorage.setItem(OPENED + current.path, "1");
+  const unused = pages.filter(({ path, isOptional }) => isOptional && !localStorage.getItem(OPENED + path));
   show(
     relatedPages,
-    pages.map((page) => h("a", { href: `#/${page.path}`, "aria-current": page === current && "page" }, page.title)),
+    pages
+      .filter((page) => !unused.includes(page))
+      .map((page) => h("a", { href: `#/${page.path}`, "aria-current": page === current && "page" }, page.title)),
+    unused.length > 0 &&
+      menu(
+        "More pages",
+        unused.map((page) => ({ label: page.title, icon: page.icon, href: `#/${page.path}` })),
+      ),
   );
 }
 

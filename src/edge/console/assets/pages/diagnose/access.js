@@ -14,6 +14,7 @@ import { editablePolicy, savePolicy, unlessCanceled } from "../policy/save.js";
 import { lineHref } from "../policy/shown.js";
 import { nameList } from "../policy/tables.js";
 import { lineNumber } from "../policy/text.js";
+import { machineNamed } from "../machines/requests.js";
 
 /** @typedef {{ source: string, destination: string, protocol: string }} Question */
 
@@ -39,6 +40,8 @@ const explain = (question, policy) =>
 export async function policyAnswer(question, offerFixes) {
   const access = await explain(question);
   if (!access) return null;
+  if (!access.asked)
+    return callout("info", "One end has no machines yet", "Leave a field empty to list the rules for the other.");
   const isAllowed = access.verdict === "allowed";
   const title = `${question.source} ${isAllowed ? "can" : access.allowed ? "can partly" : "cannot"} reach ${question.destination}`;
   return callout(isAllowed ? "good" : "bad", title, renderExplanation({ access }), !isAllowed && (await offerFixes()));
@@ -55,8 +58,9 @@ export async function fixes(question, who, onSaved) {
   /** @type {(policy: string, group: string) => string} */
   const withMember = (policy, group) => insert(policy, [{ path: ["groups", group], value: who }]).text;
   const groups = port && /^[^:]*@/.test(who) ? await helpfulGroups(question, withMember).catch(() => []) : [];
+  const machine = await machineNamed(target);
   const preset = login
-    ? { kind: "ssh", users: [login] }
+    ? { kind: "ssh", users: [login], sshDst: machine?.tags }
     : { ip: port ? [`${question.protocol || "tcp"}:${port}`] : [] };
   return h(
     "div",
@@ -71,7 +75,8 @@ export async function fixes(question, who, onSaved) {
     }),
     writeButton(
       "Add a rule that allows it",
-      async () => (await addRule({ src: [who], dst: [target], ...preset })) && onSaved(),
+      async () =>
+        (await addRule({ src: [who], dst: [machine ? `machine:${target}` : target], ...preset })) && onSaved(),
     ),
   );
 }

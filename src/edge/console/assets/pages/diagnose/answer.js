@@ -3,47 +3,94 @@
 import { get, request } from "../../core/api.js";
 import { href, query } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
-import { errorText } from "../../ui/format.js";
-import { callout, help } from "../../ui/layout.js";
+import { callout, help, section } from "../../ui/layout.js";
+import { pagedTable } from "../../ui/table.js";
+import { machineNamed } from "../machines/requests.js";
 import { activePolicy } from "../policy/active.js";
 import { Draft } from "../policy/draft.js";
 import { isNameOf, policyName } from "../policy/names.js";
-import { machineNamed } from "../machines/requests.js";
+import { loadPickers } from "../policy/pickers.js";
+import { RULES, partsOf, ruleRows } from "../policy/tables.js";
+import { accessSection } from "../users/access.js";
 import { fixes, matchingRules, policyAnswer, splitDestination } from "./access.js";
 import { report } from "./report.js";
 
-/** @param {string} name */
-async function personNamed(name) {
-  const { users } = await get(`/user/search?q=${encodeURIComponent(name.replace(/@$/, ""))}`);
-  return users.find(({ user }) => isNameOf(user, name))?.user;
-}
+/** @typedef {import("./access.js").Question} Question */
+/** @typedef {import("../../types").App} App */
+/** @typedef {Awaited<ReturnType<typeof identifySource>>} Source */
+
+const isSet = (/** @type {string} */ name) => /^(tag|group|autogroup):|@/.test(name);
 
 /**
- * @param {import("../../types").App} app
- * @param {import("./access.js").Question} question
+ * @param {App} app
+ * @param {Question} question
  * @param {() => unknown} askAgain
  * @returns {Promise<import("../../types").Children>}
  */
 export async function answer(app, question, askAgain) {
-  const { source, destination, protocol } = question;
   if (app.isMember) return report(app, await request("POST", "/diagnose", question));
-  const draft = query().get("version") === "draft" ? new Draft(await activePolicy()).text : undefined;
-  const { target, port } = splitDestination(destination);
-  if (!source) {
-    if (!port) throw new Error(`Add a port to see who can reach it, as in ${target}:443.`);
-    const address = (await machineNamed(target))?.ipAddresses[0];
-    return matchingRules(address ? `${address}:${port}` : destination, draft);
-  }
-  const machine = await machineNamed(source);
-  const person = machine ? undefined : await personNamed(source);
-  if (!destination)
-    return person ? matchingRules(policyName(person), draft) : help(`Enter a destination to check for ${source}.`);
+  const [draft, isDraft] = [new Draft(await activePolicy()), query().get("version") === "draft"];
+  const policy = isDraft ? draft.text : draft.original;
+  if (!question.source) return whoCanReach(question.destination, policy);
+  const source = await identifySource(question.source, draft.original);
+  if (question.destination)
+    return [
+      isDraft && help("This checks the active policy, not your draft."),
+      await connection(app, question, source, askAgain),
+    ];
+  const { who, machine } = source;
+  if (/^[^:]*@/.test(who)) return matchingRules(who, policy);
+  const names = machine ? [machine.givenName, ...machine.tags, "autogroup:tagged"] : [who];
+  return accessSection(app, policy, { name: who, matches: (name) => names.includes(name) });
+}
 
+/**
+ * @param {string} typed
+ * @param {string} policy
+ */
+async function identifySource(typed, policy) {
+  // The server resolves DNS names.
+  const { name, machine } = typed.includes(".") ? { name: typed } : await (await loadPickers(policy)).identify(typed);
+  const found = name.includes("@")
+    ? (await get(`/user/search?q=${encodeURIComponent(name.replace(/@$/, ""))}`)).users
+    : [];
+  const person = found.find(({ user }) => isNameOf(user, name))?.user;
   const owner = person ?? (machine && !machine.tags.length && machine.user);
-  const who = owner ? policyName(owner) : source;
+  return { name, machine, person, who: owner ? policyName(owner) : machine ? `machine:${name}` : name };
+}
+
+/**
+ * @param {string} destination
+ * @param {string} policy
+ */
+async function whoCanReach(destination, policy) {
+  const { target, port } = splitDestination(destination);
+  const machine = await machineNamed(target);
+  if (!machine && /^[a-z][\w-]*$/i.test(target))
+    throw new Error(`No machine is named "${target}". Enter a machine, tag, service or address.`);
+  if (!isSet(target) && !port) throw new Error(`Add a port to see who can reach it, as in ${target}:443.`);
+  if (!isSet(target)) return matchingRules(machine ? `${machine.ipAddresses[0]}:${port}` : destination, policy);
+  const names = ["*", target, target.startsWith("tag:") ? "autogroup:tagged" : "autogroup:member"];
+  const rows = ruleRows(policy).filter(
+    (row) => row.isOn && partsOf(row).some(({ destinations }) => destinations.some((name) => names.includes(name))),
+  );
+  return section(
+    { title: `Rules for any port of ${target}` },
+    pagedTable(RULES.headers, rows.map(RULES.cells), "No rule applies."),
+  );
+}
+
+/**
+ * @param {App} app
+ * @param {Question} question
+ * @param {Source} source
+ * @param {() => unknown} askAgain
+ */
+async function connection(app, { destination, protocol }, { name, person, who }, askAgain) {
+  const { login, target, port } = splitDestination(destination);
   const own = person ? (await get(`/machines?userId=${person.id}&limit=10`)).machines : [];
   const tested = (own.find(({ online }) => online) ?? own[0])?.givenName;
-  const asked = { ...question, source: tested ?? (person ? who : source) };
+  const asked = { source: tested ?? name, destination, protocol };
   const offer = async () => app.canChangeNetwork && fixes(asked, who, askAgain);
   const about =
     person &&
@@ -58,10 +105,14 @@ export async function answer(app, question, askAgain) {
           ".",
         ]),
     ]);
-  const isSet = (/** @type {string} */ name) => /^(tag|group|autogroup):|@/.test(name);
-  if (isSet(asked.source) || isSet(target))
-    return [about, await policyAnswer(asked, offer).catch((error) => callout("warn", "", errorText(error)))];
-  const diagnosis = await request("POST", "/diagnose", asked);
-  const isDenied = diagnosis.findings.some(({ code }) => code === "policyDenied" || code === "sshDenied");
-  return [about, report(app, diagnosis, isDenied && (await offer()))];
+  if (!isSet(asked.source) && !isSet(target)) {
+    const diagnosis = await request("POST", "/diagnose", asked);
+    const isDenied = diagnosis.findings.some(({ code }) => code === "policyDenied" || code === "sshDenied");
+    return [about, report(app, diagnosis, isDenied && (await offer()))];
+  }
+  if (port) return [about, await policyAnswer(asked, offer)];
+  return [
+    about,
+    callout("info", "", login ? "To check SSH, enter one machine at each end." : `Add a port, as in ${target}:443.`),
+  ];
 }

@@ -146,7 +146,12 @@ function header(context, machine) {
         !machine.funnelIngress &&
         writeButton(
           "Give someone access",
-          () => addRule({ title: `Give access to ${machine.givenName}`, dst: [machine.givenName] }),
+          () =>
+            addRule({
+              title: `Give access to ${machine.givenName}`,
+              dst: [`machine:${machine.givenName}`],
+              sshDst: machine.tags,
+            }),
           { icon: "shield" },
         ),
       (canWrite || isMember) &&

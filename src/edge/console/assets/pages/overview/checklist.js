@@ -14,6 +14,9 @@ import { createOwnAccount } from "../users/invites.js";
 /** The storage key for the ID of the cluster whose checklist was dismissed in this browser. */
 const DISMISSED = "quorumscale-checklist-dismissed";
 
+/** One server is a complete setup, so this step doesn't keep the checklist open. */
+const MORE_SERVERS = "More servers";
+
 /**
  * Returns the checklist, unless it is complete or dismissed, or a fault is more urgent.
  * @param {import("../../types").App} app
@@ -53,7 +56,7 @@ export function hostedChecklist(app, status, refresh) {
 function render(heading, all, status, refresh) {
   if (localStorage.getItem(storageKey(DISMISSED)) === status.cluster_id) return null;
   const done = all.filter((step) => step.isDone).length;
-  if (done === all.length) return null;
+  if (all.every((step) => step.isDone || step.title === MORE_SERVERS)) return null;
   const dismiss = () => {
     localStorage.setItem(storageKey(DISMISSED), status.cluster_id);
     return refresh();
@@ -106,7 +109,7 @@ function clusterSteps({ members, client_access: access, backup }, refresh) {
   return [
     members.filter(isVoter).length < 3
       ? {
-          title: "More servers",
+          title: MORE_SERVERS,
           text: "Optional: with three, one can fail.",
           isDone: false,
           action: linkButton("Add replicas", "#/cluster", small),

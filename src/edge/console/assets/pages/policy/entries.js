@@ -58,22 +58,18 @@ export function entries(text, section) {
 }
 
 /**
- * Returns the lines of comments that directly precede an entry.
+ * Returns the comment on the line above an entry, unless it is a banner or code.
  * @param {string} text
  * @param {number} previousEnd
  * @param {number} from
  */
 function nameBetween(text, previousEnd, from) {
   const gap = text.slice(previousEnd, from);
-  let nameFrom = gap.length;
-  const lines = [];
-  for (const { 0: token, index } of [...tokens(gap)].reverse()) {
-    const isAdjacent = /^(\r\n?|\n)[ \t]*$/.test(gap.slice(index + token.length, nameFrom));
-    if (!token.startsWith("//") || !isAdjacent || !/[\r\n][ \t]*$/.test(gap.slice(0, index))) break;
-    lines.unshift(token.slice(2).trim());
-    nameFrom = index;
-  }
-  return { name: lines.join(" "), nameFrom: previousEnd + nameFrom };
+  const { 0: token = "", index = 0 } = [...tokens(gap)].at(-1) ?? {};
+  const isAbove =
+    /^(\r\n?|\n)[ \t]*$/.test(gap.slice(index + token.length)) && /[\r\n][ \t]*$/.test(gap.slice(0, index));
+  const isName = isAbove && token.startsWith("//") && !/^\/\/\s*[[\]{}]|":|[-=#*]{3}/.test(token);
+  return isName ? { name: token.slice(2).trim(), nameFrom: previousEnd + index } : { name: "", nameFrom: from };
 }
 
 /**

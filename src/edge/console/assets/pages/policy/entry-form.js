@@ -15,21 +15,30 @@ const NAME = { name: "name", label: "Name", required: true };
 /**
  * @param {string} shown
  * @param {import("./types").Row | undefined} row
- * @param {{ section: string, noun: string, prefix: string, field: import("../../ui/types").Field, read(text: string): Promise<string | string[]> }} kind
+ * @param {{ section: string, noun: string, prefix: string, field: import("../../ui/types").Field, read(text: string): Promise<string | string[]>, isNewGroup?(name: string): boolean }} kind
  */
-function editNamed(shown, row, { section, noun, prefix, field, read }) {
+function editNamed(shown, row, { section, noun, prefix, field, read, isNewGroup }) {
   return form(
     row ? `Edit ${row.key}` : `Create a ${noun}`,
     [!row && NAME, field],
     "Review",
     async ({ name = "", ...values }) => {
       const value = await read(values[field.name] ?? "");
-      if (row) return savePolicy(`Save ${row.key}?`, (text) => setMember(text, [section], row.key, value), shown);
+      const groups = [value]
+        .flat()
+        .filter((item) => isNewGroup?.(item))
+        .map((key) => ({ path: ["groups"], key, value: [] }));
+      if (row)
+        return savePolicy(
+          `Save ${row.key}?`,
+          (text) => setMember(define(text, groups), [section], row.key, value),
+          shown,
+        );
       const key = name.startsWith(prefix) ? name : prefix + name;
       return savePolicy(`Create ${key}?`, (text) => {
         if (definedNames(text, section).includes(key))
           throw new Error(`${key} already exists. Edit it, or choose another name.`);
-        return insert(text, [{ path: [section], key, value }]).text;
+        return insert(text, [...groups, { path: [section], key, value }]).text;
       });
     },
   );
@@ -37,19 +46,19 @@ function editNamed(shown, row, { section, noun, prefix, field, read }) {
 
 /** @type {Editor} */
 export async function editGroup(shown, row) {
-  const { field, resolve } = await loadPickers(shown);
+  const { field, resolve } = await loadPickers(shown, row);
   return editNamed(shown, row, {
     section: "groups",
     noun: "group",
     prefix: "group:",
     field: field("members", "Members", "member", row?.value ?? []),
-    read: async (text) => (await resolve(itemsOf(text), true)).names,
+    read: async (text) => (await resolve(itemsOf(text), "person")).names,
   });
 }
 
 /** @type {Editor} */
 export async function editTag(shown, row) {
-  const { field, resolve } = await loadPickers(shown);
+  const { field, resolve, isNewGroup } = await loadPickers(shown, row);
   const owners = field("owners", "Owners", "owner", row ? (row.value ?? []) : ["autogroup:admin"], {
     hint: "They can give this tag to their machines.",
   });
@@ -58,6 +67,7 @@ export async function editTag(shown, row) {
     noun: "tag",
     prefix: "tag:",
     field: owners,
+    isNewGroup,
     read: async (text) => (await resolve(itemsOf(text))).names,
   });
 }
@@ -76,13 +86,12 @@ export function editHost(shown, row) {
 
 /** @type {Editor} */
 export async function editTest(shown, row) {
-  const { field, resolve, resolveWithPorts } = await loadPickers(shown);
+  const { field, withPorts, resolve, resolveWithPorts } = await loadPickers(shown, row);
   const current = (/** @type {string} */ name) => (row ? listIn(row, name) : []);
-  const withPort = { options: [], hint: "Each with its port, as in tag:web:443." };
   const fields = [
     field("src", "Who", "src", current("src"), { required: true }),
-    field("accept", "Must reach", "dst", current("accept"), withPort),
-    field("deny", "Must not reach", "dst", current("deny"), withPort),
+    field("accept", "Must reach", "dst", current("accept"), withPorts),
+    field("deny", "Must not reach", "dst", current("deny"), withPorts),
   ];
   return form(row ? "Edit the test" : "Add a test", fields, "Review", async (values) => {
     const lists = await Promise.all([
@@ -90,7 +99,7 @@ export async function editTest(shown, row) {
       resolveWithPorts(itemsOf(values.accept)),
       resolveWithPorts(itemsOf(values.deny)),
     ]);
-    const [src = "", other] = lists[0].names;
+    const [[src = ""], [, other]] = [lists[0].names, itemsOf(values.src)];
     if (other) throw new Error(`A test has one source. Add another test for ${other}.`);
     const value = { src, accept: lists[1].names, deny: lists[2].names };
     const changed = row

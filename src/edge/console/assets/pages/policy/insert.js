@@ -53,7 +53,8 @@ function ensurePath(policy, path, kind) {
     throw new InsertError("The policy has a syntax error. Fix it in the editor first.");
   }
   const { text, node: parent } = ensurePath(policy, path.slice(0, -1), "object");
-  const node = member(parent, key);
+  // Sections and fields ignore case, but the names of groups and tags don't.
+  const node = key.includes(":") ? parent.entries.find((entry) => entry.key === key)?.value : member(parent, key);
   if (node?.kind === kind) return { text, node };
   const value = kind === "list" ? [] : {};
   if (!node) return ensurePath(append(text, parent, { key, value }).text, path, kind);

@@ -86,6 +86,13 @@ export function setMember(text, path, key, value) {
   // Fields ignore case, but the names in a section don't.
   const node = path.length > 1 ? member(parent, key) : parent.entries.find((entry) => entry.key === key)?.value;
   if (!node) return value.length ? append(text, parent, { key, value }).text : text;
+  // An empty srcPosture would override the default posture.
+  if (path.length > 1 && !value.length)
+    return removeEntry(
+      text,
+      path,
+      parent.entries.findIndex((entry) => entry.value === node),
+    );
   if (node.kind === "list" && Array.isArray(value)) return setItems(text, [...path, key], value);
   return text.slice(0, node.from) + JSON.stringify(value) + text.slice(node.to);
 }

@@ -100,7 +100,7 @@ export function policyName({ name, email, provider }) {
 
 /** @type {(user: import("../../types").User, text: string) => boolean} */
 export const isNameOf = ({ name, email }, text) =>
-  [name, `${name}@`, email].some((alias) => alias && alias.toLowerCase() === text.toLowerCase());
+  [name, `${name}@`].includes(text) || (email !== "" && email.toLowerCase() === text.toLowerCase());
 
 export async function tailnetNames() {
   const [{ users }, roles, { services }] = await Promise.all([get("/user"), get("/roles"), get("/services")]);

@@ -1,8 +1,8 @@
-import { get } from "../../core/api.js";
 import { h } from "../../ui/dom.js";
-import { callout, pageHeader, tabs } from "../../ui/layout.js";
+import { pageHeader, tabs } from "../../ui/layout.js";
 import { editTab } from "./edit.js";
 import { historyTab } from "./history.js";
+import { externalWarning } from "./review.js";
 import { GROUPS, HOSTS, RULES, TAGS, tableTab } from "./tables.js";
 import { testsTab } from "./tests.js";
 
@@ -40,24 +40,5 @@ export default async function policy(app) {
       TABS.map(({ path, label }) => ({ label, href: `#/policy${path && `/${path}`}`, current: path === tab.path })),
     ),
     content,
-  );
-}
-
-/** Returns a warning if the policy is managed by a tool that would overwrite changes from the console. */
-async function externalWarning() {
-  const { settings } = await get("/settings");
-  const value = (/** @type {string} */ key) => settings.find((setting) => setting.key === key)?.value;
-  if (value("policy.managed_externally") !== true) return null;
-  const link = String(value("policy.external_link") ?? "");
-  return callout(
-    "warn",
-    "Managed externally",
-    h(
-      "p",
-      {},
-      "Another tool manages this policy, and may overwrite the changes that you save here. ",
-      /^https?:\/\//.test(link) &&
-        h("a", { href: link, target: "_blank", rel: "noreferrer" }, "View the policy source"),
-    ),
   );
 }

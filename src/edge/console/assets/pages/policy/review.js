@@ -1,6 +1,6 @@
 // Shows what a change to the policy does: the changed lines, and who gains or loses access.
 
-import { ApiError, request } from "../../core/api.js";
+import { ApiError, get, request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
 import { markAsWrite } from "../../ui/buttons.js";
 import { dialog } from "../../ui/dialog.js";
@@ -32,14 +32,15 @@ export function skipIfLimited(error) {
  * @param {{ title: string, action: string, before: string, after: string, hasConflict?: boolean }} change
  */
 export async function review({ title, action, before, after, hasConflict }) {
-  /** @type {[import("./types").PolicyTests | null, import("./types").PolicyComparison | null]} */
-  const [results, comparison] = await Promise.all([
+  const [warning, results, comparison] = await Promise.all([
+    externalWarning(),
     request("POST", "/policy/test", { policy: after }).catch(skipIfLimited),
     request("POST", "/policy/compare", { policy: after }).catch(skipIfLimited),
   ]);
   const isConfirmed = await dialog(
     title,
     (close) => [
+      warning,
       hasConflict && callout("warn", "", "This replaces a version that someone else saved while you were editing."),
       comparison
         ? accessChanges(comparison)
@@ -143,4 +144,23 @@ function accessChanges({ changes, more, losingMachines, gainingMachines, complet
       !complete && h("li", {}, "The comparison is incomplete because the policies are too large."),
     ),
   ];
+}
+
+/** Returns a warning if the policy is managed by a tool that would overwrite changes from the console. */
+export async function externalWarning() {
+  const { settings } = await get("/settings");
+  const value = (/** @type {string} */ key) => settings.find((setting) => setting.key === key)?.value;
+  if (value("policy.managed_externally") !== true) return null;
+  const link = String(value("policy.external_link") ?? "");
+  return callout(
+    "warn",
+    "Managed externally",
+    h(
+      "p",
+      {},
+      "Another tool manages this policy, and may overwrite the changes that you save here. ",
+      /^https?:\/\//.test(link) &&
+        h("a", { href: link, target: "_blank", rel: "noreferrer" }, "View the policy source"),
+    ),
+  );
 }

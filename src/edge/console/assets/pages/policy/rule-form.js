@@ -17,6 +17,11 @@ const KINDS = [
   { value: "ssh", label: "Tailscale SSH" },
 ];
 const ALLOW_ALL = { path: ["grants"], value: { src: ["*"], dst: ["*"], ip: ["*"] } };
+const OWN_MACHINES = {
+  path: ["grants"],
+  comment: "People reach their own machines",
+  value: { src: ["autogroup:member"], dst: ["autogroup:self"], ip: ["*"] },
+};
 const required = true;
 
 const isSsh = (/** @type {Values} */ { kind }) => kind === "ssh";
@@ -33,7 +38,7 @@ const catchAlls = (policy) =>
       ["proto", "srcPosture", "via", "app"].every((name) => !listIn(row, name).length),
   );
 
-/** @param {{ title?: string, kind?: string, src?: string[], dst?: string[], ip?: string[], users?: string[] }} preset */
+/** @param {{ title?: string, kind?: string, src?: string[], dst?: string[], ip?: string[], users?: string[], sshDst?: string[] }} preset */
 export async function addRule({
   title = "Add a rule",
   kind,
@@ -41,13 +46,19 @@ export async function addRule({
   dst = [],
   ip = [],
   users = ["autogroup:nonroot"],
+  sshDst = [],
 } = {}) {
   const shown = await editablePolicy();
   const pickers = await loadPickers(shown);
   const fields = [
     { name: "kind", label: "Type", type: "segmented", options: KINDS, value: kind },
     pickers.field("src", "Who", "src", src, { required }),
-    pickers.field("dst", "Can reach", "dst", dst, { required }),
+    pickers.field("dst", "Can reach", "dst", dst, { required, when: (values) => !isSsh(values) }),
+    pickers.field("hosts", "Can log in to", "sshDst", sshDst, {
+      required,
+      when: isSsh,
+      hint: "Every machine with these tags, or autogroup:self for their own machines.",
+    }),
     membersField(pickers),
     pickers.field("ip", "Ports", "ip", ip, { required, when: (values) => !isSsh(values) }),
     pickers.field("users", "Log in as", "login", users, { required, when: isSsh }),
@@ -67,16 +78,16 @@ export async function addRule({
       hint: "Required unless another rule allows it.",
       when: isSsh,
     },
-    (isUnrestricted(shown) || catchAlls(shown).length > 0) && {
+    isOpen(shown) && {
       name: "restrict",
       label: "Stop letting everyone reach everything",
       type: "switch",
-      hint: "Admins and tagged machines keep full access. Other people get only what the rules give them.",
+      hint: "Admins and tagged machines keep full access. Other people reach their own machines, and what the rules give them.",
     },
     NAME,
   ];
   return form(title, fields, "Review", async (values) => {
-    const { definitions, ...ends } = await resolveEnds(pickers, values);
+    const { definitions, ...ends } = await resolveEnds(pickers, { dst: values.hosts ?? "", ...values });
     const ports = values.port === "true" ? ["tcp:22"] : portsOf(values);
     const ssh = { action: values.check === "true" ? "check" : "accept", ...ends, users: itemsOf(values.users) };
     const additions = [
@@ -86,9 +97,9 @@ export async function addRule({
     await savePolicy("Add this rule?", (policy) => {
       // A first rule would otherwise deny everything else.
       let text = isUnrestricted(policy) ? insert(policy, [ALLOW_ALL]).text : policy;
-      for (const { section, position } of values.restrict === "true" ? catchAlls(text) : [])
-        text = setMember(text, [section, position], "src", ["autogroup:admin", "autogroup:tagged"]);
-      return insert(define(text, definitions), additions).text;
+      if (values.restrict === "true") text = restricted(text);
+      return insert(define(text, definitions), [...(values.restrict === "true" ? [OWN_MACHINES] : []), ...additions])
+        .text;
     });
     return true;
   });
@@ -99,7 +110,7 @@ export async function addRule({
  * @param {import("./types").Row} row
  */
 export async function editRule(shown, row) {
-  const pickers = await loadPickers(shown);
+  const pickers = await loadPickers(shown, row);
   const has = (/** @type {string} */ name) => listIn(row, name).length > 0;
   const [isAcl, isShell] = [row.section === "acls", row.section === "ssh"];
   // ACLs have older names for their two lists.
@@ -108,7 +119,7 @@ export async function editRule(shown, row) {
     pickers.field("src", "Who", isShell ? "sshSrc" : "src", listIn(row, src), { required }),
     pickers.field("dst", "Can reach", isShell ? "sshDst" : "dst", listIn(row, dst), {
       required,
-      ...(isAcl && { options: [], hint: "Each with its port, as in tag:web:443." }),
+      ...(isAcl && pickers.withPorts),
     }),
     membersField(pickers),
     has("ip") && pickers.field("ip", "Ports", "ip", listIn(row, "ip"), { required }),
@@ -118,7 +129,7 @@ export async function editRule(shown, row) {
     { ...NAME, value: row.name },
   ];
   return form("Edit the rule", fields, "Review", async (values) => {
-    const ends = await resolveEnds(pickers, values, isAcl);
+    const ends = await resolveEnds(pickers, { ...values, kind: row.section });
     const lists = { [src]: ends.src, [dst]: ends.dst };
     for (const name of ["ip", "users", "via", "srcPosture"])
       if (name in values) lists[name] = name === "ip" ? portsOf(values) : itemsOf(values[name]);
@@ -146,11 +157,12 @@ const membersField = (pickers) =>
  * @param {Pickers} pickers
  * @param {Values} values
  */
-async function resolveEnds(pickers, values, hasPorts = false) {
+async function resolveEnds(pickers, values) {
+  const kind = isSsh(values) ? "ssh" : "any";
   const [src, dst, members] = await Promise.all([
-    pickers.resolve(itemsOf(values.src)),
-    (hasPorts ? pickers.resolveWithPorts : pickers.resolve)(itemsOf(values.dst)),
-    pickers.resolve(itemsOf(values.members), true),
+    pickers.resolve(itemsOf(values.src), kind),
+    values.kind === "acls" ? pickers.resolveWithPorts(itemsOf(values.dst)) : pickers.resolve(itemsOf(values.dst), kind),
+    pickers.resolve(itemsOf(values.members), "person"),
   ]);
   const groups = newGroups(pickers, values).map((key) => ({ path: ["groups"], key, value: members.names }));
   if (groups.length > 1)
@@ -164,3 +176,19 @@ function portsOf({ ip }) {
   if (word) throw new Error(`"${word}" is not a port. Use a number, such as 443 or tcp:22.`);
   return itemsOf(ip);
 }
+
+/** @param {string} policy */
+function restricted(policy) {
+  return catchAlls(policy).reduce(
+    (text, row) =>
+      setName(
+        setMember(text, [row.section, row.position], "src", ["autogroup:admin", "autogroup:tagged"]),
+        row,
+        "Admins and tagged machines reach everything",
+      ),
+    policy,
+  );
+}
+
+/** @param {string} policy */
+export const isOpen = (policy) => isUnrestricted(policy) || catchAlls(policy).length > 0;

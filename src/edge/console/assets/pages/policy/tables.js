@@ -7,7 +7,7 @@ import { markAsWrite, writeButton } from "../../ui/buttons.js";
 import { searchBox, switchControl } from "../../ui/controls.js";
 import { h, show } from "../../ui/dom.js";
 import { count, errorText } from "../../ui/format.js";
-import { toolbar } from "../../ui/layout.js";
+import { callout, toolbar } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
 import { cell, keepFocus, pager, table } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
@@ -15,7 +15,7 @@ import { followPolicy } from "./active.js";
 import { entries, listIn, removeRow, setEnabled } from "./entries.js";
 import { editGroup, editHost, editTag, editTest } from "./entry-form.js";
 import { kindOf } from "./names.js";
-import { addRule, editRule } from "./rule-form.js";
+import { addRule, editRule, isOpen } from "./rule-form.js";
 import { isUnrestricted, readRule } from "./rules.js";
 import { editablePolicy, savePolicy, unlessCanceled } from "./save.js";
 import { lineHref } from "./shown.js";
@@ -168,6 +168,7 @@ export const TESTS = {
  */
 export async function tableTab(app, kind) {
   const [list, total] = [h("div", { class: "policy-table" }), h("span", { class: "soft push", role: "status" })];
+  const note = callout("info", "", "Everyone can reach everything. You can change that when you add a rule.");
   let [policy, rows, offset] = ["", /** @type {Row[]} */ ([]), 0];
   const render = (wanted = offset) => {
     const words = query().get("q")?.toLowerCase().match(/\S+/g) ?? [];
@@ -181,6 +182,7 @@ export async function tableTab(app, kind) {
       return [...kind.cells(row), ...(kind.hasSwitch ? [onOff(entry)] : []), row.section && rowMenu(entry, kind)];
     });
     const empty = rows.length ? `No ${kind.noun} matches the search.` : kind.empty(policy);
+    note.hidden = !kind.hasSwitch || !isOpen(policy);
     show(total, count(matches.length, kind.noun));
     keepFocus(list, () =>
       show(
@@ -203,6 +205,7 @@ export async function tableTab(app, kind) {
   };
   return {
     content: [
+      note,
       toolbar(searchBox({ label: `Search ${kind.noun}s`, value: query().get("q") ?? "", onSearch }), total),
       list,
     ],

@@ -97,6 +97,7 @@ function navigation(sections, key, page) {
   const empty = emptyState({
     icon: "search",
     title: "No matching settings",
+    actions: page === "settings" && h("a", { href: "#/network/advanced" }, "Open the DNS settings"),
     text: isHosted()
       ? "Cluster operators manage the settings that apply to all tailnets."
       : "Listen addresses, paths, TLS, limits and Raft timeouts are in each replica's configuration file.",

@@ -46,7 +46,7 @@ export async function acceptPage(app, code) {
     return h("div", {}, header, callout("bad", "This invitation cannot be accepted", offer));
   const facts = definitions([
     ["Machine", offer.node],
-    ["Shared by", `${offer.sender} in ${offer.tailnet}`],
+    ["Shared by", `${offer.sender || "An admin"} of ${offer.tailnet}`],
     ["Ports", offer.ports.join(", ") || "All"],
     offer.allowsExitNode && ["Exit node", "Allowed"],
   ]);

@@ -24,14 +24,14 @@ const VERSIONS = 20;
  * @param {string} policy
  * @param {Subject} subject
  */
-function accessOf(policy, { matches }) {
+function accessOf(policy, { name: subject, matches }) {
+  const everyone = /^(tag|machine):/.test(subject) ? ["*"] : ["*", "autogroup:member", "autogroup:members"];
   const groups = entries(policy, "groups").map(({ key, value }) => ({
     key,
     members: /** @type {string[]} */ (value ?? []),
   }));
   const own = groups.filter(({ members }) => members.some(matches)).map(({ key }) => key);
-  const applies = (/** @type {string} */ name) =>
-    ["*", "autogroup:member", "autogroup:members", ...own].includes(name) || matches(name);
+  const applies = (/** @type {string} */ name) => [...everyone, ...own].includes(name) || matches(name);
   return { groups, own, rules: ruleRows(policy).filter((row) => row.isOn && partsOf(row)[0]?.sources.some(applies)) };
 }
 

@@ -5,15 +5,17 @@ import { follow } from "../../core/follow.js";
 import { href } from "../../core/url.js";
 import { linkButton, writeButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
-import { count } from "../../ui/format.js";
+import { count, errorText } from "../../ui/format.js";
 import { pageHeader, section } from "../../ui/layout.js";
-import { pagedTable } from "../../ui/table.js";
+import { pager, table } from "../../ui/table.js";
 import { entries } from "../policy/entries.js";
 import { editGroup } from "../policy/entry-form.js";
 import { editablePolicy } from "../policy/save.js";
 import { GROUPS, tableTab } from "../policy/tables.js";
 import { accessHistory, accessSection } from "./access.js";
+import { assetLabel } from "./lifecycle.js";
 
+const PAGE_SIZE = 10;
 const BACK = { label: "Groups", href: "#/groups" };
 
 /** @param {import("../../types").App} app */
@@ -56,13 +58,6 @@ async function groupPage(app, name) {
           }),
         );
       const row = entries(policy, "groups").find(({ key }) => key === name);
-      const members = Object.entries(group.members)
-        .sort(([, a], [, b]) => a.localeCompare(b))
-        .map(([id, user]) => [
-          h("a", { href: `#/users/${id}` }, user),
-          h("a", { href: href("machines", { user, userId: id }) }, "Machines"),
-          h("a", { href: href("keys", { user, userId: id }) }, "Auth keys"),
-        ]);
       const edit =
         row && app.canChangeNetwork && writeButton("Edit members", () => editGroup(policy, row), { icon: "edit" });
       show(
@@ -75,12 +70,55 @@ async function groupPage(app, name) {
         }),
         accessSection(app, policy, subject),
         section(
-          { title: count(members.length, "member") },
-          pagedTable(["User", "Machines", "Credentials"], members, "No members.", 10),
+          {
+            title: count(Object.keys(group.members).length, "member"),
+            description: group.unmatched.length > 0 && `Also listed, but not users yet: ${group.unmatched.join(", ")}.`,
+          },
+          memberList(app, group.members),
         ),
         history(subject),
       );
     },
   )();
   return page;
+}
+
+/**
+ * @param {import("../../types").App} app
+ * @param {Record<string, string>} members
+ */
+function memberList(app, members) {
+  const [list, all] = [h("div"), Object.entries(members).sort(([, a], [, b]) => a.localeCompare(b))];
+  const row = async (/** @type {[string, string]} */ [id, name]) => {
+    const [{ machines, total }, owned] = await Promise.all([
+      get(`/machines?userId=${id}&limit=5`),
+      app.session.role === "admin" ? get(`/user/${id}/assets`) : null,
+    ]);
+    const links = machines.map((machine, n) => [
+      n > 0 && ", ",
+      h("a", { href: `#/machines/${machine.id}` }, machine.givenName),
+    ]);
+    const credentials = owned?.assets.filter((asset) => !asset.id.startsWith("node:")).map(assetLabel);
+    return [
+      h("a", { href: `#/users/${id}` }, name),
+      [links, total > links.length && " and more"],
+      credentials
+        ? credentials.length > 3
+          ? count(credentials.length, "credential")
+          : credentials.join(", ")
+        : "Visible to admins",
+    ];
+  };
+  /** @type {(offset: number) => Promise<void>} */
+  const onPage = async (offset) => {
+    const rows = [];
+    for (const member of all.slice(offset, offset + PAGE_SIZE)) rows.push(await row(member));
+    show(
+      list,
+      table(["User", "Machines", "Credentials"], rows, "No members."),
+      pager({ offset, limit: PAGE_SIZE, total: all.length, onPage }),
+    );
+  };
+  onPage(0).catch((error) => show(list, h("p", { class: "problem" }, errorText(error))));
+  return list;
 }
