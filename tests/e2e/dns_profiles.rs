@@ -37,7 +37,7 @@ async fn profile_follows_group_membership() {
         cli("groups remove-members kids bob");
         tablet.prints(NETMAP, "192.0.2.1").await;
 
-        set_policy(r#"{"dns": [{"nodes": ["tablet"], "nameservers": []}]}"#);
+        set_policy(r#"{"dns": [{"nodes": ["100.64.0.2"], "nameservers": []}]}"#);
         tablet.omits(NETMAP, "192.0.2.").await;
         laptop.prints(NETMAP, "192.0.2.1").await;
     }

@@ -141,7 +141,7 @@ async fn dns() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn offline_nodes() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     cluster.set_policy(1, r#"{"tagOwners": {"tag:server": [], "tag:ci": []}}"#);
     Page::open("docs/guides/offline.md").with(&cluster).finish().await;

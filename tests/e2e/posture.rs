@@ -181,7 +181,7 @@ async fn office_route_is_hidden_until_the_client_moves() {
     );
     laptop.join(&url, "laptop", &lan.cli(1, "preauthkeys create --user alice"), &["--accept-routes"]);
     laptop.prints(&["status"], "router").await;
-    let has_route = || laptop.status()["Peer"].to_string().contains("10.1.0.0/24");
+    let has_route = || String::from_utf8_lossy(&laptop.tailscale(&["status", "--json"]).stdout).contains("10.1.0.0/24");
     assert!(!has_route());
     for (host, is_away) in [(121, true), (21, false)] {
         lan.shell(

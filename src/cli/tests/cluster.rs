@@ -433,7 +433,7 @@ fn failed_setup_changes_nothing() {
     };
     assert!(stderr("setup --address nowhere").contains("--address \"nowhere\": must be one of this machine's IP"));
     assert!(stderr("setup --address 127.0.0.1 --server-url vpn").contains("must start with http:// or https://"));
-    assert!(stderr("setup --address 127.0.0.1 --server-url https://192.0.2.1").contains("HTTPS requires a DNS name"));
+    assert!(stderr("setup --address 127.0.0.1 --server-url https://10.0.2.1").contains("HTTPS requires a DNS name"));
     assert!(stderr("setup --address 198.51.100.7").contains("is a public address"));
     assert!(stderr("join").contains("missing argument TOKEN"));
     assert!(stderr("join qsjoin-x").contains("the token is incomplete or invalid"));

@@ -514,7 +514,7 @@ fn setup_asks_how_clients_reach_the_cluster() {
     for (answers, error) in [
         ("5\n", "enter a number from 1 to 4"),
         ("1\nvip\n", "must be an IP address"),
-        ("2\n192.0.2.1\n", "HTTPS requires a DNS name"),
+        ("2\n10.0.2.1\n", "HTTPS requires a DNS name"),
         ("3\nhttp://127.0.0.1\n", "is this machine's own address"),
     ] {
         let printed = failed_setup("", answers);

@@ -26,6 +26,9 @@ fn check_oauth(reader: &mut Reader, security: &str) -> bool {
         ["smtp.oauth.token_url", "smtp.oauth.client_id", "smtp.oauth.client_secret", "smtp.username"];
     let values = KEYS.map(|key| reader.non_empty(key));
     if values[..3].iter().all(Option::is_none) {
+        if reader.non_empty("smtp.oauth.scope").is_some() {
+            reader.warn("smtp.oauth.scope has no effect without smtp.oauth.token_url".into());
+        }
         return false;
     }
     for (key, _) in KEYS.iter().zip(&values).filter(|(_, value)| value.is_none()) {

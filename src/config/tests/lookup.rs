@@ -149,6 +149,9 @@ fn all_keys_can_be_set_in_environment() {
         // These keys are not part of `Config`, so only an invalid value or a conflict with the role shows their effect.
         let (environment, baseline) = match key.path.starts_with("recordings.s3.") && !key.path.ends_with("use_role") {
             true => (with_env([(&variable, "bogus!"), ROLE]), with_env([ROLE])),
+            false if ["node.offline_alerts.nodes", "node.cleanup.owners"].contains(&key.path) => {
+                (with_env([(&variable, &"tag:a ".repeat(201))]), with_env([]))
+            }
             false if key.path == "dns.certificates.zone" => (with_env([(&variable, "bogus!")]), with_env([])),
             false => (with_env([(&variable, "bogus")]), with_env([])),
         };

@@ -118,8 +118,14 @@ async fn within<T>(future: impl Future<Output = T>) -> T {
 async fn handshake_flood_spares_other_addresses() {
     let world = World::new(limits()).await;
     let mut flood = Vec::new();
-    for _ in 0..10 {
+    for n in 0..10 {
         flood.push(world.half_open(FLOOD).await);
+        // Handshakes that arrive together can finish in any order.
+        if n < 2 {
+            within(flood[n].read_u8()).await.unwrap();
+        } else {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
     }
     let client = within(world.connect(CLIENT, &PrivateKey::generate())).await;
     assert_eq!(client.send("GET", "/machine/whoami", "").await.0, StatusCode::OK);

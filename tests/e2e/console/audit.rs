@@ -60,7 +60,8 @@ async fn admin_filters_and_exports_the_log() {
     capture(&browser, "audit-entry").await;
     browser.press("Close").await;
     browser.press("<b>bob").await;
-    browser.choose("Actions for robert", "View audit log").await;
+    browser.shows("Account history", PAGE_TIMEOUT).await;
+    browser.press("Audit log").await;
     lists(&browser, 2).await;
     browser.press("Clear filters").await;
     browser.shows("signed in", PAGE_TIMEOUT).await;

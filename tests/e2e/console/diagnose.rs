@@ -32,7 +32,7 @@ async fn diagnosis_draws_the_path_and_the_cause() {
     browser.click("main a[href^='#/diagnose']").await;
     browser.until("document.querySelector('#diagnose-from')?.value === 'laptop'", PAGE_TIMEOUT).await;
 
-    diagnose(&browser, "<b>laptop", "router", "no node has the name, ID or address \"<b>laptop\"").await;
+    diagnose(&browser, "<b>laptop", "router", "Nothing is named \"<b>laptop\"").await;
     let path = diagnose(&browser, "laptop", "10.9.0.1:80", "laptop cannot reach 10.9.0.1 on TCP port 80").await;
     assert!(path.contains("Subnet router") && path.contains("Route not approved"), "{path}");
     capture(&browser, "diagnose-blocked").await;

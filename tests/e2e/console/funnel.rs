@@ -75,6 +75,10 @@ async fn admin_sets_up_funnel() {
     shows("3 of 3 ready").await;
     let _web = net.publish(20, "web").await;
     shows("web.net.example.com").await;
+    super::submit(&browser, "funnel", "Add a domain", &[("domain", "app.example.org"), ("hosts", "web")]).await;
+    shows("serve set-raw").await;
+    browser.press("Done").await;
+    shows("app.example.org does not resolve").await;
     inspect_all_viewports(&browser, "funnel-ready").await;
 
     open_page(&browser, "#/machines").await;

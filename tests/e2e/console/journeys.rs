@@ -128,7 +128,8 @@ async fn home_lab_takes_25_steps() {
         ("powerdns-api_token", TOKEN),
     ];
     owner.submit("Turn on HTTPS", &fields, &["Check and turn on"]).await;
-    nas.prints(&["status", "--json"], "\"nas.net.example.com\"").await;
+    crate::support::eventually("HTTPS is on", PAGE_TIMEOUT, || nas.status()["CertDomains"][0] == "nas.net.example.com")
+        .await;
     owner.count();
     assert!(cert(&nas, cluster.dir(), "nas.net.example.com").status.success());
 

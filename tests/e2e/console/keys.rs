@@ -64,11 +64,12 @@ async fn creates_a_tagged_key(cluster: &Cluster, browser: &Chromium) {
     browser.press("Create an auth key").await;
     browser.click("#field-kind [value=tags]").await;
     assert!(!is_visible(browser, "user").await);
-    for (tags, error) in [("", "Choose at least one tag"), ("tag:wbe", "tag:wbe is not defined in the policy")] {
+    for (tags, error) in [("", "Choose at least one tag"), ("tag:wbe", "Create tag:wbe?")] {
         browser.fill("#field-tags", tags).await;
         browser.click("dialog button.main").await;
         browser.shows(error, PAGE_TIMEOUT).await;
     }
+    browser.press("Cancel").await;
     browser.fill("#field-tags", "tag:web").await;
     browser.fill("#field-description", "Web servers").await;
     for option in ["reusable", "ephemeral", "preapproved"] {

@@ -29,7 +29,7 @@ async fn admin_manages_network_resources() {
     browser.shows("Line 1 allows it", PAGE_TIMEOUT).await;
     browser.press("Close").await;
 
-    browser.press("Add a machine").await;
+    super::open_page(&browser, "#/add").await;
     browser.press("Add a WireGuard peer").await;
     browser.click("#field-kind [value=tags]").await;
     let exit_node = [("tags", "tag:vpn"), ("exitNode", "true"), ("countryCode", "SE"), ("replace", "true")];

@@ -41,7 +41,8 @@ async fn checklist_leads_to_a_restorable_backup() {
     has(&browser, ".checklist .done", "Backups").await;
 
     browser.press("Dismiss the checklist").await;
-    browser.shows("Single point of failure", PAGE_TIMEOUT).await;
+    browser.hides("steps done", PAGE_TIMEOUT).await;
+    assert!(!browser.text().await.contains("failure"));
     browser.reload().await;
     browser.shows("Every day", PAGE_TIMEOUT).await;
     assert!(!browser.text().await.contains("Set up your cluster"));
@@ -84,7 +85,7 @@ async fn download_a_backup(cluster: &Cluster, browser: &Chromium) {
 async fn pages_follow_the_cluster() {
     let mut cluster = Cluster::start(3).await;
     let browser = signed_in(&cluster, 1, "admin").await;
-    has(&browser, ".checklist .done", "Three replicas").await;
+    has(&browser, ".checklist", "One address").await;
     has(&browser, ".topology-root", "Leader").await;
     has(&browser, ".topology li", "No lag").await;
     use_replica_three(&cluster, &browser).await;

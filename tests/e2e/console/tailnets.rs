@@ -153,7 +153,7 @@ async fn admins_share_a_machine() {
 
     let recipient = signed_in_to_acme(&cluster).await;
     recipient.visit(link.as_str().expect("a link")).await;
-    recipient.shows("Add a shared machine to acme?", PAGE_TIMEOUT).await;
+    recipient.shows("Add server.tailnet.internal to acme?", PAGE_TIMEOUT).await;
     inspect_all_viewports(&recipient, "share-accept").await;
     recipient.press("Accept").await;
     recipient.shows("bob can now reach server.", PAGE_TIMEOUT).await;

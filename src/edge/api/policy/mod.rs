@@ -68,13 +68,9 @@ impl PolicyAnswer {
 struct PolicyBody {
     /// The policy in HuJSON format.
     #[schemars(with = "formats::Policy", skip_serializing_if = "Option::is_none")]
-    #[serde(deserialize_with = "present")]
+    // A script with an unset variable must not remove the policy, as an absent field does.
+    #[schemars(extend("x-null-means" = ""))]
     policy: Option<String>,
-}
-
-/// Reads `null` as an empty text, which is refused, because an absent field removes the policy.
-fn present<'de, D: serde::Deserializer<'de>>(input: D) -> Result<Option<String>, D::Error> {
-    Ok(Some(Option::deserialize(input)?.unwrap_or_default()))
 }
 
 /// Returns the active policy, even if it was loaded from a file.

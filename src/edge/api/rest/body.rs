@@ -192,6 +192,9 @@ fn normalize(schema: &Value, path: &str, object: Map<String, Value>, errors: &mu
             continue;
         };
         if value.is_null() {
+            value = schema["x-null-means"].clone();
+        }
+        if value.is_null() {
             continue;
         }
         if let Some(excess) = super::bounds::excess(schema, &value) {

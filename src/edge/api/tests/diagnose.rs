@@ -197,3 +197,15 @@ async fn suggested_approval_keeps_the_other_routes() {
     let explanation = world().await.ok("POST", "/policy/explain/route", question).await.to_string();
     assert!(explanation.contains("--add --routes 10.7.0.0/16"), "{explanation}");
 }
+
+#[tokio::test]
+async fn member_wakes_their_own_node_through_visible_ones() {
+    let world = world().await;
+    respond(&world, |_| Ok(json!({"SentTo": ["eth0"]})));
+    let (member, api) = (alice(&world).await, world.network());
+    for (node, via, status) in [(1, "wiki", 200), (1, "vault", 409), (2, "laptop", 403)] {
+        let body = json!({"mac": "00:00:5e:00:53:01", "via": via});
+        let response = member.call(&api, "POST", &format!("/api/v1/node/{node}/wake"), body).await;
+        assert_eq!(response.status, status, "{via}: {}", response.text);
+    }
+}

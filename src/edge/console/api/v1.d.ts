@@ -707,6 +707,7 @@ export interface components {
         [key: string]: string;
       };
       name: string;
+      unmatched: string[];
     };
     Groups: {
       groups: components["schemas"]["Group"][];

@@ -71,7 +71,8 @@ pub async fn edits(browser: &Chromium, tailnet: &Tailnet) {
     complete(browser, &[("name", "gateway")], "gateway.tail.example.com").await;
 
     browser.choose(MENU, "Edit tags").await;
-    complete(browser, &[("tags", "tag:unknown")], "tag:unknown is not defined").await;
+    complete(browser, &[("tags", "tag:unknown")], "Create tag:unknown?").await;
+    browser.press("Cancel").await;
     browser.fill("#field-tags", "").await;
     browser.press("tag:prod").await;
     complete(browser, &[], "Saved the tags").await;

@@ -148,6 +148,8 @@ pub async fn auditor_cannot_edit(cluster: &Cluster, browser: &Chromium) {
     browser.visit("about:blank").await;
     browser.visit(link.lines().next().expect("a link")).await;
     browser.press("Access policy").await;
+    browser.until("document.querySelector('[role=switch]:disabled')", PAGE_TIMEOUT).await;
+    browser.press("Text editor").await;
     shows(browser, "This policy is valid").await;
     put_cursor(browser, 0).await;
     browser.type_text("x").await;

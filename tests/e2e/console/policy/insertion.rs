@@ -1,7 +1,7 @@
 //! The rule form and the examples.
 
-use super::{POLICY, has_text, set_text, shows, text};
-use crate::console::{PAGE_TIMEOUT, capture, inspect};
+use super::{POLICY, set_text, shows, text};
+use crate::console::PAGE_TIMEOUT;
 use crate::support::{Chromium, Cluster};
 use serde_json::json;
 

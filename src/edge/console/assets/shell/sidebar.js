@@ -6,7 +6,6 @@ import { iconButton } from "../ui/buttons.js";
 import { h, show } from "../ui/dom.js";
 import { number } from "../ui/format.js";
 import { icon } from "../ui/icons.js";
-import { menu } from "../ui/menu.js";
 import { findRoute, routesFor } from "./routes.js";
 import { searchButton } from "./search.js";
 import { consoleSources } from "./sources.js";
@@ -80,18 +79,27 @@ export function markCurrent(session) {
   const pages = routesFor(session).filter(({ path, parent = path, isUnlisted }) => parent === entry && !isUnlisted);
   relatedPages.hidden = pages.length < 2 || Boolean(current?.isUnlisted);
   if (current?.isOptional) localStorage.setItem(OPENED + current.path, "1");
+  const more = h("span");
   const unused = pages.filter(({ path, isOptional }) => isOptional && !localStorage.getItem(OPENED + path));
   show(
     relatedPages,
     pages
       .filter((page) => !unused.includes(page))
       .map((page) => h("a", { href: `#/${page.path}`, "aria-current": page === current && "page" }, page.title)),
-    unused.length > 0 &&
-      menu(
-        "More pages",
-        unused.map((page) => ({ label: page.title, icon: page.icon, href: `#/${page.path}` })),
-      ),
+    more,
   );
+  if (unused.length)
+    import("../ui/menu.js").then(
+      ({ menu }) =>
+        show(
+          more,
+          menu(
+            "More pages",
+            unused.map((page) => ({ label: page.title, icon: page.icon, href: `#/${page.path}` })),
+          ),
+        ),
+      () => {},
+    );
 }
 
 /** @param {number} requests The number of pending approvals. */

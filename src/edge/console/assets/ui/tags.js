@@ -62,6 +62,9 @@ export function tagPicker({ id, options, value: initial = [], allowNew, required
     );
   };
   input.addEventListener("input", render);
+  input.addEventListener("paste", () =>
+    setTimeout(() => input.validity.valid && /\S[\s,]+\S/.test(input.value) && set(value(), "")),
+  );
   input.addEventListener("invalid", (event) => {
     event.preventDefault();
     problem.textContent = input.validationMessage;

@@ -104,7 +104,7 @@ export function setEnabled(text, row, isOn) {
   const indent = indentAt(text, from);
   const tail = (siblings[position]?.hasComma ? withoutComma(text, to) : text).slice(to);
   const marked = text.slice(from, to).replace(new RegExp(`(\\r\\n?|\\n)(${indent})?`, "g"), `$&${OFF}`);
-  const lineBreak = /^[ \t]*([\r\n]|\/\/)/.test(tail) ? "" : lineEnding(text) + indent;
+  const lineBreak = /^[ \t]*([\r\n]|\/\/(?! off: ))/.test(tail) ? "" : lineEnding(text) + indent;
   return `${text.slice(0, from)}${OFF}${marked},${lineBreak}${tail}`;
 }
 

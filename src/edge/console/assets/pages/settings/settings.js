@@ -93,7 +93,7 @@ export async function settingsView(app, page, target = "") {
  */
 function navigation(sections, key, page) {
   const linked = sections.find(({ rows }) => rows.some((row) => row.key === key));
-  let current = linked ?? sections.find(({ title }) => title === query().get("section")) ?? sections[0];
+  let current = linked ?? sections.find(({ title }) => title === (query().get("section") ?? "Machines")) ?? sections[0];
   const empty = emptyState({
     icon: "search",
     title: "No matching settings",
