@@ -140,6 +140,16 @@ async fn dns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn https() {
+    let (cluster, dns) = (Cluster::start(3).await, crate::support::powerdns::PowerDns::start().await);
+    cluster.cli(1, &format!("settings set dns.challenge.resolvers {}", dns.address));
+    let mut page = Page::open("docs/guides/https.md").with(&cluster);
+    page.fill("cloudflare", &format!("powerdns --force --dns-credential server_url={}", dns.url()));
+    page.fill("FILE", &cluster.file("token", crate::support::powerdns::TOKEN));
+    page.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn offline_nodes() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");

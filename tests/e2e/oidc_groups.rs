@@ -187,7 +187,7 @@ async fn second_provider_is_isolated() {
         partner.config("  scope: [openid, profile, groups]").replace("oidc:", "partner:").replace('\n', "\n    ");
     let cluster = start(1, company.config(&format!("{GROUPS}  providers:\n    {second}\n"))).await;
     for (provider, choice, page) in
-        [(&company, "Log in with 127.0.0.1", "Replicas"), (&partner, "Log in with partner", "My machines")]
+        [(&company, "Log in with 127.0.0.1", "The server is healthy"), (&partner, "Log in with partner", "My machines")]
     {
         provider.change("carol", "groups=bosses").await;
         log_in(&format!("{}/console/login", cluster.url(1)), Some(choice), "carol").await.shows(page, TIMEOUT).await;

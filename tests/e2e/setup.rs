@@ -146,11 +146,9 @@ async fn setup_join_and_replace_a_replica() {
     let machines = Machines::new().await;
     let next = format!("sudo tailscale up --login-server {}", machines.url(1));
     let mut first = machines.set_up(1, "setup", &next).await;
-    let suggested = format!("quorumscale -c {} users create NAME", machines.dir(1).join("config.yaml").display());
+    let suggested = format!("quorumscale -c {} users invite NAME", machines.dir(1).join("config.yaml").display());
     assert!(first.output().contains(&suggested), "{}", first.output());
-    for explained in ["--virtual-ip ADDRESS", "--load-balancer", "Single point of failure: "] {
-        assert!(first.output().contains(explained), "{}", first.output());
-    }
+    assert!(!first.output().contains("Single point of failure"), "{}", first.output());
     let join = machines.invite(1);
     let _second = machines.set_up(2, &join, "Replica 2 is one of 2 voters").await;
     let spent = machines.fails(3, &format!("{join} --address {}", machines.address(3)));

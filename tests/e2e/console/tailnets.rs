@@ -162,7 +162,7 @@ async fn admins_share_a_machine() {
     open_page(&sender, "#/shares").await;
     sender.shows("laptop.acme.internal", PAGE_TIMEOUT).await;
     inspect_all_viewports(&sender, "shares").await;
-    sender.click("main [aria-haspopup=menu]").await;
+    sender.click("table [aria-haspopup=menu]").await;
     sender.press("Revoke").await;
     sender.press("Revoke share").await;
     sender.shows("No machines are shared", PAGE_TIMEOUT).await;
