@@ -111,6 +111,7 @@ pub async fn certify_address(config: &str) -> i64 {
     while let Err(error) = https_get((ip, 8080), &ip.to_string(), &root, "/health").await {
         assert!(polling.pause().await, "{error}");
     }
-    let end: jiff::Timestamp = cluster.status(1).unwrap()["certificate_end"].as_str().unwrap().parse().unwrap();
+    let end: jiff::Timestamp =
+        cluster.get(1, "/api/v1/cluster").unwrap()["certificate_end"].as_str().unwrap().parse().unwrap();
     end.duration_since(jiff::Timestamp::now()).as_hours() / 24 + 1
 }
