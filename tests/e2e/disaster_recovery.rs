@@ -305,7 +305,8 @@ async fn minio_errors_name_the_fix() {
     // This must be the newest backup, but one with a time in the future would be passed over.
     tokio::time::sleep(Duration::from_secs(1)).await;
     let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ");
-    minio.put(&format!("quorumscale-00000000-{now}.snapshot"), b"not a backup").await;
+    let id = last["path"].as_str().and_then(|path| path.rsplit('-').nth(1)).expect("the cluster's ID");
+    minio.put(&format!("quorumscale-{id}-{now}.snapshot"), b"not a backup").await;
     for (source, error) in
         [(url.clone(), "To use the data from before it"), (format!("{url}/empty"), "there is no backup at")]
     {

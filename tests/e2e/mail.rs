@@ -1,7 +1,7 @@
 //! Email is queued in the cluster, and each message shows its real state.
 
 use crate::support::smtp::MailServer;
-use crate::support::{Cluster, eventually};
+use crate::support::{Cluster, Settings, Tailscaled, eventually};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -29,4 +29,34 @@ async fn busy_server_gets_each_invitation_once_across_a_failover() {
     eventually("all are sent", TIMEOUT, || cluster.cli(survivor, "users emails").matches("sent").count() == 10).await;
     assert!((0..10).all(|n| server.count(&format!("RCPT TO:<user{n}@")) == 1));
     assert_eq!(["leaver", "EHLO [127.0.0.1]", "@localhost"].map(|text| server.count(text)), [0; 3]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs release 0.4.0: make check-all"]
+async fn rolling_upgrade_keeps_mail_and_defers_new_features() {
+    let release = Some(std::env::var_os("QUORUMSCALE_0_4").expect("run tests/e2e/run-upgrade").into());
+    let mut cluster = Cluster::start_with(3, Settings { release, ..Settings::default() }).await;
+    let (server, web) = (MailServer::start().await, Tailscaled::start().await);
+    web.join(&cluster.url(1), "web", &cluster.key_of_new_user("alice"), &[]);
+    cluster.cli(1, &server.setup);
+    let policy = cluster.file("policy", r#"{"dns": [{"users": ["alice@"], "nameservers": ["192.0.2.3"]}]}"#);
+    let commands = [
+        &format!("policy set -f {policy}"),
+        "settings set node.offline_alerts.nodes web",
+        "settings set dns.certificates.zone example.com",
+        "funnel domains set app.example.org web",
+    ];
+    for id in 1..=3 {
+        cluster.upgrade(id).await;
+        for command in commands {
+            let succeeds = || cluster.run(id, &Vec::from_iter(command.split(' '))).status.success();
+            match id {
+                3 => eventually(command, TIMEOUT, succeeds).await,
+                _ => cluster.refuses(id, command, "upgrade"),
+            }
+        }
+        cluster.cli(id, &format!("users invite user{id} --email user{id}@example.com"));
+        eventually("the invitation arrives", TIMEOUT, || server.count(&format!("TO:<user{id}@")) == 1).await;
+    }
+    web.prints(&["debug", "netmap"], "192.0.2.3").await;
 }
