@@ -11,7 +11,7 @@ mod flood;
 use flood::{FLOODS, Flood, Target};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use support::{Cluster, Fleet, Machine, MapStream, Session, Settings, Up, server_key};
+use support::{Cluster, Fleet, Machine, MapStream, Session, Up, server_key};
 
 /// How long a flood runs before the client starts.
 const WARM_UP: Duration = Duration::from_millis(1500);
