@@ -87,6 +87,10 @@ fn describe(
         let content = json!({"application/problem+json": {"schema": problem}});
         responses.insert(status.to_string(), json!({"description": title, "content": content}));
     }
+    // The HTTP server refuses these before they reach the API, so they have no body.
+    for status in [StatusCode::URI_TOO_LONG, StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE] {
+        responses.insert(status.as_str().into(), json!({"description": status.canonical_reason()}));
+    }
     let mut described = json!({
         "operationId": operation.id,
         "summary": operation.summary,

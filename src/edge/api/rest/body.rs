@@ -197,6 +197,7 @@ fn normalize(schema: &Value, path: &str, object: Map<String, Value>, errors: &mu
         if value.is_null() {
             continue;
         }
+        convert_ids(&schema["items"], &mut value);
         if let Some(excess) = super::bounds::excess(schema, &value) {
             errors.add(format!("body.{name}"), format!("{name}: {excess}"), Value::Null);
             continue;
@@ -228,6 +229,16 @@ fn convert_integers(schema: &Value, value: &mut Value) {
     }
     for (name, nested) in value.as_object_mut().filter(|_| schema["properties"].is_object()).into_iter().flatten() {
         convert_integers(&schema["properties"][name.as_str()], nested);
+    }
+}
+
+/// Converts the numbers in a list of IDs to strings.
+fn convert_ids(item_schema: &Value, list: &mut Value) {
+    let has_ids = item_schema["format"] == "uint64" && schema::type_of(item_schema) == "string";
+    for item in list.as_array_mut().filter(|_| has_ids).into_iter().flatten() {
+        if let Some(whole) = item.as_number().and_then(integer) {
+            *item = whole.to_string().into();
+        }
     }
 }
 
