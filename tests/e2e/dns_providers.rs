@@ -34,7 +34,7 @@ async fn one_command_gets_nodes_certificates() {
     let issued = cert(&web, cluster.dir(), "web.net.example.com");
     assert!(issued.status.success(), "{}", text(&issued));
     cluster.cli(survivor, "dns https disable --force");
-    eventually("the client is told", TIMEOUT, || web.status()["CertDomains"].is_null()).await;
+    eventually("HTTPS is disabled", TIMEOUT, || web.status()["CertDomains"].is_null()).await;
 }
 
 async fn with_acme(size: u64, pebble: &Pebble, config: &str, url: &str) -> Cluster {

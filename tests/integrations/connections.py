@@ -37,7 +37,7 @@ KINDS = {
 PORTS = {kind: 9000 + n for n, kind in enumerate(KINDS)}
 HTTP = set(KINDS) - {"PostgreSQL", "DNS update", "SMTP", "STARTTLS"}
 
-# The host's first address, the firewall's rule for it, the environment, and what should happen to HTTP.
+# The host's first address, the firewall's rule for it, the environment, and the expected HTTP route.
 CONDITIONS = {
     "one address": (GOOD, "", {}, "direct"),
     "first address is silent": (OTHER, "DROP", {}, "direct"),

@@ -9,7 +9,7 @@ import { isShareLink, pathSegments } from "../core/url.js";
  * @property {string} title
  * @property {import("../ui/types").IconName} icon
  * @property {() => Promise<{ default: import("../types").Page }>} load
- * @property {string} [parent] The sidebar entry that this page belongs to, if it has none of its own.
+ * @property {string} [parent] The sidebar entry for a subpage.
  * @property {boolean} [isOptional] True if it is listed under "More" until it has been opened in this browser.
  * @property {boolean} [isUnlisted] True if only a button or a link leads to it.
  * @property {string} keywords Other terms that the search finds this page by.

@@ -32,7 +32,7 @@ export default async function diagnosePage(app) {
   from.input.required = to.input.required = app.isMember;
   const diagram = app.isMember ? null : await diagramTab(app);
   const overview = diagram
-    ? section({ title: "Who can reach what", actions: diagram.actions }, diagram.content)
+    ? section({ title: "Access diagram", actions: diagram.actions }, diagram.content)
     : introduction();
   const output = h("div", { role: "status" });
   let latest = 0;
@@ -64,7 +64,7 @@ export default async function diagnosePage(app) {
   if (from.input.value && (to.input.value || !app.isMember)) void run();
   const header = pageHeader({
     title: "Diagnose",
-    description: "Find out who can reach what, and why a connection fails or is slow.",
+    description: "Check access, and find out why a connection fails or is slow.",
     manual: "guides/troubleshooting",
   });
   const examples = ["db:5432", "svc:web:443", "10.0.0.5:80"].flatMap((text) => [h("code", {}, text), ", "]);

@@ -1,4 +1,4 @@
-// Form fields for the names in a policy, which also accept short names and machines, and create what is missing.
+// Pickers for policy names. They resolve short names and machines, and define new tags and hosts.
 
 import { get } from "../../core/api.js";
 import { machineNamed } from "../machines/requests.js";

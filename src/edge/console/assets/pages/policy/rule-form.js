@@ -82,7 +82,7 @@ export async function addRule({
       name: "restrict",
       label: "Stop letting everyone reach everything",
       type: "switch",
-      hint: "Admins and tagged machines keep full access. Other people reach their own machines, and what the rules give them.",
+      hint: "Admins and tagged machines keep full access. Other users need a rule for any machine but their own.",
     },
     NAME,
   ];

@@ -159,7 +159,7 @@ export const TESTS = {
     listIn(row, "deny").join(", "),
   ],
   edit: editTest,
-  empty: () => "Add a test to assert who can connect. Changes that break a test are rejected.",
+  empty: () => "Add a test to verify your access rules. Changes that break a test are rejected.",
 };
 
 /**

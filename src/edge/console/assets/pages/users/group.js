@@ -28,7 +28,7 @@ export default async function groupsPage(app) {
     {},
     pageHeader({
       title: "Groups",
-      description: "Give access to a group, and manage who is in it.",
+      description: "Give access to a group, and manage its members.",
       manual: "guides/policy#groups",
       actions,
     }),
