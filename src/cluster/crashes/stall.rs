@@ -37,7 +37,7 @@ struct Waiting {
     entry: Option<FailedEntry>,
     /// The kinds of commands that are skipped whenever they panic.
     kinds: BTreeSet<&'static str>,
-    is_watched: bool,
+    can_wait: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -82,9 +82,13 @@ impl FailedEntry {
 }
 
 impl Stall {
-    /// Returns true once an operator could get this replica past an entry.
-    pub fn is_watched(&self) -> bool {
-        self.state.borrow().is_watched
+    /// Returns true once waiting at an entry no longer keeps this replica from starting.
+    pub fn can_wait(&self) -> bool {
+        self.state.borrow().can_wait
+    }
+
+    pub fn allow_waiting(&self) {
+        self.state.send_modify(|state| state.can_wait = true);
     }
 
     /// Returns when the entry is to be skipped.
@@ -166,7 +170,7 @@ pub fn watch(cluster: Cluster) -> BoxFuture<'static, ()> {
     });
     Box::pin(async move {
         let stall = &cluster.replica.node.feed().stall;
-        stall.state.send_modify(|state| state.is_watched = true);
+        stall.allow_waiting();
         loop {
             if let Some(entry) = stall.entry() {
                 match survey(&cluster, entry.index).await {

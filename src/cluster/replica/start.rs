@@ -107,6 +107,8 @@ async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> 
     let set = replica.node.options().stateful_set.as_ref();
     let pod = set.map(|set| Member::new(&replica, set)).transpose().inspect_err(|_| replica.abandon())?.map(Arc::new);
     if let Some(listener) = listener {
+        // A leader sends the entries that this replica has missed while the rest of the server is still starting.
+        replica.node.feed().stall.allow_waiting();
         let pods = pod.as_ref().map(|pod| PodService::Member(Arc::downgrade(pod)));
         let checker = Checker { own: id, feed: replica.node.feed().clone() };
         // Peers can't reach this replica if the task fails, so the process exits.

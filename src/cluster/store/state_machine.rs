@@ -144,7 +144,7 @@ impl StateMachine {
             self.state.apply_any(*index, decode(*index, earlier)?);
         }
         std::mem::take(batch).finish(self);
-        let can_wait = self.is_stalled || self.feed.stall.is_watched();
+        let can_wait = self.is_stalled || self.feed.stall.can_wait();
         self.set_stalled(true);
         if !can_wait {
             tracing::error!(
