@@ -2,6 +2,7 @@
 
 use super::Version;
 use super::describe::{Draft, in_url};
+use crate::rest::bounds::IN_PATH;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ProblemResponse;
 use crate::rest::schema;
@@ -151,7 +152,15 @@ fn path_parameters(path: &str) -> Vec<Value> {
         "tailnet" => json!({"type": "string", "minLength": 1, "examples": ["-"]}),
         _ => schema::of::<formats::Id>(),
     };
-    names.map(|name| json!({"name": name, "in": "path", "required": true, "schema": in_url(&schema(name))})).collect()
+    let bounded = |mut schema: Value| {
+        if schema["type"] == "string" && schema["maxLength"].as_u64().is_none_or(|limit| limit > IN_PATH) {
+            schema["maxLength"] = IN_PATH.into();
+        }
+        schema
+    };
+    names
+        .map(|name| json!({"name": name, "in": "path", "required": true, "schema": bounded(in_url(&schema(name)))}))
+        .collect()
 }
 
 /// Infers formats from property names: `createdAt` is a timestamp, and `id` is a 64-bit integer. Also removes defaults,

@@ -2,8 +2,12 @@
 
 use serde_json::Value;
 
-/// The characters, items or entries of a field that declares no limit. The limit on headers enforces it in URLs.
+/// The characters, items or entries of a field that declares no limit.
 pub const DEFAULT: usize = 16_384;
+
+/// The characters of a path parameter. Percent-encoding can make it twelve times as long, and the request's head must still
+/// fit in 16 KiB.
+pub const IN_PATH: u64 = 1024;
 
 /// Each type's keyword and unit.
 const KEYWORDS: [(&str, &str, &str); 3] =
