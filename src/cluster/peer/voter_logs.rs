@@ -1,7 +1,7 @@
 //! Remembers where each voter's log ended when it voted for this replica.
 //!
-//! A new leader in openraft probes for the end of a follower's log, with one round trip per step: one if the logs are equal,
-//! and a dozen if a long one is behind. Writes wait for that. The vote already contained the result, so it is answered here.
+//! A new leader in openraft probes for the end of a follower's log, and writes wait for that. It takes at least one round trip,
+//! and a dozen with a release that sends no conflict hints. The vote already contained the result, so it is answered here.
 
 use crate::raft::types::{LogId, TypeConfig, Vote};
 use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};

@@ -176,7 +176,11 @@ impl From<&AppendResult> for AppendResponse {
             Err(AppendError::Conflict { log_id: id, .. }) => Result::Conflict(id.into()),
             Err(AppendError::HigherVote(vote)) => Result::HigherVote(vote.into()),
         };
-        Self { result: Some(result) }
+        let conflict_hint = match appended {
+            Err(AppendError::Conflict { hint: Some(hint), .. }) => hint.log_ids.iter().map(Into::into).collect(),
+            _ => Vec::new(),
+        };
+        Self { result: Some(result), conflict_hint }
     }
 }
 
@@ -186,7 +190,11 @@ impl TryFrom<&AppendResponse> for AppendResult {
         use append_response::Result;
         Ok(match message.result.as_ref().ok_or(WireError::Missing("result"))? {
             Result::Matching(matching) => Ok(from_wire(matching.id.as_ref())),
-            Result::Conflict(id) => Err(AppendError::Conflict { log_id: id.into(), hint: None }),
+            Result::Conflict(id) => {
+                let samples: Vec<_> = message.conflict_hint.iter().map(Into::into).collect();
+                let hint = (!samples.is_empty()).then(|| openraft::raft::ConflictHint::new(samples));
+                Err(AppendError::Conflict { log_id: id.into(), hint })
+            }
             Result::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
         })
     }

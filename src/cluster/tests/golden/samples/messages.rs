@@ -41,7 +41,7 @@ pub fn messages() -> Vec<Sample> {
         removed: vec![7],
         ..Applied::default()
     };
-    let appended = |result| AppendResponse { result: Some(result) };
+    let appended = |result| AppendResponse { result: Some(result), conflict_hint: Vec::new() };
     let forwarded = |result| ForwardResponse { result: Some(result) };
     let outcome = br#"{"Ok":{"Node":4}}"#.to_vec();
     let change = |change| MembershipRequest { change: Some(change), ..Default::default() };
