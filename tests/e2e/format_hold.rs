@@ -52,7 +52,7 @@ async fn rolling_upgrade_with_a_hold_can_be_undone() {
         stop.clone(),
     ));
     cluster.upgrade(1).await;
-    cluster.cli(1, "cluster upgrade hold");
+    assert!(cluster.cli(1, "cluster upgrade hold").contains("keeps its current"));
     cluster.upgrade(2).await;
     cluster.upgrade(3).await;
     shows_hold(&cluster, true).await;
@@ -96,12 +96,19 @@ async fn rolling_upgrade_with_a_hold_can_be_undone() {
         cluster.upgrade(id).await;
     }
     shows_hold(&cluster, true).await;
+    cluster.stop(3).await;
     cluster.cli(2, "cluster upgrade finish --force");
+    eventually("the status names the stopped replica", TIMEOUT, || {
+        cluster.status(1).is_some_and(|it| it.to_string().contains("replica 3 still holds"))
+    })
+    .await;
+    cluster.start_replica(3);
     shows_hold(&cluster, false).await;
     eventually("the new format", TIMEOUT, || {
         cluster.run(2, &["apikeys", "expire", "--id", "2", "--cascade", "--force"]).status.success()
     })
     .await;
+    assert!(cluster.cli(2, "cluster upgrade hold").contains("CANNOT go back"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

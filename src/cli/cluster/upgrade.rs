@@ -31,13 +31,19 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     }
     let body = json!({"values": {"upgrade.hold_format": holds}});
     let _: Value = context.client()?.send("changing the hold", V1::changeSettings, &body).await?;
+    let status: Value = context.client()?.call("reading the data format", V1::getCluster).await?;
+    let can_downgrade = holds && status["has_earlier_format"] == true;
     let text = match holds {
+        true if can_downgrade => format!(
+            "The cluster keeps its current data format until you run \"{} cluster upgrade finish\".",
+            context.invocation()
+        ),
         true => format!(
-            "The cluster keeps its current data format until you run \"{0} cluster upgrade finish\".\nIf the replicas can \
-             go back to an earlier release, \"{0} cluster status\" names it.",
+            "The data already has this release's format, so the replicas CANNOT go back to an earlier one.\nThe hold \
+             applies to the next upgrade. To cancel it, run \"{} cluster upgrade finish\".",
             context.invocation()
         ),
         false => "The new data format takes effect as soon as all replicas are running the new release.".into(),
     };
-    context.show(text, &json!({ "held": holds }))
+    context.show(text, &json!({ "held": holds, "can_downgrade": can_downgrade }))
 }

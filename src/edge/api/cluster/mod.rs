@@ -125,6 +125,8 @@ struct LeaderAnswer {
     leader: u64,
 }
 
+const RENEWAL_OVERDUE: std::time::Duration = std::time::Duration::from_secs(14 * 24 * 60 * 60);
+
 /// The status of the cluster, with details about the responding replica.
 #[derive(JsonSchema, Serialize)]
 struct ClusterAnswer {
@@ -147,6 +149,10 @@ struct ClusterAnswer {
     has_tls: bool,
     /// When the TLS certificate expires (RFC 3339), if known.
     certificate_end: Option<String>,
+    /// Whether the TLS certificate should have been renewed by now.
+    certificate_overdue: bool,
+    /// Whether the data still has the format of an earlier release, which a hold would keep.
+    has_earlier_format: bool,
     /// The total number of nodes.
     nodes: usize,
     nodes_online: usize,
@@ -188,7 +194,10 @@ async fn status(
     // A program that embeds the API supplies this problem without reporting it to the cluster.
     let delegation = local.as_ref().and_then(|local| local.delegation_problem.borrow().clone());
     status.warnings.extend(delegation.filter(|problem| !status.warnings.contains(problem)));
-    let end = local.and_then(|Extension(local)| (local.certificate_end)()).or_else(from_ca);
+    let from_file = local.and_then(|Extension(local)| (local.certificate_end)());
+    let end = from_file.or_else(from_ca);
+    // A certificate of the short-lived profile is always close to its expiry.
+    let is_renewing = from_file.is_none() && options.cluster.reported(Concern::Certificate).is_none();
     let now = Time::cluster_now().max(view.clock());
     Json(ClusterAnswer {
         status,
@@ -199,6 +208,8 @@ async fn status(
         server_url: options.server_url.get(),
         has_tls: options.has_tls,
         certificate_end: end.map(|end| end.to_string()),
+        certificate_overdue: end.is_some_and(|end| end <= now || !is_renewing && end.since(now) < RENEWAL_OVERDUE),
+        has_earlier_format: view.command_format() < quorumscale_state::COMMAND_FORMAT,
         nodes: view.node_count(),
         nodes_online: view.online_count(),
         has_policy: view.policy().is_some_and(|policy| !policy.text.trim().is_empty()),

@@ -63,8 +63,8 @@ fn certificates(view: &View, local: &LocalDns) -> Finding {
         return (FunnelCheckState::Ok, "Certificates for nodes are configured.".into());
     };
     let message = format!(
-        "Nodes cannot get certificates through {replicas}. Run \"quorumscale funnel enable --domain DOMAIN\", or set \
-         dns.rfc2136.server to use other name servers."
+        "Nodes cannot get certificates through {replicas}. Run \"quorumscale funnel enable --domain DOMAIN\", or \
+         \"quorumscale dns https enable\" to use a DNS provider."
     );
     (Missing, message)
 }

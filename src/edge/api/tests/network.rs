@@ -46,6 +46,7 @@ async fn settings_report_their_source() {
     assert_eq!((&relay["from"], &relay["relays"][0]), (&"file".into(), &"relay.example.com:443".into()));
     let status = send(&api, request("GET", "/cluster").body(Body::empty()).unwrap()).await.json();
     assert_eq!(status["certificate_end"], "1970-01-01T00:00:00Z");
+    assert_eq!(status["certificate_overdue"], true);
     assert_eq!(status["server_url"], "http://127.0.0.1:8080");
     assert!(status["members"].is_array(), "older clients expect `members` at the top level");
 }

@@ -281,9 +281,11 @@ export interface components {
       archive?: components["schemas"]["ArchiveStatus"];
       backup: components["schemas"]["BackupStatus"] | null;
       certificate_end: string | null;
+      certificate_overdue: boolean;
       client_access: components["schemas"]["ClientAccess"] | null;
       cluster_id: string;
       failures_tolerated: number;
+      has_earlier_format: boolean;
       has_policy: boolean;
       has_quorum: boolean;
       has_tls: boolean;

@@ -9,10 +9,6 @@ import { clientAccess } from "../cluster/status.js";
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
 /** @typedef {import("../../types").Children} Children */
 
-const DAY = 86400000;
-/** Certificates of the short-lived profile are renewed two days before they expire. */
-const RENEWAL_OVERDUE = 1.5 * DAY;
-
 /**
  * @param {import("../../types").App} app
  * @param {ClusterStatus} status
@@ -31,14 +27,8 @@ export function details(app, status, refresh) {
  * @param {ClusterStatus} status
  * @returns {Children}
  */
-function certificate({ has_tls: hasTls, certificate_end: end, server_url: url }) {
-  if (end)
-    return [
-      "Expires ",
-      relativeTime(end),
-      " ",
-      new Date(end).getTime() - Date.now() < RENEWAL_OVERDUE && badge("Not renewed", "bad"),
-    ];
+function certificate({ has_tls: hasTls, certificate_end: end, certificate_overdue: isOverdue, server_url: url }) {
+  if (end) return ["Expires ", relativeTime(end), " ", isOverdue && badge("Not renewed", "bad")];
   if (hasTls) return "In use. Its expiry date is unknown.";
   return url.startsWith("https:") ? "Managed by a reverse proxy" : "None (plain HTTP)";
 }
