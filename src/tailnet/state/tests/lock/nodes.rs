@@ -183,3 +183,16 @@ fn webhooks_report_signature_changes() {
         assert_eq!(events, expected.as_slice(), "{command:?}");
     }
 }
+
+#[test]
+fn cleanup_spares_a_signing_node() {
+    let mut world = locked();
+    for (node, key) in [(4, 1), (5, 2)] {
+        let lock = world.state.lock_credentials(Some(signer(key).key()), None);
+        world.ok(with_key("alice", Registration { lock, ..registration(node) }));
+    }
+    assert_eq!(
+        [4, 5].map(|id| crate::absence::may_delete(&world.state, world.state.node(NodeId(id)).unwrap())),
+        [false, true]
+    );
+}
