@@ -90,9 +90,17 @@ impl HostedFeeds {
     }
 
     /// Charges an applied entry to its tailnet.
-    pub fn charge(&self, root: &State, id: TailnetId, source: Source, rows: &[Row], time: Duration) {
+    pub fn charge(
+        &self,
+        root: &State,
+        id: TailnetId,
+        source: Source,
+        kind: &'static str,
+        rows: &[Row],
+        time: Duration,
+    ) {
         let Some(state) = root.hosted(id) else { return };
-        self.quotas.charge(state, source, rows, time);
+        self.quotas.charge(state, source, kind, rows, time);
         self.ledger.account(id).count(|usage| usage.apply_micros += time.as_micros() as u64);
     }
 

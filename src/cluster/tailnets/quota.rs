@@ -20,6 +20,11 @@ const MAX_DEBT: Duration = Duration::from_secs(120);
 /// The records and bytes that count as one write.
 const ROWS_PER_WRITE: usize = 16;
 const BYTES_PER_WRITE: usize = 8 << 10;
+/// All tailnets wait while an entry is applied. Longer steps must be too rare to affect their 99th percentile.
+const LONG_STEP: Duration = Duration::from_millis(10);
+/// The writes that each further millisecond counts as, which allows 0.1% of the time at the default quota.
+const WRITES_PER_LONG_MILLI: f64 = 20.0;
+const LONG_STEP_BURST: Duration = Duration::from_secs(300);
 /// A reserve has room for two requests, and then for one at this interval.
 const RESERVE_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -42,6 +47,8 @@ pub(crate) struct WriteQuotas {
     writes: Pacer<TailnetId>,
     removals: Pacer<TailnetId>,
     work: Pacer<(TailnetId, Source)>,
+    /// For each kind of command, so that a large change blocks only others like it.
+    long_steps: Pacer<(TailnetId, &'static str)>,
     reserves: Pacer<(TailnetId, &'static str)>,
 }
 
@@ -55,17 +62,22 @@ impl WriteQuotas {
             writes: Pacer::new(WRITE_BURST),
             removals: Pacer::new(WRITE_BURST),
             work: Pacer::new(WORK_BURST),
+            long_steps: Pacer::new(LONG_STEP_BURST),
             reserves: Pacer::new(RESERVE_INTERVAL),
         }
     }
 
     /// Charges the records that an entry has written, or else one write for each millisecond. The replicas measure
     /// different times, which is harmless, because this only affects the writes that they propose later.
-    pub fn charge(&self, state: &State, source: Source, rows: &[Row], time: Duration) {
+    pub fn charge(&self, state: &State, source: Source, kind: &'static str, rows: &[Row], time: Duration) {
         let bytes: usize = rows.iter().filter_map(|row| row.value.as_ref()).map(Vec::len).sum();
         let work = (rows.len() / ROWS_PER_WRITE + bytes / BYTES_PER_WRITE).max(time.as_millis() as usize) as f64;
         let work = work.min(MAX_DEBT.as_secs_f64() * rate(state));
         _ = self.work.reserve((state.tailnet_id(), source), work, rate(state), MAX_DEBT);
+        if let Some(excess) = time.checked_sub(LONG_STEP).filter(|_| source == Source::Admins) {
+            let writes = (excess.as_millis() as f64 * WRITES_PER_LONG_MILLI).min(MAX_DEBT.as_secs_f64() * rate(state));
+            _ = self.long_steps.reserve((state.tailnet_id(), kind), writes, rate(state), MAX_DEBT);
+        }
     }
 }
 
@@ -86,7 +98,7 @@ impl Cluster {
     /// Charges a write that is expensive to prepare and can take access away. Returns the handle to write it with.
     pub async fn prepay(&self, kind: &'static str) -> Result<Self, Unavailable> {
         if self.scope.is_some() && !self.is_operator() {
-            tokio::time::sleep(self.charge(Source::Admins, Removal::Possible, kind, 1)?).await;
+            tokio::time::sleep(self.charge(Source::Admins, Removal::Possible, kind, 1, false)?).await;
         }
         Ok(Self { is_prepaid: true, ..self.clone() })
     }
@@ -98,7 +110,13 @@ impl Cluster {
         let wait = if self.is_prepaid {
             Duration::ZERO
         } else {
-            self.charge(source, rules.removal, rules.reserve.unwrap_or(envelope.command.kind()), rules.cost)?
+            self.charge(
+                source,
+                rules.removal,
+                rules.reserve.unwrap_or(envelope.command.kind()),
+                rules.cost,
+                rules.is_large,
+            )?
         };
         // Even an elapsed timer would take up to a millisecond.
         if !wait.is_zero() {
@@ -124,6 +142,7 @@ impl Cluster {
         removal: Removal,
         kind: &'static str,
         cost: usize,
+        is_large: bool,
     ) -> Result<Duration, Unavailable> {
         let (id, rate, quotas) = (self.tailnet(), rate(&self.view()), self.quotas());
         if removal == Removal::Only {
@@ -134,8 +153,16 @@ impl Cluster {
             Source::Admins => quotas.work.reserve((id, source), 0.0, rate, MAX_DELAY),
             Source::Nodes => quotas.work.reserve((id, source), 0.0, rate, MAX_DELAY).or(Ok(MAX_DELAY)),
         };
-        let wait = debt.and_then(|debt| Ok(debt.max(quotas.writes.reserve(id, cost as f64, rate, MAX_WAIT)?)));
+        let long_steps = match source {
+            Source::Admins => quotas.long_steps.reserve((id, kind), 0.0, rate, Duration::ZERO),
+            Source::Nodes => Ok(Duration::ZERO),
+        };
+        let wait = long_steps
+            .and(debt)
+            .and_then(|debt| Ok(debt.max(quotas.writes.reserve(id, cost as f64, rate, MAX_WAIT)?)));
         let from_reserve = |wait| match removal {
+            // Only commands of its own kind can have used up that time, as with a reserve.
+            Removal::Possible if is_large && long_steps.is_err() => Err(wait),
             Removal::Possible => self.use_reserve(kind).map(|()| Duration::ZERO),
             Removal::Never | Removal::Only => Err(wait),
         };
@@ -147,5 +174,23 @@ impl Cluster {
                 wait.as_secs() + 1
             ))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_steps_block_only_their_own_kind() {
+        let (quotas, state) = (WriteQuotas::new(), State::default());
+        let charge = |kind, millis, times| {
+            (0..times).for_each(|_| quotas.charge(&state, Source::Admins, kind, &[], Duration::from_millis(millis)));
+            quotas.long_steps.reserve((state.tailnet_id(), kind), 0.0, 1.0, Duration::ZERO)
+        };
+        assert!(charge("large", 100, 3).is_ok());
+        assert!(charge("large", 100, 1).is_err());
+        assert!(charge("small", 10, 1000).is_ok());
+        assert!(charge("large", 10_000, 100).unwrap_err() <= 2 * MAX_DEBT);
     }
 }

@@ -19,6 +19,7 @@ use Urgency::{Deferrable, Revocation, Upkeep};
 
 /// The number of client reports that cost as much as one write.
 const REPORTS_PER_WRITE: usize = 32;
+const LARGE_POLICY: usize = 256 << 10;
 
 pub struct Rules {
     pub(crate) reach: Reach,
@@ -29,6 +30,8 @@ pub struct Rules {
     pub reserve: Option<&'static str>,
     /// The number of writes that the tailnet's quota is charged.
     pub cost: usize,
+    /// Whether the command is so large that writing it delays other tailnets.
+    pub is_large: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -102,7 +105,7 @@ fn cluster(urgency: Urgency) -> Rules {
 
 fn self_service(urgency: Urgency, members: Members) -> Rules {
     let removal = if urgency == Revocation { Removal::Possible } else { Removal::Never };
-    Rules { reach: Reach::Tailnet, members, urgency, removal, reserve: None, cost: 1 }
+    Rules { reach: Reach::Tailnet, members, urgency, removal, reserve: None, cost: 1, is_large: false }
 }
 
 fn session_reserve(state: &State, session: &ConsoleSession) -> Option<&'static str> {
@@ -227,6 +230,9 @@ fn of_core(command: &Command, state: &State) -> Rules {
         | EditWebhooks { edit: WebhookEdit::Delete { .. } }
         | EditFederatedIdentity { edit: FederationEdit::Delete, .. } => tailnet(Revocation).removing(true),
 
+        SetPolicy { text, .. } | PutPolicy { text, .. } => {
+            Rules { is_large: text.len() > LARGE_POLICY, ..tailnet(Revocation) }
+        }
         SetUserAccess { .. }
         | UpdateOauthClient { .. }
         | EditFederatedIdentity { .. }
@@ -237,8 +243,6 @@ fn of_core(command: &Command, state: &State) -> Rules {
         | SetTags { .. }
         | EditPostureAttributes { .. }
         | SetApprovedRoutes { .. }
-        | SetPolicy { .. }
-        | PutPolicy { .. }
         | EditLock { .. }
         | EditServices { .. }
         | EditSettings { .. }

@@ -18,6 +18,8 @@ const TAILNETS_PER_TICK: usize = 256;
 const SMALL_EDIT: i64 = 256;
 /// Narrower rules can be longer than the ones that they replace.
 const SMALL_POLICY_EDIT: usize = 64 << 10;
+/// Enough for a stricter setting, or for a new signing key.
+const SMALL_SETTING: i64 = 8 << 10;
 
 /// Rejects a command that the caller may not write in a hosted tailnet.
 fn check(command: &AnyCommand, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
@@ -49,17 +51,23 @@ pub(crate) fn run(root: &mut Transaction, proposal: &AnyProposal) -> Outcome {
     if state.base_domain() != before.base_domain() {
         SettingScope::check("dns.base_domain", operator.is_some())?;
     }
-    let is_exempt = root.has_join_rules() && may_exceed_storage(command, &before, &state);
+    let is_exempt = root.has_join_rules() && may_exceed_storage(command, &before, &state, &writes.0);
     check_quotas(root, &before, &state, if is_request && !is_exempt { &writes.0 } else { &[] })?;
     commit(root, id, Some(state), writes)?;
     sharing::deliver(root)?;
     Ok(done)
 }
 
-fn may_exceed_storage(command: &AnyCommand, before: &State, after: &State) -> bool {
+/// Returns true for commands that can take access away, and cannot add records without limit.
+fn may_exceed_storage(command: &AnyCommand, before: &State, after: &State, writes: &[Write]) -> bool {
     let size = |state: &State| state.policy().map_or(0, |policy| policy.text.len());
-    let sets_policy = matches!(command.core(), Some(Command::SetPolicy { .. } | Command::PutPolicy { .. }));
-    command.rules(before).removal == Removal::Only || sets_policy && size(after) <= size(before) + SMALL_POLICY_EDIT
+    match command.core() {
+        Some(Command::SetPolicy { .. } | Command::PutPolicy { .. }) => size(after) <= size(before) + SMALL_POLICY_EDIT,
+        Some(Command::EditSettings { .. } | Command::PutIdTokenKey { .. }) => {
+            writes.iter().filter(|write| is_counted(write)).map(Write::growth).sum::<i64>() <= SMALL_SETTING
+        }
+        _ => command.rules(before).removal == Removal::Only,
+    }
 }
 
 /// Returns true if a record counts toward the storage quota. A tailnet cannot delete the others, which have their own limits.

@@ -26,6 +26,8 @@ async fn access_can_be_taken_away_over_every_quota() {
     acme.ok("POST", &format!("/node/{node}/expire"), json!({})).await;
     acme.ok("POST", &format!("/user/{user}/disable"), json!({})).await;
     acme.ok("DELETE", &format!("/node/{node}"), Value::Null).await;
+    acme.ok("PATCH", "/settings", json!({"values": {"devices.approval": true}})).await;
+    acme.ok("POST", "/id-tokens/rotate-key", json!({})).await;
     acme.ok("PUT", "/policy", json!({"policy": r#"{"grants": []}"#})).await;
     // The history and the audit log are not the tailnet's to delete, so they don't count.
     acme.world.user("carol").await;
