@@ -9,7 +9,7 @@ source "$root/benches/scripts/options.sh"
 check_binaries "${BINARY:-}"
 binary=${BINARY:-$binary}
 healthy_within=60
-stopped_within=20
+stopped_within=40
 voters=${REPLICAS:-3}
 [[ $voters =~ ^[3-9]$ ]] || die "REPLICAS=$voters: must be a number from 3 to 9"
 check_variable HTTPS '[01]' '1 or 0'

@@ -67,7 +67,9 @@ use tokio_util::sync::CancellationToken;
 const DRAIN: Duration = Duration::from_millis(1500);
 /// The drain time allowed per open stream, so that a replica with few streams stops quickly.
 const DRAIN_PER_STREAM: Duration = Duration::from_millis(10);
-/// The shutdown deadline, chosen so that the process exits within five seconds. Unfinished work is safe to abandon,
+/// The further time for handing over more streams than that. Kubernetes kills a pod after 30 s by default.
+const HANDOVER: Duration = Duration::from_secs(25);
+/// The deadline for the rest of the shutdown, which takes less than five seconds. Unfinished work is safe to abandon,
 /// because every acknowledged write is already on disk.
 const STOP_TIMEOUT: Duration = Duration::from_millis(4800);
 
@@ -231,14 +233,18 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
 
     cluster.restart_requested().run_until_cancelled(signals.wait(&[&reload, &reload_certificate])).await;
     tracing::info!("stopping");
-    quorumscale_cluster::end_process_after(STOP_TIMEOUT);
+    let handover = Some(drain_time(&sites.hubs()).min(HANDOVER)).filter(|time| *time > DRAIN);
+    quorumscale_cluster::end_process_after(STOP_TIMEOUT + handover.unwrap_or_default());
     // Hand over the virtual IP first, because that requires a write.
     stop_access.cancel();
     let _ = tokio::join!(access, sites.flush_usage(), quorumscale_cluster::archive::flush(&cluster));
     cluster.leave().await;
     let hubs = sites.hubs();
-    let streams = u32::try_from(hubs.iter().map(Hub::streams).sum::<usize>()).unwrap_or(u32::MAX);
-    let drain_time = DRAIN.min(DRAIN_PER_STREAM.saturating_mul(streams));
+    if let Some(time_limit) = handover {
+        tracing::info!("handing clients over to the other replicas, which can take {time_limit:.0?}");
+        quorumscale_netmap::hand_over(&hubs, time_limit).await;
+    }
+    let drain_time = drain_time(&hubs).min(DRAIN);
     futures::future::join_all(hubs.iter().map(|hub| hub.drain(drain_time))).await;
     stop.cancel();
     if let Some(relay) = relay_handle {
@@ -247,6 +253,10 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     cluster.shutdown().await;
     tracing::info!("stopped");
     Ok(())
+}
+
+fn drain_time(hubs: &[Hub]) -> Duration {
+    DRAIN_PER_STREAM.saturating_mul(u32::try_from(hubs.iter().map(Hub::streams).sum::<usize>()).unwrap_or(u32::MAX))
 }
 
 /// Starts the tasks that manage the cluster's settings, and returns a live configuration that includes those settings.

@@ -1,9 +1,11 @@
 //! Limits the number of full maps being sent concurrently.
 
 use super::client_activity::{ClientActivity, RequestedPing};
+use super::handover::{ARRIVAL_TIMEOUT, Arrival};
+use super::lock;
 use super::reconnect_storm::StormDetector;
 use super::round_gate::RoundGate;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -11,6 +13,9 @@ use tokio::time::{Instant, sleep_until, timeout};
 /// The maximum number of full maps in flight. With a limit, early clients get their maps early instead of all clients
 /// getting them late. The maps can also total gigabytes, which a host running many clients can't absorb at once.
 const IN_FLIGHT: usize = 16;
+/// The further maps in flight for clients that skip the queue, and for how long after a failover they may do that.
+const EXPRESS: usize = 4;
+const FAILOVER: Duration = Duration::from_secs(60);
 
 /// The longest a client waits for a storm to end, per node in the tailnet and overall. The delay scales because larger
 /// tailnets take longer both to render a full map and to announce a client to its peers.
@@ -33,11 +38,15 @@ const MIN_PINGED_SIZE: u64 = 16 * 1024;
 /// only after the others have connected. In the meantime, it keeps using its previous map and receives keep-alives.
 #[derive(Debug)]
 pub(super) struct FullMapLimiter {
-    storm: Arc<StormDetector>,
+    pub storm: Arc<StormDetector>,
     gate: RoundGate,
     /// Held by the client at the head of the queue.
     head: Semaphore,
     in_flight: Arc<Semaphore>,
+    express: Arc<Semaphore>,
+    /// Counts only fresh clients, which must all queue if they are a storm themselves.
+    fresh: StormDetector,
+    last_moved: Mutex<Option<Instant>>,
 }
 
 /// Permission to render and send one full map.
@@ -61,7 +70,31 @@ struct StartedTransfer {
 
 impl FullMapLimiter {
     pub fn new(storm: Arc<StormDetector>, gate: RoundGate) -> Self {
-        Self { storm, gate, head: Semaphore::new(1), in_flight: Arc::new(Semaphore::new(IN_FLIGHT)) }
+        Self {
+            storm,
+            gate,
+            head: Semaphore::new(1),
+            in_flight: Arc::new(Semaphore::new(IN_FLIGHT)),
+            express: Arc::new(Semaphore::new(EXPRESS)),
+            fresh: StormDetector::default(),
+            last_moved: Mutex::default(),
+        }
+    }
+
+    /// Counts a client before its session opens. Returns a permit if it may skip the queue.
+    pub async fn admit(&self, arrival: Arrival) -> Option<FullMapPermit> {
+        match arrival {
+            // Its peers see no change, so it starts no storm. Delaying its session slows its replica's handover down.
+            Arrival::HandedOver => _ = Box::pin(timeout(ARRIVAL_TIMEOUT / 2, self.head.acquire())).await,
+            Arrival::Displaced | Arrival::Fresh => self.storm.connected(),
+        }
+        if arrival != Arrival::Fresh {
+            *lock(&self.last_moved) = Some(Instant::now());
+            return None;
+        }
+        self.fresh.connected();
+        lock(&self.last_moved).filter(|time| time.elapsed() < FAILOVER && self.fresh.connecting_until().is_none())?;
+        self.express.clone().try_acquire_owned().ok().map(FullMapPermit::new)
     }
 
     /// Returns a permit if one is available immediately.

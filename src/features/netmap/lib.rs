@@ -11,6 +11,7 @@
 //! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
 //! | `stream_calls` | Passes a client's requests on to the replica that has its stream |
 //! | `placement` | Moves a client's stream or its relayed traffic to another replica |
+//! | `handover` | Paces a stopping replica's clients, and determines why a client connects |
 //! | `policy_delivery` | Tracks whether each client has received the current policy |
 //! | `tailnet_lock` | Announces the state of tailnet lock until each client has synced |
 //! | `report_batcher` | Batches client reports into commands |
@@ -52,6 +53,7 @@
 //! change that may revoke access skips that pause (`src/features/netmap/priority.rs`), or waits up to 500 ms if it
 //! follows another such change. Handshakes and queued full maps wait until a round is over. A reconnecting client still
 //! learns of the revocation only from its full map, because the protocol cannot resume a stream.
+//! Clients that log in or wake up during a failover skip the queue.
 //!
 //! Each stream is a *session* in the replicated state, so all replicas agree on which nodes are online. A replica
 //! batches a few milliseconds of session changes into one command. A node is online while it has a session on any
@@ -70,6 +72,7 @@ mod duplicates;
 mod frame;
 mod full_map_limiter;
 mod funnel_audience;
+mod handover;
 mod idset;
 mod mailbox;
 mod meters;
@@ -96,6 +99,7 @@ pub use bench::{FanOutBench, FanOutCost, RenderBench, compressed_len};
 pub use c2n::{VipService, VipServices};
 pub use client_activity::ClientActivity;
 pub use frame::frame as frame_message;
+pub use handover::hand_over;
 pub use ping::PingOutcome;
 pub use policy_delivery::ListOutdated;
 pub use quorumscale_cluster::C2nError;
@@ -111,6 +115,7 @@ mod tests;
 use bytes::Bytes;
 use c2n::PendingRequests;
 use full_map_limiter::FullMapLimiter;
+use handover::Arrival;
 use mailbox::{PendingChanges, StreamEnd};
 use meters::METERS;
 use ping::PendingPings;
@@ -161,7 +166,6 @@ struct Inner {
     registry: StreamRegistry,
     renderer: Renderer,
     reports: ReportBatcher,
-    storm: Arc<StormDetector>,
     full_maps: FullMapLimiter,
     updates: Arc<UpdateScheduler>,
     pings: PendingPings,
@@ -290,8 +294,7 @@ impl Hub {
             registry: StreamRegistry::new(cluster.clone(), updates.clone()),
             renderer: Renderer::new(&environment),
             reports: ReportBatcher::new(cluster.clone()),
-            full_maps: FullMapLimiter::new(storm.clone(), updates.gate.clone()),
-            storm,
+            full_maps: FullMapLimiter::new(storm, updates.gate.clone()),
             updates: updates.clone(),
             pings: PendingPings::default(),
             c2n: PendingRequests::default(),
@@ -333,10 +336,10 @@ impl Hub {
         activity: ClientActivity,
         host: Option<&str>,
     ) -> Result<MapStream, WriteError> {
-        self.inner.storm.connected();
+        let express = self.inner.full_maps.admit(Arrival::of(&self.inner.cluster, update.node)).await;
         let session = StreamSession::open(Arc::clone(&self.inner), update, host, activity.clone()).await?;
         self.inner.policies.ready().await;
-        Ok(stream::stream(Arc::clone(&self.inner), session, options, activity)?)
+        Ok(stream::stream(Arc::clone(&self.inner), session, options, activity, express)?)
     }
 
     /// Stores an update that a client sent outside its stream, and returns once it is applied. Dropping the future

@@ -68,6 +68,7 @@ pub(super) fn stream(
     session: StreamSession,
     options: StreamOptions,
     activity: ClientActivity,
+    express: Option<FullMapPermit>,
 ) -> Result<MapStream, Refused> {
     let keep_alive_at = Instant::now() + inner.keep_alive;
     let mut stream = Stream {
@@ -88,7 +89,7 @@ pub(super) fn stream(
     };
     // A sparse map needs no permit: it is small, and includes few of the clients that are still connecting.
     let is_sparse = stream.inner.renderer.is_sparse(&stream.inner.cluster.view(), stream.session.stream.node);
-    let permit = if is_sparse { None } else { stream.inner.full_maps.try_acquire() };
+    let permit = if is_sparse { None } else { express.or_else(|| stream.inner.full_maps.try_acquire()) };
     if !is_sparse && permit.is_none() {
         stream.wait_for_permit();
     } else {

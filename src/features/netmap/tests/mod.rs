@@ -3,6 +3,7 @@
 mod access;
 mod c2n;
 mod funnel;
+mod handover;
 mod pings;
 mod policy_options;
 mod posture;

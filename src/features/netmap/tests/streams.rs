@@ -23,7 +23,7 @@ async fn storm_sends_keep_alives_then_full_map() {
     for n in 0..1000 {
         tailnet.node(&format!("n{n}")).await;
     }
-    tailnet.hub.inner.storm.simulate(LONG);
+    tailnet.hub.inner.full_maps.storm.simulate(LONG);
     let mut client = tailnet.open(a).await;
     assert_eq!(decode(&client.stream.next().await.unwrap(), true), br#"{"KeepAlive":true}"#);
     assert!(tailnet.cluster.view().is_online(a), "the node is online before it receives its map");
@@ -58,7 +58,7 @@ async fn revocations_do_not_wait_for_a_storm() {
 async fn stalled_client_does_not_delay_others() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
-    tailnet.hub.inner.storm.simulate(LONG);
+    tailnet.hub.inner.full_maps.storm.simulate(LONG);
     let mut stalled = tailnet.open(a).await;
     assert!(stalled.stream.next().await.is_some(), "expected a keep-alive");
     let (_client, first) = tailnet.join(b).await;
@@ -69,7 +69,7 @@ async fn stalled_client_does_not_delay_others() {
 async fn deletion_before_full_map_ends_stream() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
-    tailnet.hub.inner.storm.simulate(LONG);
+    tailnet.hub.inner.full_maps.storm.simulate(LONG);
     let mut client = tailnet.open(a).await;
     tailnet.write(Command::DeleteNode { id: a }).await;
     assert_eq!(client.try_next().await, None);

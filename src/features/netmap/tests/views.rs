@@ -164,7 +164,7 @@ proptest! {
                 let id = tailnet.node_of(Owner::User(*user), &format!("n{n}")).await;
                 // Every other client connects during a reconnect storm, and gets its full map after further changes.
                 if n % 2 == 1 {
-                    tailnet.hub.inner.storm.simulate(Duration::ZERO);
+                    tailnet.hub.inner.full_maps.storm.simulate(Duration::ZERO);
                     clients.push((id, tailnet.open(id).await, ClientView::default()));
                     continue;
                 }
