@@ -404,7 +404,9 @@ async fn trim_caches(inner: Arc<Inner>) {
     const DELAY: Duration = Duration::from_secs(20);
     let mut applied = inner.cluster.applied();
     while applied.changed().await.is_ok() {
+        let changed = inner.cluster.now();
         tokio::time::sleep(DELAY).await;
+        inner.policies.forget_replaced(changed + DELAY / 2);
         inner.renderer.trim(&inner.cluster.view());
         inner.registry.shrink();
     }

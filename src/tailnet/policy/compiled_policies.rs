@@ -64,6 +64,19 @@ impl CompiledPolicies {
         self.compile_lock.ready().await;
     }
 
+    /// Frees the previous policy if it was replaced before `time`. A large one takes tens of megabytes.
+    #[doc(hidden)]
+    pub fn forget_replaced(&self, time: quorumscale_state::Time) {
+        let cached = self.cached.load();
+        let is_due = |it: &&Arc<CompiledPolicy>| {
+            it.before.is_some() && it.state.policy().is_none_or(|policy| policy.updated < time)
+        };
+        if let Some(it) = cached.as_ref().filter(is_due) {
+            let alone = CompiledPolicy { state: it.state.clone(), view: it.view.clone(), before: None };
+            self.cached.compare_and_swap(&*cached, Some(Arc::new(alone)));
+        }
+    }
+
     fn update(&self, state: &State, cached: Option<Arc<CompiledPolicy>>) -> Arc<PolicyView> {
         let has_policy = |cached: &Arc<CompiledPolicy>| identity(&cached.state) == identity(state);
         if let Some(cached) = cached.as_ref().filter(|cached| has_policy(cached)) {
