@@ -118,10 +118,13 @@ async fn come_online(swarm: &Arc<Swarm>) -> Result<ChangeDelivery, ChangeError> 
     node.register(swarm).await?;
     node.report(swarm).await?;
     node.fetch_id(swarm).await?;
-    let id = node_id(&node)?;
     swarm.add(node.clone());
     tokio::time::sleep(SETTLE_DELAY).await;
-    let tokens = [format!("\"NodeID\":{id},"), format!("\"ID\":{id},"), format!("\"{id}\":true")];
+    let tokens = match node_id(&node) {
+        Ok(id) => vec![format!("\"NodeID\":{id},"), format!("\"ID\":{id},"), format!("\"{id}\":true")],
+        // Headscale sends maps only on streams. No other node changes at this time.
+        Err(_) => vec!["\"Online\":true".into()],
+    };
     let connect = async {
         node.start_stream(swarm);
         Ok(())
