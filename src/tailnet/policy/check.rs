@@ -5,7 +5,7 @@ use super::diagnostics::{self, Diagnostic};
 use super::hujson::{Document, Reference};
 use super::tailnet::{PolicyUser, Tailnet};
 use super::user_index::UserIndex;
-use super::{Budget, MAX_TEXT, Policy, PolicyError, parse};
+use super::{Budget, Policy, PolicyError, parse};
 use quorumscale_state::{Replica, State};
 use std::collections::BTreeSet;
 
@@ -32,9 +32,8 @@ impl Diagnosis {
         is_stored: bool,
         checks: impl FnOnce(&Policy, &Document) -> Result<(), PolicyError>,
     ) -> Self {
-        if text.len() > MAX_TEXT {
-            let message = format!("the policy is {} bytes, but the limit is {MAX_TEXT} bytes", text.len());
-            return Self::rejected(PolicyError::new(message));
+        if let Err(error) = parse::check_length(text) {
+            return Self::rejected(error);
         }
         let mut document = match Document::read(text) {
             Ok(document) => document,

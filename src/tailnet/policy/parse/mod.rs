@@ -25,6 +25,7 @@ mod ssh;
 pub(super) use ports::{PortError, has_ports, protocol};
 pub(super) use rules::{RuleError, host_and_ports};
 
+use super::MAX_TEXT;
 use super::alias::Names;
 use super::hujson::Document;
 use super::{Policy, PolicyError, diagnostics};
@@ -52,6 +53,7 @@ impl Policy {
 
     /// Parses a policy from a request or a file. Its expanded size is limited unless `state` already stores it.
     pub(super) fn parse_submitted(text: &str, state: &State) -> Result<Self, PolicyError> {
+        check_length(text)?;
         Self::parse_text(text, is_stored(text, state))
     }
 
@@ -68,6 +70,13 @@ impl Policy {
         let Some(root) = &document.root else { return Self::default() };
         let expansion = &mut Expansion::new(if document.is_stored { usize::MAX } else { MAX_SIZE });
         sections(document, Fields::all(document, root), expansion).unwrap_or_default()
+    }
+}
+
+pub(super) fn check_length(text: &str) -> Result<(), PolicyError> {
+    match text.len() {
+        0..=MAX_TEXT => Ok(()),
+        length => Err(PolicyError::new(format!("the policy is {length} bytes, but the limit is {MAX_TEXT} bytes"))),
     }
 }
 
