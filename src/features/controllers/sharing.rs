@@ -3,8 +3,8 @@
 //! Every replica derives them from its own state, so ending a share needs no further write. Only the addresses of new
 //! guests have to be agreed on, and the leader assigns those.
 
-use quorumscale_cluster::Concern;
 use quorumscale_cluster::tailnets::Tailnets;
+use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_policy::Policy;
 use quorumscale_policy::sharing::{self, Guests, Links, MAX_LINKS, Side};
 use quorumscale_state::sharing::ShareEdit;
@@ -51,7 +51,8 @@ impl Sharing {
                 continue;
             }
             hosted = hosted.resubscribe();
-            let task = tokio::task::spawn_blocking(move || (evaluation.update(&view), evaluation));
+            let cluster = root.clone();
+            let task = tokio::task::spawn_blocking(move || (evaluation.update(&cluster, &view), evaluation));
             let (changed, updated) = match task.await.map_err(tokio::task::JoinError::try_into_panic) {
                 Ok(result) => result,
                 Err(Err(_)) => return,
@@ -101,6 +102,10 @@ async fn assign(tailnets: Tailnets, id: TailnetId, edit: ShareEdit) -> TailnetId
     id
 }
 
+fn charged<T>(cluster: &Cluster, id: TailnetId, work: impl FnOnce() -> T) -> T {
+    if id.is_default() { work() } else { cluster.account_of(id).charging(work) }
+}
+
 /// The results so far, which are reused for the tailnets that have not changed.
 #[derive(Default)]
 struct Evaluation {
@@ -120,8 +125,8 @@ struct KnownSide {
 
 impl Evaluation {
     /// Returns the guests of the tailnets that may be affected.
-    fn update(&mut self, root: &State) -> Vec<(TailnetId, Guests)> {
-        let changed = self.update_sides(root);
+    fn update(&mut self, cluster: &Cluster, root: &State) -> Vec<(TailnetId, Guests)> {
+        let changed = self.update_sides(cluster, root);
         let mut affected = changed.clone();
         self.links.retain(|(from, to), _| {
             let is_stale = changed.contains(from) || changed.contains(to);
@@ -139,7 +144,10 @@ impl Evaluation {
             for from in
                 sources.into_iter().filter(|from| *from != to && (changed.contains(from) || changed.contains(&to)))
             {
-                let links = side(&from).map(|source| sharing::links(source, destination)).unwrap_or_default();
+                let cause = if changed.contains(&to) { to } else { from };
+                let links = side(&from)
+                    .map(|source| charged(cluster, cause, || sharing::links(source, destination)))
+                    .unwrap_or_default();
                 if !links.links.is_empty() || links.is_truncated {
                     affected.extend([from, to]);
                     self.links.insert((from, to), links);
@@ -150,7 +158,7 @@ impl Evaluation {
     }
 
     /// Returns the tailnets that have changed, or have begun or ceased to share.
-    fn update_sides(&mut self, root: &State) -> BTreeSet<TailnetId> {
+    fn update_sides(&mut self, cluster: &Cluster, root: &State) -> BTreeSet<TailnetId> {
         let mut before = std::mem::take(&mut self.sides);
         let mut changed = BTreeSet::new();
         let ids = root.sharing_tailnets().chain(root.sharing_tailnets().next().map(|_| TailnetId::DEFAULT));
@@ -162,7 +170,9 @@ impl Evaluation {
             changed.extend(known.as_ref().is_none_or(|known| known.revision != revision).then_some(id));
             let policy = match known.filter(|known| known.text == text) {
                 Some(known) => known.policy,
-                None => Policy::parse(text.as_ref().map_or("", |policy| &policy.text)).ok().map(Arc::new),
+                None => charged(cluster, id, || Policy::parse(text.as_ref().map_or("", |policy| &policy.text)))
+                    .ok()
+                    .map(Arc::new),
             };
             self.sides.insert(id, KnownSide { revision, text, policy });
         }
