@@ -173,6 +173,8 @@ struct Explainer<'e> {
 
 /// Rendering a filter and parsing it again needs this many times its size.
 const FILTER_COPIES: usize = 6;
+/// A node's tags are copied and looked up again for each rule.
+const STEPS_PER_TAG: usize = 25;
 
 impl<'e> Explainer<'e> {
     fn new(text: &'e str, state: &'e State, budget: &'e Budget) -> Result<Self, PolicyError> {
@@ -202,6 +204,10 @@ impl<'e> Explainer<'e> {
     }
 
     fn apply(&self, policy: &Policy, devices: &[Device]) -> Result<Classes, OverBudget> {
+        for device in devices {
+            let tags = if let quorumscale_state::Owner::Tags(tags) = &device.owner { tags.len() } else { 0 };
+            self.budget.spend(tags * STEPS_PER_TAG + device.routes.len())?;
+        }
         Classes::within(self.budget, policy, &[], &self.users, devices.iter().cloned(), self.service.as_slice())
     }
 
