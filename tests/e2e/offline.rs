@@ -40,6 +40,8 @@ async fn only_a_lasting_absence_is_reported() {
     receiver.event("nodeOnline").await;
     eventually("the notice is emailed", TIMEOUT, || mail.count("nas is back online") == 1).await;
     assert_eq!((receiver.events("nodeOffline").len(), mail.count("nas is offline"), mail.count("")), (1, 1, 2));
+    cluster.cli(1, "nodes expire -i printer --force");
+    eventually("an expired node is reported", TIMEOUT, || mail.count("printer is offline") == 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

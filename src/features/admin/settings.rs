@@ -21,7 +21,7 @@ pub async fn change(
     changes: &Changes,
 ) -> Result<Result<Vec<String>, ChangeError>, OperationError> {
     check_permissions(options, principal, changes)?;
-    crate::absence::check_names(options, changes).await?;
+    let changes = &crate::absence::resolve_names(options, changes).await?;
     if changes.settings().any(|setting| setting.key == BASE_DOMAIN) {
         check_domain_change(options, principal, &*options.cluster.linearizable().await?, changes)?;
     }

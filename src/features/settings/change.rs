@@ -92,6 +92,14 @@ struct Plan {
 }
 
 impl Changes {
+    /// Replaces the new value of a list, if it has one.
+    #[doc(hidden)]
+    pub fn replace_list(&mut self, key: &str, items: Vec<String>) {
+        if let Some((_, Some(value @ Value::Array(_)))) = self.values.get_mut(key) {
+            *value = items.into();
+        }
+    }
+
     /// Parses keys and values from a caller. `null` unsets a value.
     pub fn parse(values: impl IntoIterator<Item = (String, Value)>) -> Result<Self, ChangeError> {
         /// The limit on the work for an invalid request, because each unknown key is compared with all known ones.

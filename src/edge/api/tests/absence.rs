@@ -47,6 +47,13 @@ async fn settings_follow_people_and_nodes_instead_of_names() {
     world.ok("POST", &format!("/user/{alice}/rename/ali"), Value::Null).await;
     world.ok("POST", &format!("/node/{nas}/rename/storage"), Value::Null).await;
     world.ok("DELETE", &format!("/user/{bob}"), Value::Null).await;
-    assert_eq!(world.ok("GET", "/absent-nodes", Value::Null).await["owners"], json!(["ali"]));
-    assert!(world.ok("GET", "/settings", Value::Null).await.to_string().contains(r#"["storage"]"#));
+    assert_eq!(world.ok("GET", "/absent-nodes", Value::Null).await["owners"], json!(["ali#1", "bob#2"]));
+    world.join("spared", Owner::User(world.user("bob").await)).await;
+    assert_eq!(world.ok("GET", "/absent-nodes", Value::Null).await["total"], 1, "this is another bob");
+    assert!(world.ok("GET", "/settings", Value::Null).await.to_string().contains("storage#1"));
+
+    world.ok("DELETE", &format!("/node/{nas}"), Value::Null).await;
+    let other = world.join("storage", Owner::User(alice)).await;
+    world.ok("POST", &format!("/node/{other}/rename/other"), Value::Null).await;
+    assert!(world.ok("GET", "/settings", Value::Null).await.to_string().contains("storage#1"));
 }

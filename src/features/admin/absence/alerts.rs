@@ -31,12 +31,13 @@ impl Watch {
         let (before, mut offline, mut online) = (std::mem::take(&mut self.changed), Vec::new(), Vec::new());
         for node in view.nodes().filter(|node| node.wireguard.is_none() && !node.ephemeral && selection.includes(node))
         {
-            let is_online = view.is_online(node.id);
+            let is_online = absence::is_reachable(&view, node);
             if is_online != unwatched.remove(&node.id) {
                 continue;
             }
             // The node may have connected and left between two rounds.
-            let seen = node.last_seen.filter(|_| !is_online).map(|time| options.cluster.now().since(time));
+            let seen =
+                node.last_seen.filter(|_| !view.is_online(node.id)).map(|time| options.cluster.now().since(time));
             let since =
                 *self.changed.entry(node.id).or_insert(before.get(&node.id).copied().unwrap_or_else(Instant::now));
             let (list, wait) =
@@ -68,6 +69,12 @@ impl Watch {
     }
 }
 
+pub fn recipients(options: &Options, view: &View) -> Vec<String> {
+    let mut all = options.setting(key::NODE_OFFLINE_ALERTS_EMAILS);
+    all.retain(|to| !view.users().any(|user| user.is_disabled() && user.email.eq_ignore_ascii_case(to)));
+    all
+}
+
 /// Returns one message for each recipient, however many nodes there are.
 fn emails(options: &Options, view: &View, nodes: &[NodeId], state: &str) -> Vec<Message> {
     let names: Vec<_> =
@@ -84,9 +91,5 @@ fn emails(options: &Options, view: &View, nodes: &[NodeId], state: &str) -> Vec<
         names.join("\n  "),
         mail::console_url(options, "/machines")
     );
-    options
-        .setting(key::NODE_OFFLINE_ALERTS_EMAILS)
-        .iter()
-        .flat_map(|to| mail::message(options, Topic::Notice, to, &subject, &text))
-        .collect()
+    recipients(options, view).iter().flat_map(|to| mail::message(options, Topic::Notice, to, &subject, &text)).collect()
 }

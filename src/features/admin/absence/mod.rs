@@ -9,7 +9,7 @@ use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{LiveConfig, key};
 use quorumscale_state::{AlertKind, trash};
 use selection::Selection;
-pub(crate) use selection::check_names;
+pub(crate) use selection::resolve_names;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -75,7 +75,8 @@ fn ingresses(options: &Options) -> usize {
 }
 
 fn problem(options: &Options) -> Option<String> {
-    let (view, emails) = (options.cluster.view(), options.setting(key::NODE_OFFLINE_ALERTS_EMAILS));
+    let view = options.cluster.view();
+    let emails = alerts::recipients(options, &view);
     let (nodes, owners) = (options.setting(key::NODE_OFFLINE_ALERTS_NODES), options.setting(key::NODE_CLEANUP_OWNERS));
     let problem = if !nodes.is_empty() && !emails.is_empty() && crate::mail::mailer(options).is_none() {
         "offline alerts cannot be emailed: set smtp.host"

@@ -4,11 +4,13 @@ use crate::Options;
 use crate::error::OperationError;
 use quorumscale_config::key;
 use quorumscale_settings::Changes;
+use quorumscale_state::setting_references::{id_of, to_node, to_user};
 use quorumscale_state::{Node, NodeId, Owner, State as View, Tag, UserId};
 use std::collections::BTreeSet;
 
 const NODES: &str = key::NODE_OFFLINE_ALERTS_NODES.name();
 const OWNERS: &str = key::NODE_CLEANUP_OWNERS.name();
+const ALL_USERS: &str = "autogroup:member";
 
 #[derive(Default)]
 pub struct Selection {
@@ -24,12 +26,13 @@ impl Selection {
     pub fn of_nodes(view: &View, names: &[String]) -> Self {
         let mut all = Self::default();
         for name in names {
-            match (name.parse(), view.node_by_name(&name.to_lowercase()).filter(|node| node.wireguard.is_none())) {
+            let node = id_of(name).map_or_else(|| view.node_by_name(&name.to_lowercase()), |id| view.node(NodeId(id)));
+            match (name.parse(), node.filter(|node| node.wireguard.is_none())) {
                 (Ok(tag), _) => _ = all.tags.insert(tag),
                 (_, Some(node)) => _ = all.nodes.insert(node.id),
                 _ => {
                     all.problem = Some(format!(
-                        "{NODES}: no Tailscale client is named {name:?}: use a node's current name, or a tag"
+                        "{NODES}: no Tailscale client is named {name:?}: remove it, or use a node's current name or a tag"
                     ))
                 }
             }
@@ -40,13 +43,17 @@ impl Selection {
     pub fn of_owners(view: &View, names: &[String]) -> Self {
         let mut all = Self::default();
         for name in names {
-            match name.parse().map_err(|_| quorumscale_policy::user_named(view, name)) {
-                _ if name == "autogroup:member" => all.has_all_users = true,
+            let by_id = |id| view.user(UserId(id)).map(AsRef::as_ref);
+            match name
+                .parse()
+                .map_err(|_| id_of(name).map_or_else(|| quorumscale_policy::user_named(view, name), by_id))
+            {
+                _ if name == ALL_USERS => all.has_all_users = true,
                 Ok(tag) => _ = all.tags.insert(tag),
                 Err(Some(user)) => _ = all.users.insert(user.id),
                 Err(None) => {
                     all.problem = Some(format!(
-                        "{OWNERS}: no single user is named {name:?}: use a user, a tag or autogroup:member"
+                        "{OWNERS}: no single user is named {name:?}: remove it, or use a user, a tag or autogroup:member"
                     ))
                 }
             }
@@ -60,6 +67,18 @@ impl Selection {
                 Owner::User(user) => self.has_all_users || self.users.contains(user),
                 Owner::Tags(tags) => !tags.is_disjoint(&self.tags),
             }
+    }
+
+    fn entries(&self, view: &View) -> Vec<String> {
+        let nodes = self.nodes.iter().filter_map(|id| to_node(view, *id));
+        let users = self.users.iter().filter_map(|id| to_user(view, *id));
+        self.tags
+            .iter()
+            .map(Tag::to_string)
+            .chain(nodes)
+            .chain(users)
+            .chain(self.has_all_users.then(|| ALL_USERS.into()))
+            .collect()
     }
 
     /// Fails if a name is unknown. A tag is known if the policy defines it or a node has it.
@@ -76,8 +95,8 @@ impl Selection {
     }
 }
 
-/// Refuses new settings that name something that doesn't exist.
-pub(crate) async fn check_names(options: &Options, changes: &Changes) -> Result<(), OperationError> {
+/// Adds the IDs to the names in new settings, and refuses names that don't exist.
+pub(crate) async fn resolve_names(options: &Options, changes: &Changes) -> Result<Changes, OperationError> {
     let [nodes, owners, emails] = [NODES, OWNERS, key::NODE_OFFLINE_ALERTS_EMAILS.name()].map(|key| {
         changes.value(key).and_then(|it| serde_json::from_value::<Vec<String>>(it.clone()).ok()).unwrap_or_default()
     });
@@ -87,10 +106,15 @@ pub(crate) async fn check_names(options: &Options, changes: &Changes) -> Result<
         )));
     }
     if nodes.is_empty() && owners.is_empty() {
-        return Ok(());
+        return Ok(changes.clone());
     }
     let view = options.cluster.linearizable().await?;
     options.settings.validate(&view, changes).map_err(crate::settings::refusal)?;
-    Selection::of_nodes(&view, &nodes).checked(options, &view)?;
-    Selection::of_owners(&view, &owners).checked(options, &view).map(drop)
+    let mut changes = changes.clone();
+    for (key, selection) in
+        [(NODES, Selection::of_nodes(&view, &nodes)), (OWNERS, Selection::of_owners(&view, &owners))]
+    {
+        changes.replace_list(key, selection.checked(options, &view)?.entries(&view));
+    }
+    Ok(changes)
 }

@@ -5,14 +5,10 @@
 
 use crate::apply::audit::Subject;
 use crate::apply::{Edited, Transaction, alerts, nodes};
-use crate::settings::{StoredSetting, StoredValue};
-use crate::table::{AbsenceClock, AbsentSince, OfflineAlerts, SettingsVersion, StoredSettings, Users};
+use crate::table::{AbsenceClock, AbsentSince, OfflineAlerts};
 use crate::{Alert, AlertKind, Done, Node, NodeId, Refused, State, outbox, trash};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-
-const WATCHED: &str = "node.offline_alerts.nodes";
-const OWNERS: &str = "node.cleanup.owners";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedTime {
@@ -34,6 +30,11 @@ pub enum AbsenceEdit {
 /// Returns the nodes that were reported as offline, and not yet as back.
 pub fn alerted(state: &State) -> impl Iterator<Item = NodeId> {
     <OfflineAlerts as crate::table::Table>::keys(&state.tables).into_iter()
+}
+
+/// Returns false for a node that is connected but useless to its peers, for example because its key has expired.
+pub fn is_reachable(state: &State, node: &Node) -> bool {
+    state.is_online(node.id) && state.applied_node_access(node).is_granted()
 }
 
 /// Returns how long a node has been seen to be away.
@@ -83,7 +84,7 @@ impl AbsenceEdit {
 fn alert(txn: &mut Transaction, id: NodeId, kind: AlertKind) -> Result<(), Refused> {
     let node = txn.node(id).cloned().ok_or(Refused::Stale)?;
     match (kind, txn.tables.offline_alerts.get(&id)) {
-        (AlertKind::NodeOffline, None) if !txn.is_online(id) => txn.put::<OfflineAlerts>(id, ()),
+        (AlertKind::NodeOffline, None) if !is_reachable(txn, &node) => txn.put::<OfflineAlerts>(id, ()),
         (AlertKind::NodeOnline, Some(_)) => txn.delete::<OfflineAlerts>(&id),
         _ => return Err(Refused::Stale),
     }
@@ -108,7 +109,6 @@ fn observe(txn: &mut Transaction, cluster: &str, seconds: u64, absent: &[NodeId]
 
 /// Stops counting for the nodes that a command has connected or logged in.
 pub(super) fn reconcile(txn: &mut Transaction) {
-    follow_names(txn);
     if txn.tables.absence_clock.is_empty() {
         return;
     }
@@ -121,48 +121,4 @@ pub(super) fn reconcile(txn: &mut Transaction) {
             .filter(|id| observed(txn, **id).is_some() && key(txn, **id) != key(txn.before(), **id)),
     );
     present.iter().for_each(|node| txn.delete::<AbsentSince>(node));
-}
-
-/// Keeps the settings on the same nodes and people, because their former names can pass to others.
-fn follow_names(txn: &mut Transaction) {
-    let mut nodes = Vec::new();
-    for id in txn.touched().nodes.iter().filter(|_| txn.stored_setting(WATCHED).is_some()) {
-        if let Some((old, new)) =
-            txn.before().node(*id).zip(txn.node(*id)).filter(|(old, new)| old.given_name != new.given_name)
-        {
-            nodes.push((old.given_name.clone(), Some(new.given_name.clone())));
-        }
-    }
-    rewrite(txn, WATCHED, &nodes, str::eq_ignore_ascii_case);
-    let mut users = Vec::new();
-    for old in txn.written_keys::<Users>().filter_map(|id| txn.before().user(id)) {
-        let new = txn.user(old.id);
-        let names = [(&old.name, new.map(|it| &it.name)), (&old.email, new.map(|it| &it.email))];
-        users.extend(
-            names
-                .into_iter()
-                .filter(|(old, new)| Some(*old) != *new)
-                .map(|(old, new)| (old.clone(), new.filter(|it| !it.is_empty()).cloned())),
-        );
-    }
-    rewrite(txn, OWNERS, &users, |entry, name| {
-        entry.trim_end_matches('@') == name || name.contains('@') && entry.eq_ignore_ascii_case(name)
-    });
-}
-
-/// Replaces or removes the entries of a stored list.
-fn rewrite(txn: &mut Transaction, key: &str, changes: &[(String, Option<String>)], matches: fn(&str, &str) -> bool) {
-    let Some(StoredValue::Json(text)) = txn.stored_setting(key).filter(|_| !changes.is_empty()) else { return };
-    let before: Vec<String> = serde_json::from_str(text).unwrap_or_default();
-    let current = |entry: &String| {
-        changes.iter().find(|(old, _)| matches(entry, old)).map_or(Some(entry.clone()), |(_, new)| new.clone())
-    };
-    let after: Vec<_> = before.iter().filter_map(current).collect();
-    if after != before {
-        txn.put::<StoredSettings>(
-            key.into(),
-            StoredSetting { value: StoredValue::Json(serde_json::json!(after).to_string()) },
-        );
-        txn.put::<SettingsVersion>((), txn.settings_version() + 1);
-    }
 }

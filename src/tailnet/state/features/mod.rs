@@ -20,6 +20,7 @@ pub mod outbox;
 pub mod people;
 pub mod restoration;
 pub mod retired_relays;
+pub mod setting_references;
 pub mod sharing;
 pub mod trash;
 pub mod wake;
@@ -150,6 +151,7 @@ impl Features {
             table::lifecycle::follow_owners(txn);
             retired_relays::reconcile(txn);
             absence::reconcile(txn);
+            setting_references::reconcile(txn);
             joining::stale_maps::reconcile(txn, cause.command);
         }
         Ok(())

@@ -65,7 +65,9 @@ declare! {
     TailnetTable: Counted, Adjusted, audited(|()| Target::Tailnet, fields::tailnet), [];
     SettingsTable: Counted, Portable,
         audited(|()| Target::Settings, |(), it| json!({"dns.base_domain": it.base_domain})), [];
-    StoredSettings: Counted, Portable, audited(|_| Target::Settings, |key, it| json!({key: fields::setting(&it.value)})), [];
+    StoredSettings: Counted, Portable, audited(|_| Target::Settings, |key, it| json!({key: fields::setting(&it.value)})), [
+        on_merge(setting_references::follow_merge),
+    ];
     SettingsVersion: Counted, Portable, unaudited(), [];
     TrashLimitsTable: Counted, Portable, unaudited(), [];
     UserApproval: Counted, Portable, unaudited(), [];
