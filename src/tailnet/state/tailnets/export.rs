@@ -66,6 +66,11 @@ pub(super) fn detached(exported: &State, index: u64) -> Result<State, LoadError>
     let mut counters = tables.counters.get(&()).map(|counters| **counters).unwrap_or_default();
     counters.serial_offset = counters.serial_offset.saturating_add(exported.index().saturating_sub(index));
     table::CountersTable::set(&mut tables, (), Some(Arc::new(counters)));
+    // The queue stays behind, so these invitations will not be sent.
+    for invite in outbox::waiting(exported).filter_map(|email| exported.tables.user_invites.get(&email.message.key())) {
+        let unsent = people::invites::Invite { emailed: None, ..Clone::clone(&**invite) };
+        table::UserInvites::set(&mut tables, invite.id.clone(), Some(Arc::new(unsent)));
+    }
     let is_kept = |row: &Row| table::lifecycle::of(row.key[0]).is_some_and(|table| table.export != Export::Local);
     State::load(tables.rows().filter(is_kept).map(|row| (row.key, row.value.unwrap_or_default())))
 }

@@ -168,6 +168,11 @@ pub(super) fn revoke_all(txn: &mut Transaction, user: UserId) {
     revoke_where(txn, |_, invite| invite.user == user || invite.inviter == Some(user));
 }
 
+/// Revokes the links that went to a user's former address, which may now be someone else's.
+pub(super) fn revoke_emailed(txn: &mut Transaction, user: UserId) {
+    revoke_where(txn, |_, invite| invite.user == user && invite.emailed.is_some());
+}
+
 pub(super) fn revoke_from(txn: &mut Transaction, inviter: UserId) {
     revoke_where(txn, |_, invite| invite.inviter == Some(inviter));
 }

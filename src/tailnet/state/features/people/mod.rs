@@ -209,6 +209,11 @@ fn follow_user(txn: &mut Transaction, user: &User) {
     if has_lost_admin_role(txn, id) {
         invites::revoke_from(txn, id);
     }
+    if txn.has_join_rules()
+        && txn.record_before::<Users>(&id).is_some_and(|it| !it.email.eq_ignore_ascii_case(&user.email))
+    {
+        invites::revoke_emailed(txn, id);
+    }
     if user.is_disabled() {
         invites::revoke_all(txn, id);
     } else if person(txn, id).needs_approval {

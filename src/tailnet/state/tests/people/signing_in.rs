@@ -93,3 +93,15 @@ fn challenges_from_a_wrong_clock_neither_work_nor_block_sign_ins() {
     assert_refused(sign_in(&mut world, unused, 0), "expired");
     sign_in_now(&mut world).unwrap();
 }
+
+#[test]
+fn emailed_invitation_ends_with_its_address() {
+    let (mut world, address) = (World::new(), "ann@example.com");
+    log_in(&mut world, "1", "ann", address);
+    invite(&mut world, None, address).unwrap();
+    edit(&mut world, PeopleEdit::Invite(InviteEdit::Email(address.into()))).unwrap();
+    for (email, is_valid) in [(address, true), ("ann.lee@example.com", false)] {
+        log_in(&mut world, "1", "annie", email);
+        assert_eq!(invites::get(&world.state, address, world.now).is_ok(), is_valid);
+    }
+}
