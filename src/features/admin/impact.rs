@@ -5,7 +5,7 @@ use crate::formats::read_id;
 use ipnet::IpNet;
 use quorumscale_config::duration::display_prometheus;
 use quorumscale_state::people::{assets::AssetId, offboarding};
-use quorumscale_state::{Node, NodeId, Owner, Service, State, User, trash};
+use quorumscale_state::{Node, NodeId, Owner, Service, State, User, funnel_domains, trash};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,6 +126,10 @@ impl<'v> Change<'v> {
         vec![
             listing("These services lose their last host", lost),
             listing("These services lose a host", kept),
+            listing(
+                "These Funnel domains lose a node",
+                BTreeSet::from_iter(self.nodes.keys().flat_map(|id| funnel_domains::of_node(view, *id))),
+            ),
             listing(
                 "These hosts stop receiving the service's traffic",
                 hosts.filter_map(|id| Some(&view.node(id)?.given_name)),

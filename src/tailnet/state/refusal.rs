@@ -231,6 +231,8 @@ pub(crate) enum TailnetConflict<'a> {
     ContainsServer { domain: &'a str, host: &'a DnsName },
     #[error("{host} is in {domain}, the domain of a hosted tailnet: choose a server_url outside that domain")]
     ServerInDomain { host: &'a DnsName, domain: &'a str },
+    #[error("the Funnel domain {name} would be in {domain}, the domain of a tailnet: change one of them")]
+    FunnelInDomain { name: &'a str, domain: &'a str },
     #[error("this tailnet is suspended: ask a cluster operator")]
     Suspended,
     #[error("the domain {0} overlaps another tailnet's: choose another domain")]

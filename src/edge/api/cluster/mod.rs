@@ -194,6 +194,7 @@ async fn status(
     // A program that embeds the API supplies this problem without reporting it to the cluster.
     let delegation = local.as_ref().and_then(|local| local.delegation_problem.borrow().clone());
     status.warnings.extend(delegation.filter(|problem| !status.warnings.contains(problem)));
+    status.warnings.extend(quorumscale_admin::funnel::domains::problem(&view));
     let from_file = local.and_then(|Extension(local)| (local.certificate_end)());
     let end = from_file.or_else(from_ca);
     // A certificate of the short-lived profile is always close to its expiry.

@@ -130,6 +130,9 @@ pub async fn enable(
         }
         values.push((key::DNS_CERTIFICATES_ENABLED.name(), json!(true)));
     }
+    // Even without a change, the test uses the provider's token.
+    let switch = Changes::parse([(key::DNS_CERTIFICATES_ENABLED.name().to_owned(), json!(true))]).map_err(refusal)?;
+    settings::check_permissions(options, principal, &switch)?;
     let (changes, config) = plan(options, principal, values)?;
     let mut notes =
         check(&config).await.map_err(|error| OperationError::conflict(format!("{error}. Nothing was changed")))?;

@@ -48,6 +48,15 @@ pub async fn all(options: &Options, view: &View) -> FunnelDomains {
     FunnelDomains { domains: futures::future::join_all(checks).await }
 }
 
+/// Describes a domain that has lost all of its nodes.
+pub fn problem(view: &View) -> Option<String> {
+    let (domain, _) =
+        funnel_domains::all(view).find(|(_, hosts)| hosts.iter().all(|host| host.resolve(view).is_none()))?;
+    Some(format!(
+        "the nodes of {domain} were deleted or have other owners: choose them again with \"quorumscale funnel domains set\""
+    ))
+}
+
 pub async fn set(
     options: &Options,
     ctx: WriteContext,

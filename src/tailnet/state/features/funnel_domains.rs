@@ -1,7 +1,7 @@
 //! Custom domains for Funnel, each with a node and its standbys.
 
 use crate::apply::{Edited, Transaction};
-use crate::refusal::Limit;
+use crate::refusal::{Limit, TailnetConflict};
 use crate::table::FunnelDomains;
 use crate::{DnsName, Done, Node, NodeId, Owner, Refused, State, UserId};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,8 @@ const MAX_DOMAINS: usize = 200;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DomainHost {
     pub node: NodeId,
-    owner: Owner,
+    /// `None` once the node has had another owner.
+    owner: Option<Owner>,
 }
 
 /// Replaces a domain's hosts, or deletes the domain if there are none.
@@ -25,7 +26,8 @@ pub struct SetFunnelDomain {
 impl DomainHost {
     /// Returns `None` if the node is deleted, belongs to another user, or has lost a tag.
     pub fn resolve<'s>(&self, state: &'s State) -> Option<&'s Node> {
-        state.node(self.node).map(AsRef::as_ref).filter(|node| match (&self.owner, &node.owner) {
+        let owner = self.owner.as_ref()?;
+        state.node(self.node).map(AsRef::as_ref).filter(|node| match (owner, &node.owner) {
             (Owner::Tags(then), Owner::Tags(now)) => then.is_subset(now),
             (then, now) => then == now,
         })
@@ -49,7 +51,9 @@ impl SetFunnelDomain {
             txn.delete::<FunnelDomains>(&domain);
             return Ok(Edited::audited(Done::Nothing, "funnel_domain.delete", domain, ""));
         }
-        let hosts = self.nodes.iter().map(|id| Some(DomainHost { node: *id, owner: txn.node(*id)?.owner.clone() }));
+        txn.hosted.domains().try_for_each(|(other, _)| check_outside(&domain, other))?;
+        let hosts =
+            self.nodes.iter().map(|id| Some(DomainHost { node: *id, owner: Some(txn.node(*id)?.owner.clone()) }));
         let hosts = hosts.collect::<Option<_>>().ok_or(Refused::NodeNotFound)?;
         txn.put::<FunnelDomains>(domain.clone(), hosts);
         if txn.tables.funnel_domains.len() > MAX_DOMAINS {
@@ -59,10 +63,44 @@ impl SetFunnelDomain {
     }
 }
 
+/// Refuses a name in a tailnet's domain, whose nodes could get its certificate.
+pub(crate) fn check_outside(name: &str, domain: &str) -> Result<(), Refused> {
+    match name.strip_suffix(domain).is_some_and(|labels| labels.is_empty() || labels.ends_with('.')) {
+        true => Err(TailnetConflict::FunnelInDomain { name, domain }.into()),
+        false => Ok(()),
+    }
+}
+
+/// Returns the domains that a node serves.
+pub fn of_node(state: &State, node: NodeId) -> impl Iterator<Item = &String> {
+    let serves = move |host: &DomainHost| host.node == node && host.resolve(state).is_some();
+    all(state).filter(move |(_, hosts)| hosts.iter().any(serves)).map(|(domain, _)| domain)
+}
+
+/// Keeps a node that has changed hands from serving again when it returns to its first owner.
+pub(super) fn reconcile(txn: &mut Transaction) {
+    let has_changed =
+        |id: &NodeId| txn.before().node(*id).zip(txn.node(*id)).is_some_and(|(old, new)| old.owner != new.owner);
+    if txn.tables.funnel_domains.is_empty() || !txn.touched().nodes.iter().any(has_changed) {
+        return;
+    }
+    for (domain, hosts) in txn.tables.funnel_domains.clone().iter() {
+        let mut hosts = hosts.to_vec();
+        hosts
+            .iter_mut()
+            .filter(|host| txn.node(host.node).is_some() && host.resolve(txn).is_none())
+            .for_each(|host| host.owner = None);
+        txn.put::<FunnelDomains>(domain.clone(), hosts);
+    }
+}
+
 pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
     for (domain, hosts) in txn.tables.funnel_domains.clone().iter() {
         let mut hosts = hosts.to_vec();
-        hosts.iter_mut().filter(|host| host.owner == Owner::User(from)).for_each(|host| host.owner = Owner::User(into));
+        hosts
+            .iter_mut()
+            .filter(|host| host.owner == Some(Owner::User(from)))
+            .for_each(|host| host.owner = Some(Owner::User(into)));
         txn.put::<FunnelDomains>(domain.clone(), hosts);
     }
 }

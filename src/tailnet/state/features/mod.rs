@@ -151,6 +151,7 @@ impl Features {
             table::lifecycle::follow_owners(txn);
             retired_relays::reconcile(txn);
             absence::reconcile(txn);
+            funnel_domains::reconcile(txn);
             setting_references::reconcile(txn);
             joining::stale_maps::reconcile(txn, cause.command);
         }

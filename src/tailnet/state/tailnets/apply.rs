@@ -150,6 +150,7 @@ fn check_domain(root: &State, id: TailnetId, domain: &str) -> Result<(), Refused
     if others.any(|(other, owner)| owner != id && (contains(other, domain) || contains(domain, other))) {
         return Err(Claim::Domain(domain.into()).conflict());
     }
+    funnel_domains::all(root).try_for_each(|(name, _)| funnel_domains::check_outside(name, domain))?;
     match root.server_names().into_iter().find(|host| !id.is_default() && host.within(domain).is_some()) {
         Some(host) => Err(TailnetConflict::ContainsServer { domain, host: &host }.into()),
         None => Ok(()),

@@ -65,7 +65,7 @@ impl Directory {
         self.runs.keys().copied()
     }
 
-    pub(super) fn domains(&self) -> impl Iterator<Item = (&str, TailnetId)> {
+    pub(crate) fn domains(&self) -> impl Iterator<Item = (&str, TailnetId)> {
         self.claims.iter().map_while(|(claim, id)| match claim {
             Claim::Domain(domain) => Some((domain.as_str(), *id)),
             _ => None,

@@ -192,3 +192,24 @@ async fn every_change_is_audited() {
     }
     assert!(mismatches.is_empty() && audited.len() >= 30, "{mismatches:#?} {}", audited.len());
 }
+
+#[tokio::test]
+async fn funnel_domain_stays_with_its_chosen_node() {
+    let host = Host::new();
+    let (root, tailnet) = (&host.root, |name: &str| json!({"name": name, "domain": format!("{name}.example.org")}));
+    let (alice, bob) = (root.user("alice").await, root.user("bob").await);
+    let id = root.join("web", Owner::User(alice)).await;
+    let set = async |name: &str| {
+        let edit =
+            quorumscale_state::funnel_domains::SetFunnelDomain { domain: name.parse().unwrap(), nodes: vec![id] };
+        root.cluster.submit(Default::default(), quorumscale_state::FeatureEdit::FunnelDomain(edit)).await
+    };
+    root.ok("POST", "/tailnets", tailnet("lab")).await;
+    assert!(set("app.lab.example.org").await.is_err());
+    set("app.shop.example.org").await.unwrap();
+    assert!(root.error("POST", "/tailnets", tailnet("shop")).await.1.contains("Funnel domain"));
+    for user in [bob, alice] {
+        root.ok("POST", &format!("/node/{id}/user"), json!({"user": user.to_string()})).await;
+        assert!(root.ok("GET", "/cluster", Value::Null).await["warnings"].to_string().contains("app.shop.example.org"));
+    }
+}

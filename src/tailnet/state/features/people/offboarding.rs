@@ -82,6 +82,13 @@ impl Offboarding {
         let mut results = Vec::new();
         for id in ids {
             let asset = take(assets, id, user)?;
+            if let AssetId::Node(node) = asset.id {
+                let domains = funnel_domains::of_node(txn, node);
+                results.extend(
+                    domains
+                        .map(|it| format!("{id} no longer serves {it}: run \"quorumscale funnel domains set\" again")),
+                );
+            }
             asset.id.transfer(txn, user.id, &recipient)?;
             results.push(format!("Transferred {id} ({}) to {}", asset.name, recipient.name));
         }
