@@ -5,7 +5,9 @@ use super::workers::WRITES;
 use crate::error::OperationError;
 use crate::{Options, RequestAuthor, WriteContext};
 use jsonc_parser::cst::{CstArray, CstRootNode};
+use quorumscale_config::key;
 use quorumscale_policy::user_named;
+use quorumscale_state::people::directory;
 use quorumscale_state::{State as View, User};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -40,7 +42,9 @@ pub struct GroupChange {
 
 pub fn all(options: &Options, view: &View) -> Groups {
     let policy = options.policies.in_force(view);
-    let mut members: BTreeMap<_, _> = policy.defined_groups().map(|name| (name, BTreeMap::new())).collect();
+    let provisioned: Vec<_> = provisioned(view).collect();
+    let mut members: BTreeMap<_, _> =
+        policy.defined_groups().chain(&provisioned).map(|name| (name, BTreeMap::new())).collect();
     for user in view.users() {
         policy
             .groups_of(user)
@@ -55,6 +59,11 @@ pub fn all(options: &Options, view: &View) -> Groups {
     Groups { groups: groups.collect() }
 }
 
+/// Returns the directories' groups, including empty ones.
+fn provisioned(view: &View) -> impl Iterator<Item = String> {
+    directory::all(view).flat_map(|(domain, _)| directory::groups(view, domain)).map(|group| group.policy_name())
+}
+
 /// Changes a group, or deletes it if `change` is `None`.
 pub async fn edit(
     options: &Options,
@@ -66,6 +75,11 @@ pub async fn edit(
     let (name, view) = (format!("group:{}", name.trim_start_matches("group:")), options.cluster.linearizable().await?);
     if ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
         return Ok(());
+    }
+    if change.is_none() && options.setting(key::ACCESS_REQUESTS_GROUPS).contains(&name) {
+        return Err(OperationError::conflict(format!(
+            "members can request {name}: remove it from access_requests.groups first"
+        )));
     }
     let (version, action) = (
         view.policy_version(),
@@ -89,7 +103,10 @@ fn rewrite(view: &View, name: &str, change: Option<&GroupChange>) -> Result<Stri
         sections.object_value_or_set(&names.find(|it| it.eq_ignore_ascii_case("groups")).unwrap_or("groups".into()));
     let creates = change.is_some_and(|change| change.create);
     match (groups.get(name), change) {
-        (None, _) if view.users().any(|user| user.access.groups.iter().any(|it| it == name)) => {
+        (None, _)
+            if provisioned(view).any(|it| it == name)
+                || view.users().any(|user| user.access.groups.iter().any(|it| it == name)) =>
+        {
             return Err(OperationError::conflict(format!("{name} comes from an identity provider: change it there")));
         }
         (Some(_), _) if creates => {
@@ -138,6 +155,11 @@ impl GroupChange {
 /// Returns a name that means only this user in a policy.
 fn entry_for(view: &View, user: &User) -> String {
     let is_unique = |name: &&String| user_named(view, name).is_some_and(|found| found.id == user.id);
-    let name = [&user.email, &user.name].into_iter().find(is_unique).unwrap_or(&user.provider_id);
+    // At a provider, someone else can choose the same name later.
+    let name = [&user.email]
+        .into_iter()
+        .chain(user.provider_id.is_empty().then_some(&user.name))
+        .find(is_unique)
+        .unwrap_or(&user.provider_id);
     if name.contains('@') { name.clone() } else { format!("{name}@") }
 }

@@ -7,7 +7,7 @@ import { field } from "../../ui/form.js";
 import { errorText } from "../../ui/format.js";
 import { callout, card, emptyState, help, pageHeader, section } from "../../ui/layout.js";
 import { diagramTab } from "../policy/diagram.js";
-import { policyName } from "../policy/names.js";
+import { searchName } from "../policy/names.js";
 import { answer } from "./answer.js";
 
 const SUGGESTIONS = 8;
@@ -107,7 +107,7 @@ function machineInput(id, value, placeholder, withPeople = false) {
     if (search !== input.value) return;
     show(
       list,
-      people?.users.map(({ user }) => h("option", { value: policyName(user) }, "Person")),
+      people?.users.map(({ user }) => h("option", { value: searchName(user) }, "Person")),
       found?.machines.map((machine) => h("option", { value: machine.givenName })),
     );
   };

@@ -93,14 +93,21 @@ export function suggestions(policy, known, usage) {
  * Returns the name of a user in a policy.
  * @param {import("../../types").User} user
  */
-export function policyName({ name, email, provider }) {
-  const login = (provider && email) || name || email;
+export function policyName({ name, email, provider, providerId }) {
+  // At a provider, someone else can choose the same name later.
+  const login = (provider && (email || providerId)) || name || email;
   return login.includes("@") ? login : `${login}@`;
 }
 
+/**
+ * Returns a name that finds a user now, for questions that are not saved.
+ * @param {import("../../types").User} user
+ */
+export const searchName = (user) => policyName({ ...user, providerId: "" });
+
 /** @type {(user: import("../../types").User, text: string) => boolean} */
-export const isNameOf = ({ name, email }, text) =>
-  [name, `${name}@`].includes(text) || (email !== "" && email.toLowerCase() === text.toLowerCase());
+export const isNameOf = ({ name, email, providerId }, text) =>
+  [name, `${name}@`, `${providerId}@`].includes(text) || (email !== "" && email.toLowerCase() === text.toLowerCase());
 
 export async function tailnetNames() {
   const [{ users }, roles, { services }] = await Promise.all([get("/user"), get("/roles"), get("/services")]);

@@ -13,7 +13,7 @@ import { fetchEntries } from "../audit/filters.js";
 import { timeline } from "../audit/timeline.js";
 import { machineTable } from "../machines/summary.js";
 import { definedNames } from "../policy/hujson.js";
-import { isNameOf, policyName } from "../policy/names.js";
+import { isNameOf, policyName, searchName } from "../policy/names.js";
 import { editablePolicy } from "../policy/save.js";
 import { nameList } from "../policy/tables.js";
 import { accessHistory, accessSection } from "./access.js";
@@ -132,7 +132,7 @@ function header({ canWrite }, summary, reload) {
     back: BACK,
     description: [user.displayName, user.email].filter(Boolean).join(" · "),
     actions: [
-      linkButton("Check access", href("diagnose", { from: policyName(user) }), { icon: "activity" }),
+      linkButton("Check access", href("diagnose", { from: searchName(user) }), { icon: "activity" }),
       canWrite && writeButton("Offboard", () => offboardUser(user).then(reload), { icon: "sign-out" }),
       canWrite && menu(`Actions for ${user.name}`, edits(summary, reload).slice(1), { text: "Actions" }),
     ],
