@@ -30,11 +30,15 @@ use quorumscale::state::State;
 async fn readme_commands() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("README.md").with(&cluster);
-    page.run_until("sudo quorumscale setup").await;
 
-    // The deployment uses separate servers from the local cluster.
+    // The deployment uses separate servers from the local cluster. `getting_started` covers the name and HTTPS.
     page.switch_to("first");
-    page.fill("setup", &format!("setup --address {}", cluster.address_of(7)));
+    page.fill("https://vpn.example.com", &format!("http://{0}:8080 --address {0}", cluster.address_of(7)));
+    page.run_until("make up").await;
+    page.switch_to("");
+    page.at(&cluster, 1);
+    page.run_until("sudo quorumscale cluster invite").await;
+    page.switch_to("first");
     page.run_until("sudo quorumscale join").await;
     invite(&mut page, &cluster.address_of(8).to_string()).await;
     page.switch_to("second");
@@ -50,8 +54,10 @@ async fn adding_nodes() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("docs/guides/adding-nodes.md").with(&cluster);
     cluster.set_policy(1, &format!("{{{}}}", page.block("tagOwners")));
-    page.run_until("qs nodes register").await;
-    page.rerun("tailscale up --login-server http://127.0.0.100:8080").await;
+    page.fill("https://vpn.example.com", &cluster.url(1));
+    page.at(&cluster, 2);
+    page.run_until("quorumscale nodes register").await;
+    page.rerun("tailscale up --login-server").await;
     page.finish().await;
 }
 
@@ -69,9 +75,9 @@ async fn getting_started() {
     let network = Network::require();
     // Waits for tests that need the whole machine.
     let _share = crate::support::Loopback::new();
-    let [first, second, third, shared] = [1, 2, 3, 200].map(|host| network.peer_address(host).to_string());
+    let [first, second, third] = [1, 2, 3].map(|host| network.peer_address(host).to_string());
     let mut page = Page::open("docs/getting-started.md").on(network);
-    page.fill("192.168.1.100", &shared);
+    page.set_dns_records(&[&first]);
     page.fill("setup", &format!("setup --address {first}"));
     page.switch_to_host(1);
 
@@ -82,7 +88,7 @@ async fn getting_started() {
     page.run_extra("quorumscale auth register --user alice --auth-id KEY").await;
     page.run_extra("quorumscale preauthkeys create --user 1").await;
     page.run_until("sudo quorumscale policy explain").await;
-    page.write("host1/policy.hujson", &page.block("acls"));
+    page.write("host1/policy.hujson", &page.block("grants"));
     page.run_extra("quorumscale policy set -f policy.hujson").await;
 
     page.run_until("sudo quorumscale join").await;
@@ -94,6 +100,7 @@ async fn getting_started() {
     invite(&mut page, &third).await;
     page.switch_to_host(3);
     page.rerun("sudo quorumscale join").await;
+    page.set_dns_records(&[&first, &second, &third]);
     page.switch_to_host(1);
     page.next().await;
 

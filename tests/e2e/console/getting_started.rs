@@ -23,14 +23,22 @@ async fn new_user_follows_the_guide() {
     let browser = signed_in(&cluster, 1, "admin").await;
     let shows = async |text: &str| browser.shows(text, PAGE_TIMEOUT).await;
     shows("Set up your tailnet").await;
+    select(&browser, "Create my account").await;
+    browser.fill("dialog #field-name", "alice").await;
+    select(&browser, "Continue").await;
+    select(&browser, "Set a password").await;
+    for field in ["dialog #field-password", "dialog #field-repeated"] {
+        browser.fill(field, "a long enough phrase").await;
+    }
+    browser.press("Save").await;
+    shows("1 of 5 steps done").await;
+
     select(&browser, "Add a machine").await;
     shows(&format!("sudo tailscale up --login-server {}", cluster.url(1))).await;
     let laptop = Tailscaled::start().await;
     let _up = laptop.start_up(&cluster.url(1), &["--hostname=laptop"]);
     select(&browser, "Approve").await;
     browser.press("Approve the login of laptop").await;
-    browser.fill("#field-name", "alice").await;
-    select(&browser, "Create the user and approve").await;
     shows("laptop has joined as alice").await;
 
     select(&browser, "Add a machine").await;
@@ -63,7 +71,7 @@ async fn new_user_follows_the_guide() {
     shows("quorumscale join qsjoin-").await;
     browser.press("Done").await;
     select(&browser, "Overview").await;
-    shows("2 of 5 steps done").await;
+    shows("3 of 5 steps done").await;
     select(&browser, "Turn on backups").await;
     select(&browser, "Download backup.key").await;
     browser.click("#field-saved").await;

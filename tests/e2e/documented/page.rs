@@ -1,6 +1,7 @@
 //! Runs the commands of a documentation page from top to bottom.
 
 use super::markdown::{Code, Command, code, commands, words};
+use crate::support::deployment::NAME;
 use crate::support::{Cluster, Network, Process, Tailscaled, eventually, eventually_some, without_settings};
 use std::collections::VecDeque;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -18,6 +19,13 @@ const COMMAND_TIMEOUT: &str = "120";
 
 /// The host number of the first client on a subnet.
 const FIRST_CLIENT_HOST: u64 = 20;
+
+/// Runs its arguments with the DNS records and the certificate in the directory `$0`. The certificate replaces the one
+/// from Let's Encrypt, which `tests/e2e/acme.rs` covers.
+const WITH_PUBLIC_NAME: &str = r#"mount --bind "$0/hosts" /etc/hosts
+export RESOLV_MULTI=on SSL_CERT_FILE="$0/tls.crt" QUORUMSCALE_TLS_LETSENCRYPT_HOSTNAME='""'
+export QUORUMSCALE_TLS_CERT_PATH="$0/tls.crt" QUORUMSCALE_TLS_KEY_PATH="$0/tls.key"
+exec "$@""#;
 
 /// Commands that write a configuration file and then run the server.
 const SETUP_COMMANDS: [&str; 2] = ["setup", "join"];
@@ -122,8 +130,26 @@ impl Page {
 
     /// Puts the reader's machines and clients on a subnet. [`Page::switch_to_host`] selects a machine.
     pub fn on(mut self, network: Network) -> Page {
+        let certified = rcgen::generate_simple_self_signed([NAME.to_owned()]).expect("a certificate");
+        self.write("tls.crt", &certified.cert.pem());
+        self.write("tls.key", &certified.signing_key.serialize_pem());
+        self.set_dns_records(&[]);
         self.network = Some(network);
         self
+    }
+
+    /// Sets the addresses of [`NAME`] on the subnet.
+    pub fn set_dns_records(&self, addresses: &[&str]) {
+        let records: Vec<_> = addresses.iter().map(|address| format!("{address} {NAME}\n")).collect();
+        self.write("hosts", &records.concat());
+    }
+
+    /// Returns a command that runs its arguments on a host of the subnet, or locally if there is no subnet.
+    fn command_on(&self, host: u64) -> Program {
+        let Some(network) = &self.network else { return Program::new("env") };
+        let mut command = network.command(host);
+        command.args(["unshare", "--mount", "sh", "-ec", WITH_PUBLIC_NAME]).arg(self.dir());
+        command
     }
 
     /// Like [`Page::switch_to`], for the machine with this number on the subnet.
@@ -325,7 +351,7 @@ impl Page {
                 Some(network) => {
                     let host = FIRST_CLIENT_HOST + self.machines.len() as u64;
                     network.attach(host).expect("a namespace");
-                    Tailscaled::start_in_namespace(network, host, None).await
+                    Tailscaled::start_through(self.command_on(host)).await
                 }
             };
             self.machines.push(machine);
@@ -373,7 +399,7 @@ impl Page {
         std::fs::write(&yes, "y\n").expect("a file");
         let path = format!("{}:{}", self.dir().join("bin").display(), std::env::var("PATH").unwrap_or_default());
         let script = format!("{}exec <{:?}\n{text}", self.aliases, yes.display());
-        let mut shell = self.network.as_ref().map_or_else(|| Program::new("env"), |network| network.command(self.host));
+        let mut shell = self.command_on(self.host);
         shell.args(runner).args(["sh", "-c", &script]).current_dir(&self.working_dir);
         without_settings(&mut shell);
         shell.env("PATH", path).env("QUORUMSCALE_CONFIG", &self.config);
