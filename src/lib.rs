@@ -67,7 +67,8 @@
 //! | How is a Raft snapshot installed? | `src/cluster/store/install.rs` |
 //! | How does a policy change reach an open stream? | `src/features/netmap/distribute.rs` |
 //!
-//! `docs/contributing/architecture.md` explains the design.
+//! `docs/contributing/architecture.md` explains the design, and `docs/reference/rust-api.md` lists the changes to this
+//! crate's API since 0.2.0.
 
 #[doc(hidden)]
 pub mod bench_support;
