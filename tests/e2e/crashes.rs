@@ -108,3 +108,24 @@ async fn last_survivor_recovers_past_a_write_that_crashes() {
     let users = cluster.cli(1, "users list");
     assert!(users.contains("alice") && !users.contains("poison"), "{users}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fixed_release_does_not_apply_a_skipped_write() {
+    let environment = vec![("INJECTED_PANICS".into(), "apply:poison".into())];
+    let mut cluster = Cluster::start_with(3, Settings { environment, ..Settings::default() }).await;
+    cluster.stop(3).await;
+    cluster.fails(1, &["users", "create", "poison"]);
+    let entry = status_names(&cluster, "skip-entry ").await;
+    eventually("the skip", TIMEOUT, || cluster.run(2, &["cluster", "skip-entry", &entry, "--force"]).status.success())
+        .await;
+    cluster.create_user(1, "bob");
+    eventually("the snapshots", TIMEOUT, || {
+        [1, 2].iter().all(|id| cluster.log(*id).contains("is no longer in the log"))
+    })
+    .await;
+    cluster.clear_environment();
+    cluster.start_replica(3);
+    cluster.healthy().await;
+    let users = cluster.cli(3, "users list");
+    assert!(users.contains("bob") && !users.contains("poison"), "{users}");
+}

@@ -318,6 +318,11 @@ impl Cluster {
         command
     }
 
+    /// Removes the extra environment variables from replicas that start later.
+    pub fn clear_environment(&mut self) {
+        self.replicas.iter_mut().for_each(|replica| replica.environment.clear());
+    }
+
     /// Runs a CLI command without a configuration file.
     pub fn run_without_config(&self, environment: &[(&str, &str)], arguments: &[&str]) -> Output {
         let mut command = Replica::command(self.dir.path());

@@ -37,7 +37,7 @@ pub struct Replica {
     /// The injector for write and sync errors, if enabled.
     pub failing_disk: Option<FailingDisk>,
     socket_name: &'static str,
-    environment: Vec<(String, String)>,
+    pub(super) environment: Vec<(String, String)>,
     process: Option<Process>,
     disk: Option<Disk>,
 }

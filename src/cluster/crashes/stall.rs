@@ -38,6 +38,8 @@ struct Waiting {
     /// The kinds of commands that are skipped whenever they panic.
     kinds: BTreeSet<&'static str>,
     can_wait: bool,
+    /// A skipped entry that is still in the log.
+    released: Option<u64>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -117,7 +119,11 @@ impl Stall {
     }
 
     fn release(&self, index: u64) {
-        self.state.send_modify(|state| _ = state.entry.take_if(|entry| entry.index == index));
+        self.state.send_modify(|state| {
+            if state.entry.take_if(|entry| entry.index == index).is_some() {
+                state.released = Some(index);
+            }
+        });
     }
 }
 
@@ -156,6 +162,20 @@ pub fn skip_entry(cluster: &Cluster, index: u64, same_kind: bool) -> BoxFuture<'
     })
 }
 
+/// Takes the next step to replace a skipped entry with a snapshot, and returns true once that is done. A replica with a
+/// fixed release would otherwise receive the entry and apply it.
+async fn purge_through(cluster: &Cluster, index: u64) -> bool {
+    let (metrics, raft) = (cluster.replica.node.metrics(), cluster.replica.node.raft());
+    // These requests only fail if Raft has stopped.
+    match [metrics.purged, metrics.snapshot, metrics.last_applied].map(|id| id.is_some_and(|id| id.index >= index)) {
+        [true, ..] => return true,
+        [_, true, _] => _ = raft.trigger().purge_log(index).await,
+        [.., true] => _ = raft.trigger().snapshot().await,
+        _ => {}
+    }
+    false
+}
+
 /// Reports crashes, and follows the other replicas past an entry. Runs until the future is dropped.
 pub fn watch(cluster: Cluster) -> BoxFuture<'static, ()> {
     let feed = Arc::downgrade(cluster.replica.node.feed());
@@ -171,6 +191,7 @@ pub fn watch(cluster: Cluster) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let stall = &cluster.replica.node.feed().stall;
         stall.allow_waiting();
+        let mut skipped = cluster.view().last_skipped();
         loop {
             if let Some(entry) = stall.entry() {
                 match survey(&cluster, entry.index).await {
@@ -185,7 +206,14 @@ pub fn watch(cluster: Cluster) -> BoxFuture<'static, ()> {
                 }
             }
             cluster.report(Concern::Stalled, stall.problem());
-            match super::show_recent(&cluster) || stall.entry().is_some() {
+            stall.state.send_modify(|state| skipped = skipped.max(state.released.take()));
+            if let Some(index) = skipped
+                && purge_through(&cluster, index).await
+            {
+                tracing::info!("the skipped entry {index} is no longer in the log");
+                skipped = None;
+            }
+            match super::show_recent(&cluster) || skipped.is_some() || stall.entry().is_some() {
                 true => _ = tokio::time::timeout(POLL_INTERVAL, stall.wake.notified()).await,
                 false => stall.wake.notified().await,
             }

@@ -105,6 +105,10 @@ impl State {
         txn.finish(outcome).0
     }
 
+    pub fn last_skipped(&self) -> Option<u64> {
+        self.audit().filter(|entry| entry.action == SKIPPED).map(|entry| entry.id).max()
+    }
+
     pub fn has_skipped(&self, index: u64) -> bool {
         self.audit().any(|entry| entry.id == index && entry.action == SKIPPED)
     }
