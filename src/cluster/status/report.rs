@@ -99,6 +99,10 @@ impl StatusReporter {
             let waits_at_entry = reported.any(|problem| problem.kind == Concern::Stalled.name());
             if responses.get(id).is_some_and(is_receiving_snapshot) {
                 member.healthy = false;
+            } else if member.healthy && has_quorum && !waits_at_entry && self.node.is_leaving(*id) {
+                member.healthy = false;
+                let text = "it is stopping or restarting: wait for it before you stop another replica".into();
+                member.problems.push(Problem { kind: ProblemKind::Other, text });
             } else if let Some(problem) = stalled.filter(|_| has_quorum && !waits_at_entry) {
                 member.healthy = false;
                 member.problems.push(problem);

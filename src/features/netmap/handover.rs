@@ -53,6 +53,9 @@ pub async fn hand_over(hubs: &[Hub], time_limit: Duration) {
     let streams: Vec<_> = hubs.iter().flat_map(|hub| streams_of(hub).map(move |stream| (hub, stream))).collect();
     let (started, mut in_transit) = (Instant::now(), FuturesUnordered::new());
     for (position, (hub, stream)) in streams.iter().enumerate() {
+        if !hub.inner.registry.of(stream.node).contains(stream) {
+            continue;
+        }
         let latest = started + time_limit.mul_f64(position as f64 / streams.len() as f64);
         while in_transit.len() >= IN_TRANSIT && timeout_at(latest, in_transit.next()).await.is_ok() {}
         let cluster = &hub.inner.cluster;
