@@ -61,7 +61,7 @@ pub(crate) enum Limit<'a> {
     )]
     TailnetNodes { name: &'a str, limit: u32 },
     #[error(
-        "the tailnet {name} is limited to {limit} MiB of data: delete unused keys or nodes and empty the trash, or \
+        "the tailnet {name} is limited to {limit} MiB of data: delete unused keys or nodes, or \
          ask a cluster operator to raise its quota"
     )]
     TailnetStorage { name: &'a str, limit: u32 },

@@ -80,10 +80,7 @@ pub(super) fn set_access(
         // Some providers issue a refresh token only at the first login, so discard the rejected token here.
         txn.delete::<RefreshTokens>(&id);
     }
-    txn.put::<Users>(id, user);
-    // The user's nodes may have lost or regained access.
-    let nodes: Vec<_> = txn.nodes_of_user(id).map(|node| node.id).collect();
-    nodes.into_iter().for_each(|node| txn.touch_node(node));
+    super::users::put_access(txn, user);
     Ok(Done::Nothing)
 }
 

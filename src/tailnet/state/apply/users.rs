@@ -64,10 +64,17 @@ pub(crate) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) ->
         let matches_user = |owner: &str| by_label && !owner.is_empty() && (owner == user.name || owner == user.email);
         console::keep_newest(txn, 0, |session| session.issuer == Some(Issuer::Socket) && matches_user(&session.owner));
     }
-    txn.put::<Users>(id, user.clone());
-    let nodes: Vec<_> = txn.nodes_of_user(id).map(|node| node.id).collect();
-    nodes.into_iter().for_each(|node| txn.touch_node(node));
+    put_access(txn, user.clone());
     Ok(Done::User(user))
+}
+
+/// Stores a user whose nodes may have lost or regained access. No quota limits revocations, so repeating one must be cheap.
+pub(super) fn put_access(txn: &mut Transaction, user: User) {
+    let id = user.id;
+    let is_same = txn.has_join_rules() && txn.before().user(id).is_some_and(|before| **before == user);
+    txn.put::<Users>(id, user);
+    let nodes: Vec<_> = txn.nodes_of_user(id).take_while(|_| !is_same).map(|node| node.id).collect();
+    nodes.into_iter().for_each(|node| txn.touch_node(node));
 }
 
 /// Rejects the login if the user is disabled.

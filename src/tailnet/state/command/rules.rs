@@ -309,6 +309,7 @@ fn of_people(edit: &PeopleEdit, state: &State) -> Rules {
             self_service(Revocation, request.map_or(Members::All, |(user, _)| Members::Only(vec![user.id])))
                 .removing(true)
         }
+        Invite(InviteEdit::Create { invites, .. }) if invites.iter().all(|it| it.resets) => tailnet(Revocation),
         Invite(InviteEdit::Create { .. } | InviteEdit::Email(_))
         | Access(AccessEdit::Approve { .. })
         | MoveProvider(_)

@@ -18,8 +18,10 @@ const TAILNETS_PER_TICK: usize = 256;
 const SMALL_EDIT: i64 = 256;
 /// Narrower rules can be longer than the ones that they replace.
 const SMALL_POLICY_EDIT: usize = 64 << 10;
-/// Enough for a stricter setting, or for a new signing key.
-const SMALL_SETTING: i64 = 8 << 10;
+/// Enough for a stricter setting, a tag or a new signing key.
+const SMALL_REMOVAL: i64 = 8 << 10;
+/// How far such changes can take a tailnet over its quota.
+const STORAGE_RESERVE: u64 = 16 << 20;
 
 /// Rejects a command that the caller may not write in a hosted tailnet.
 fn check(command: &AnyCommand, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
@@ -51,22 +53,26 @@ pub(crate) fn run(root: &mut Transaction, proposal: &AnyProposal) -> Outcome {
     if state.base_domain() != before.base_domain() {
         SettingScope::check("dns.base_domain", operator.is_some())?;
     }
-    let is_exempt = root.has_join_rules() && may_exceed_storage(command, &before, &state, &writes.0);
+    let is_exempt = root.has_join_rules() && may_exceed_storage(root, command, &before, &state, &writes.0);
     check_quotas(root, &before, &state, if is_request && !is_exempt { &writes.0 } else { &[] })?;
     commit(root, id, Some(state), writes)?;
     sharing::deliver(root)?;
     Ok(done)
 }
 
-/// Returns true for commands that can take access away, and cannot add records without limit.
-fn may_exceed_storage(command: &AnyCommand, before: &State, after: &State, writes: &[Write]) -> bool {
+/// Returns true for the commands that can take access away, if they add little.
+fn may_exceed_storage(root: &State, command: &AnyCommand, before: &State, after: &State, writes: &[Write]) -> bool {
     let size = |state: &State| state.policy().map_or(0, |policy| policy.text.len());
-    match command.core() {
-        Some(Command::SetPolicy { .. } | Command::PutPolicy { .. }) => size(after) <= size(before) + SMALL_POLICY_EDIT,
-        Some(Command::EditSettings { .. } | Command::PutIdTokenKey { .. }) => {
-            writes.iter().filter(|write| is_counted(write)).map(Write::growth).sum::<i64>() <= SMALL_SETTING
+    let quota = u64::from(after.tailnet().map_or(0, |tailnet| tailnet.quotas.storage_mib)) << 20;
+    match (command.core(), command.rules(before).removal) {
+        (Some(Command::SetPolicy { .. } | Command::PutPolicy { .. }), _) => {
+            size(after) <= size(before) + SMALL_POLICY_EDIT
         }
-        _ => command.rules(before).removal == Removal::Only,
+        (_, Removal::Possible) => {
+            writes.iter().filter(|write| is_counted(write)).map(Write::growth).sum::<i64>() <= SMALL_REMOVAL
+                && root.counted_bytes(after.tailnet_id()) < quota + STORAGE_RESERVE
+        }
+        (_, removal) => removal == Removal::Only,
     }
 }
 

@@ -23,6 +23,7 @@ async fn access_can_be_taken_away_over_every_quota() {
     drop(writes);
 
     acme.ok("POST", "/preauthkey/expire", json!({"id": key["preAuthKey"]["id"]})).await;
+    acme.ok("POST", "/invites", json!({"name": "alice", "reset": true})).await;
     acme.ok("POST", &format!("/node/{node}/expire"), json!({})).await;
     acme.ok("POST", &format!("/user/{user}/disable"), json!({})).await;
     acme.ok("DELETE", &format!("/node/{node}"), Value::Null).await;
