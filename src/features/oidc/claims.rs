@@ -193,7 +193,8 @@ impl Claims {
     /// Returns the user's groups, or `None` if these claims leave them unknown.
     pub fn known_groups(&self, rules: &Oidc) -> Option<&BTreeSet<String>> {
         static NO_GROUPS: BTreeSet<String> = BTreeSet::new();
-        let implied = (rules.omits_empty_groups && !self.is_partial).then_some(&NO_GROUPS);
+        let is_entra = self.issuer.starts_with("https://login.microsoftonline.");
+        let implied = ((rules.omits_empty_groups || is_entra) && !self.is_partial).then_some(&NO_GROUPS);
         self.groups.as_ref().or(implied).filter(|_| !self.has_unlisted_groups)
     }
 
@@ -210,8 +211,11 @@ impl Claims {
 
     /// Returns the trusted email address, or else a trusted username. Entra ID verifies only the latter.
     pub fn trusted_address(&self, rules: &Oidc) -> Option<&str> {
-        let is_trusted = rules.usernames == quorumscale_config::Usernames::Trusted && is_address(&self.username);
-        self.trusted_email(rules).or(is_trusted.then_some(&self.username))
+        self.trusted_email(rules).or(self.has_trusted_username(rules).then_some(&self.username))
+    }
+
+    fn has_trusted_username(&self, rules: &Oidc) -> bool {
+        rules.usernames == quorumscale_config::Usernames::Trusted && is_address(&self.username)
     }
 
     /// Returns the profile to store. Values that are invalid or too long are left out or shortened, and logged.
@@ -221,7 +225,8 @@ impl Claims {
             && (self.picture.starts_with("https://") || self.picture.starts_with("http://"));
         let user = ProviderUser {
             provider_id: self.provider_id(),
-            name: Some(self.username.clone()).filter(|name| is_name(name)),
+            name: Some(self.username.clone())
+                .filter(|name| is_name(name) || self.has_trusted_username(rules) && user_name_fault(name).is_none()),
             display_name: self.name.chars().filter(|c| !c.is_control()).take(MAX_NAME).collect(),
             email: self.trusted_email(rules).map(Into::into),
             profile_pic_url: if is_url { self.picture.clone() } else { String::new() },
@@ -307,6 +312,17 @@ mod tests {
         }
         for value in [json!(null), json!(""), json!([true]), json!({ "true": true })] {
             assert_eq!(parse_bool(&value), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn entra_user_keeps_any_principal_name_and_loses_the_last_group() {
+        let issuer = "https://login.microsoftonline.com/tenant/v2.0";
+        let rules = Oidc { usernames: quorumscale_config::Usernames::Trusted, ..crate::testing::rules(issuer) };
+        for name in ["10042@example.com", "o'neil@example.com"] {
+            let claims = Claims { issuer: issuer.into(), username: name.into(), ..Claims::default() };
+            assert_eq!(claims.to_user(&rules).name.as_deref(), Some(name));
+            assert_eq!(claims.known_groups(&rules), Some(&BTreeSet::new()));
         }
     }
 

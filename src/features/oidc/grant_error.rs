@@ -28,7 +28,10 @@ pub struct ErrorResponse {
 impl ErrorResponse {
     /// Parses a body. Both fields are empty if it is malformed.
     pub(super) fn parse(body: &[u8]) -> Self {
-        serde_json::from_slice(body).unwrap_or_default()
+        let body: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
+        let [error, error_description] =
+            ["error", "error_description"].map(|key| body[key].as_str().unwrap_or_default().into());
+        Self { error, error_description }
     }
 
     /// Returns true if the error code is `invalid_grant`. The code may be followed by more text, and is read from the
@@ -55,6 +58,7 @@ mod tests {
             (r#"{"error": "invalid_grant", "error_description": "expired"}"#, true),
             (r#"{"error_description": "invalid_grant: expired"}"#, true),
             (r#"{"error": "invalid_client", "error_description": "invalid_grant"}"#, false),
+            (r#"{"error": "invalid_grant", "error_description": null}"#, true),
             ("invalid_grant", false),
         ] {
             assert_eq!(ErrorResponse::parse(body.as_bytes()).is_invalid_grant(), expected, "{body}");

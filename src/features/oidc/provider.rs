@@ -104,6 +104,11 @@ impl ProviderError {
         matches!(self, Self::Refused(GrantError::Rejected(response)) if response.is_invalid_grant())
     }
 
+    /// Returns true for the codes with which Dex and Zitadel refuse a revoked token, but which can have other causes.
+    pub(super) fn may_be_revocation(&self) -> bool {
+        matches!(self, Self::Refused(GrantError::Rejected(it)) if ["invalid_request", "access_denied"].contains(&&*it.error))
+    }
+
     /// Returns true if the error is transient.
     fn is_transient(&self) -> bool {
         match self {

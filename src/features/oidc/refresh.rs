@@ -8,6 +8,7 @@
 //! | Claims that violate `allowed_groups`, `allowed_users` or `allowed_domains` | The user is disabled. |
 //! | `invalid_grant` | The user is disabled, or gets a grace period. |
 //! | `invalid_grant` for many users at once | The users keep their access, and the cluster reports a warning. |
+//! | `invalid_request` or `access_denied` | The user gets a grace period. |
 //! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries every minute. |
 //!
 //! A provider returns the same error for a disabled account as for a token that expired or was already used. A user
@@ -260,7 +261,7 @@ impl<'a> Refresher<'a> {
     fn classify(&self, user: UserId, token: &RefreshToken, error: &ProviderError) -> Option<Refusal> {
         // Providers disagree about the error code for another client's token.
         let is_other_client = token.client_id.as_ref().is_some_and(|id| *id != self.idp.rules.client_id);
-        if is_other_client && matches!(error, ProviderError::Refused(_)) {
+        if is_other_client && matches!(error, ProviderError::Refused(_)) || error.may_be_revocation() {
             return Some(Refusal::DoubtfulToken);
         }
         let is_doubtful = self.doubtful.get(&user).is_some_and(|doubtful| doubtful.sealed == token.sealed)

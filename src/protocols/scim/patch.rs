@@ -53,9 +53,25 @@ pub fn patch(mut resource: Value, request: &Value) -> Result<Value, Error> {
         cost.add(&resource, path, value)?;
         let mismatch =
             || Error::invalid("invalidPath", format!("the value for {text:.200} does not match that attribute's type"));
+        let is_emails = path.names.concat().eq_ignore_ascii_case("emails");
+        let former =
+            values(get(&resource, "emails")).iter().take_while(|_| is_emails).find(|it| is_primary(it)).cloned();
         apply(&mut resource, op, path, value).ok_or_else(mismatch)?;
+        former.and_then(|former| demote(slot(&mut resource, "emails")?.as_array_mut()?, &former));
     }
     Ok(resource)
+}
+
+fn is_primary(item: &Value) -> bool {
+    let flag = get(item, "primary");
+    flag == true || flag.as_str().is_some_and(|text| text.eq_ignore_ascii_case("true"))
+}
+
+/// Clears an item's `primary` if another item now has it (RFC 7644, section 3.5.2).
+fn demote(items: &mut [Value], former: &Value) -> Option<()> {
+    items.iter().find(|item| is_primary(item) && *item != former)?;
+    *slot(items.iter_mut().find(|item| *item == former)?, "primary")? = false.into();
+    Some(())
 }
 
 type Step<'r> = (Op, &'r str, Path, Cow<'r, Value>);
@@ -204,6 +220,14 @@ mod tests {
             assert_eq!(members.unwrap(), json!([{"value": "8"}]), "{value}");
         }
         assert!(members_after(json!({"op": "remove", "path": "members"})).unwrap().is_null());
+    }
+
+    #[test]
+    fn new_primary_address_replaces_the_former_one() {
+        let email = |value: &str, primary: bool| json!({"value": value, "primary": primary});
+        let request = json!({"Operations": [{"op": "add", "path": "emails", "value": [email("new", true)]}]});
+        let user = patch(json!({"emails": [email("old", true)]}), &request).unwrap();
+        assert_eq!(user["emails"], json!([email("old", false), email("new", true)]));
     }
 
     #[test]

@@ -283,11 +283,23 @@ async fn repaired_provider_needs_no_login() {
 }
 
 #[tokio::test]
+async fn refusal_with_another_code_starts_grace_period() {
+    let world = World::refreshing(|rules| rules).await;
+    for error in ["invalid_request", "access_denied"] {
+        let mut leader = world.lead(&["ann"]).await;
+        world.fake.revoke("ann");
+        world.fake.set_refresh_error(error);
+        world.next_hour(&mut leader, &["ann"]).await;
+        assert_eq!(world.status("ann"), InGrace, "{error}");
+    }
+}
+
+#[tokio::test]
 async fn warns_about_stale_users() {
     let world = World::refreshing(|rules| rules).await;
     let mut leader = world.lead(&["ann"]).await;
     world.fake.revoke("ann");
-    world.fake.set_refresh_error("invalid_request");
+    world.fake.set_refresh_error("invalid_client");
     world.next_hour(&mut leader, &["ann"]).await;
     assert_eq!(world.warnings(), "");
     world.age(&["ann"], 23 * HOUR).await;
