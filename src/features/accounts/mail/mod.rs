@@ -23,8 +23,8 @@ use transport::Transport;
 static CONNECTIONS: Workers = Workers::new("emails", 2, 256);
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_REASON: usize = 300;
-/// Gmail returns this when the account has reached its daily limit.
-const DAILY_LIMIT: &str = "5.4.5 ";
+/// The refusals of Gmail and Microsoft 365 for a sender that has reached its daily limit, or may not use its address.
+const SENDER_FAULTS: [&str; 4] = ["5.4.5 ", "QuotaExceeded", "SendAsDenied", "5.7.60 "];
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -73,7 +73,7 @@ impl Mailer {
             let reason = reason.to_string().replace(char::is_control, " ").chars().take(MAX_REASON).collect();
             MailError { host: self.host.clone(), reason, is_final }
         };
-        let from: Mailbox = self.from.parse().map_err(|error| failed(&error, false))?;
+        let from = mailbox(&self.from).ok_or_else(|| failed(&"smtp.from is not an email address", false))?;
         let (name, message) = (self.own_name(&from), compose(from, letter).map_err(|error| failed(&error, true))?);
         let exchange = async {
             let permit = CONNECTIONS.enter().await.map_err(|error| failed(&error, false))?;
@@ -124,12 +124,20 @@ impl Mailer {
     }
 }
 
+/// Parses a sender, whose name may have punctuation without quotes.
+fn mailbox(text: &str) -> Option<Mailbox> {
+    text.parse().ok().or_else(|| {
+        let (name, address) = text.strip_suffix('>')?.rsplit_once('<').filter(|_| !text.contains(char::is_control))?;
+        Some(Mailbox::new(Some(name.trim().into()), address.parse().ok()?))
+    })
+}
+
 /// Returns false for refusals that end with time or with other settings. 530 asks for a login or for TLS.
 fn is_final(error: &lettre::transport::smtp::Error) -> bool {
     error.is_client()
         || error.is_permanent()
             && error.status().map(u16::from) != Some(530)
-            && !error.to_string().contains(DAILY_LIMIT)
+            && !SENDER_FAULTS.iter().any(|text| error.to_string().contains(text))
 }
 
 fn compose(from: Mailbox, Letter { id, to, subject, text }: Letter) -> Result<Message, Failure> {
@@ -140,4 +148,13 @@ fn compose(from: Mailbox, Letter { id, to, subject, text }: Letter) -> Result<Me
         .to(to.parse()?)
         .subject(subject);
     Ok(message.header(ContentType::TEXT_PLAIN).body(text.to_owned())?)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn sender_name_needs_no_quotes() {
+        assert_eq!(super::mailbox("Acme, Inc. <vpn@example.com>").unwrap().name.as_deref(), Some("Acme, Inc."));
+        assert!(super::mailbox("Acme <@>").is_none());
+    }
 }
