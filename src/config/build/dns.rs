@@ -314,6 +314,9 @@ fn suffix(reader: &mut Reader, key: &str, text: &str) -> Option<String> {
     let plain = plain_domain(text);
     let domain = plain.strip_prefix('.').unwrap_or(&plain);
     if domain.is_empty() || is_domain(domain.strip_prefix("*.").unwrap_or(domain)) {
+        if let Some(parent) = domain.strip_prefix("*.") {
+            reader.warn(format!("{key} {text:?} matches no names: use {parent}, which includes its subdomains"));
+        }
         return Some(domain.to_owned());
     }
     reader.ignore_item(format!("{key} {text:?} is not a domain, such as corp.example"));

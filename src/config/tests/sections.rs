@@ -238,7 +238,8 @@ fn skips_invalid_search_and_split_domains() {
     let split: Vec<&str> = dns.split.iter().map(|(domain, _)| &**domain).collect();
     assert_eq!(split, ["c.example", "_tcp.d.example"]);
     let warnings = warnings(text);
-    assert_eq!(warnings.len(), 3, "{warnings:?}");
+    assert_eq!(warnings.len(), 4, "{warnings:?}");
+    assert!(warnings.iter().any(|it| it.contains("use web.example")), "{warnings:?}");
     assert!(warnings[0].starts_with("dns.search_domains \"corp..example\" is not a domain"), "{warnings:?}");
 }
 

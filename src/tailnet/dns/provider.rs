@@ -41,7 +41,8 @@ pub enum ProviderError {
     Update(#[from] UpdateError),
     #[error(
         "the provider accepted the TXT record {name}, but {server} does not have it after {seconds} s: check that the \
-         domain's NS records name this provider"
+         domain's NS records name this provider, and that this record is not delegated or a CNAME. If that \
+         server has an internal copy of the zone, set dns.challenge.resolvers"
     )]
     NotVisible { name: String, server: std::net::IpAddr, seconds: u64 },
 }
@@ -82,8 +83,13 @@ impl DnsProvider {
 
     /// Waits until a CA would find a TXT record.
     pub async fn wait_for(&self, name: &str, value: &str) -> Result<(), ProviderError> {
+        self.observe(name, value).await.map(drop)
+    }
+
+    /// Waits for a TXT record, and returns false if no name server responded.
+    async fn observe(&self, name: &str, value: &str) -> Result<bool, ProviderError> {
         if self.propagation_timeout.is_zero() || self.is_acme_dns() {
-            return Ok(());
+            return Ok(true);
         }
         let started = Instant::now();
         let servers =
@@ -99,7 +105,7 @@ impl DnsProvider {
                 None if results.contains(&Some(true))
                     || started.elapsed() >= BLIND_WAIT.min(self.propagation_timeout) =>
                 {
-                    return Ok(());
+                    return Ok(results.contains(&Some(true)));
                 }
                 _ => sleep(POLL_INTERVAL).await,
             }
@@ -123,9 +129,15 @@ impl DnsProvider {
         let name = format!("_acme-challenge.quorumscale-test.{domain}");
         self.replace(&name, "TXT", &value).await?;
         let brief = Self { propagation_timeout: self.propagation_timeout.min(TEST_WAIT), ..self.clone() };
-        let visible = brief.wait_for(&name, &value[0]).await;
+        let visible = brief.observe(&name, &value[0]).await;
         self.replace(&name, "TXT", &[]).await?;
-        Ok(visible.err().map(|error| format!("{error}. Some providers need a minute")).into_iter().collect())
+        Ok(match visible {
+            Ok(true) => Vec::new(),
+            Ok(false) => vec![format!(
+                "no name server responded for {domain}, so the test record is unverified: check its NS records"
+            )],
+            Err(error) => vec![format!("{error}. Some providers need a minute")],
+        })
     }
 
     async fn missing_alias(&self, name: &str, subdomain: &str) -> Option<String> {
