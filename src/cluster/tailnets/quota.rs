@@ -72,7 +72,8 @@ impl WriteQuotas {
     pub fn charge(&self, state: &State, source: Source, kind: &'static str, rows: &[Row], time: Duration) {
         let bytes: usize = rows.iter().filter_map(|row| row.value.as_ref()).map(Vec::len).sum();
         let work = (rows.len() / ROWS_PER_WRITE + bytes / BYTES_PER_WRITE).max(time.as_millis() as usize) as f64;
-        let work = work.min(MAX_DEBT.as_secs_f64() * rate(state));
+        // Otherwise, admins could multiply their quota by writing through several replicas.
+        let work = work.max(f64::from(source == Source::Admins)).min(MAX_DEBT.as_secs_f64() * rate(state));
         _ = self.work.reserve((state.tailnet_id(), source), work, rate(state), MAX_DEBT);
         if let Some(excess) = time.checked_sub(LONG_STEP).filter(|_| source == Source::Admins) {
             let writes = (excess.as_millis() as f64 * WRITES_PER_LONG_MILLI).min(MAX_DEBT.as_secs_f64() * rate(state));
