@@ -3,6 +3,7 @@
 import collections
 import http.client
 import json
+import os
 import pathlib
 import re
 import subprocess
@@ -18,6 +19,7 @@ listen_addr: 127.0.0.1:8080
 metrics_listen_addr: 127.0.0.1:9090
 data_dir: data
 unix_socket: socket
+limits: {{failed_keys_per_minute: 60000, lookups_per_minute: 60000, pending_logins_per_address: 1000}}
 dns: {{base_domain: example.internal}}
 derp: {{urls: [], server: {{enabled: true, listen_addr: "127.0.0.1:8443", stun_listen_addr: "127.0.0.1:3478"}}}}
 """
@@ -25,11 +27,15 @@ derp: {{urls: [], server: {{enabled: true, listen_addr: "127.0.0.1:8443", stun_l
 Response = collections.namedtuple("Response", "status text headers cpu_ms mib")
 
 
+def release_memory():
+    urllib.request.urlopen("http://127.0.0.1:9090/debug/gc").read()
+
+
 class Replica:
     def __init__(self, binary, directory):
         config, self.log = pathlib.Path(directory, "config.yaml"), pathlib.Path(directory, "log")
         config.write_text(CONFIG)
-        self.command, self.peak = [binary, "-c", config], 0
+        self.command, self.peak, self.request = [binary, "-c", config], 0, "startup"
         self.process = subprocess.Popen([*self.command, "serve"], stdout=self.log.open("w"), stderr=subprocess.STDOUT)
         self.proc = pathlib.Path(f"/proc/{self.process.pid}")
         threading.Thread(target=self.enforce_cap, daemon=True).start()
@@ -41,7 +47,7 @@ class Replica:
         while self.process.poll() is None:
             self.peak = max(self.peak, self.mib("VmHWM"))
             if self.peak > MEMORY_CAP_MIB:
-                print(f"FAILED: the replica used {self.peak:.0f} MiB")
+                print(f"FAILED: the replica used {self.peak:.0f} MiB during {self.request}")
                 self.process.kill()
             time.sleep(0.05)
 
@@ -56,17 +62,20 @@ class Replica:
     def cli(self, arguments):
         return subprocess.run([*self.command, *arguments.split()], check=True, capture_output=True, text=True).stdout.strip()
 
-    def send(self, headers, method, path, body=None):
+    def send(self, headers, method, path, body=None, address=URL.removeprefix("http://")):
+        self.request = f"{method} {path:.80}"
         data = body if body is None or isinstance(body, bytes) else json.dumps(body, separators=(",", ":")).encode()
         (self.proc / "clear_refs").write_text("5")
         cpu, memory = self.cpu_ms(), self.mib("VmRSS")
-        connection = http.client.HTTPConnection(URL.removeprefix("http://"), timeout=120)
+        connection = http.client.HTTPConnection(address, timeout=120)
         try:
             connection.request(method, path, data, {"Content-Type": "application/json", "Origin": URL} | headers)
         except (BrokenPipeError, ConnectionResetError):
             pass  # The server has refused the request without reading it.
         response = connection.getresponse()
         text = response.read().decode(errors="replace")
+        if os.environ.get("VERBOSE"):
+            print(f"{time.strftime('%X')} {self.request}: {len(data or '')} bytes, {response.status}, {self.cpu_ms() - cpu:.0f} ms, {memory:.0f} to {self.mib('VmHWM'):.0f} MiB")
         return Response(response.status, text, response.headers, self.cpu_ms() - cpu, max(0, self.mib("VmHWM") - memory))
 
     def ok(self, *request):

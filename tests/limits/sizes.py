@@ -1,13 +1,12 @@
 """Generates requests from the OpenAPI documents and the settings catalog. Each string, list and map is sent at a tenth of
-its limit, at the limit and past it, by each kind of caller who may use the operation.
+its limit, at the limit and past it, by each kind of caller who may use the operation. clients.py covers
+the requests of clients.
 
 The suite fails if a field has no limit, if a request past a limit is accepted, if ten times the size costs much more than
 ten times the CPU time or memory, if one step keeps other work waiting, or if the replica exceeds its memory cap.
 """
 
-import base64
 import concurrent.futures
-import itertools
 import json
 import os
 import re
@@ -16,78 +15,14 @@ import tempfile
 import time
 import urllib.parse
 
+import clients
+from growth import check_growth, fail, failures
 from replica import Replica
+from samples import POLICY, fields, sample, text_for
 
-KEYWORDS = {"string": "maxLength", "array": "maxItems", "object": "maxProperties"}
-# Sorting and cache misses add to tenfold growth. Below the floors, background work and the allocator decide the result.
-GROWTH, CPU_FLOOR_MS, MEMORY_FLOOR_MIB = 15, 50, 70
 LONGEST_STEP = 0.25
-TAGS = 1000
-POLICY = {"tagOwners": {f"tag:t{n}": [] for n in range(TAGS)}, "groups": {"group:g": []}}
-NUMBERS = itertools.count(1)
 # These would end a caller's access, or wait for a replica that doesn't exist, so they only get requests past their limits.
 ONLY_PAST = re.compile(r"/cluster/(members|leader)|offboard|/account/link")
-
-# Values that pass validation, so that a request gets as far as its work.
-VALUES = {
-    r"(acl)?tags?": lambda n: f"tag:t{n % TAGS}",
-    r"routes|prefix|.*networks": lambda n: f"10.{n >> 8 & 255}.{n & 255}.0/24",
-    r"dns|address(es)?|.*nameservers(\.global)?|value|destination": lambda n: f"10.0.{n >> 8 & 255}.{n & 255}",
-    r"endpoints": lambda n: f"192.0.2.1:{n % 60000 + 1}",
-    r"publickey": lambda _: base64.b64encode(os.urandom(31) + b"\1").decode(),
-    r".*domains?|searchpaths|splitdns": lambda n: f"d{n}.example.com",
-    r".*urls?|issuer": lambda n: f"https://h{n}.example.com",
-    r"email|.*users": lambda n: f"u{n}@example.com",
-    r"ports": lambda n: f"tcp:{n % 60000 + 1}",
-    r"scopes": lambda _: "dns",
-    r"subscriptions": lambda _: "nodeCreated",
-    r".*groups?": lambda n: f"group:g{n}",
-    r"duration": lambda _: "1h",
-    r"passphrase": lambda _: "plinth gazebo walrus",
-    r"user": lambda _: "<user>",
-    r"node(id)?|source": lambda _: "<node>",
-    r"policy": lambda _: json.dumps(POLICY),
-}
-failures = []
-
-
-def kinds(schema):
-    kind = schema.get("type", []) if isinstance(schema, dict) else []
-    return kind if isinstance(kind, list) else [kind]
-
-
-def text_for(name):
-    make = next((make for pattern, make in VALUES.items() if re.fullmatch(pattern, name.lower())), lambda n: f"n{n}")
-    return make(next(NUMBERS))
-
-
-def sample(schema, name, size=None):
-    """Returns a small value, or one of the given size."""
-    if "object" in kinds(schema) and "properties" in schema:
-        wanted = [*schema.get("required", []), "name", "user", "endpoints", "publicKey", "source", "destination"]
-        return {key: sample(it, key) for key, it in schema["properties"].items() if key in wanted}
-    if "object" in kinds(schema):
-        return {text_for(name): sample(schema.get("additionalProperties"), "dns") for _ in range(size or 1)}
-    if "array" in kinds(schema):
-        return [sample(schema.get("items"), name) for _ in range(size or 1)]
-    if "string" in kinds(schema) and size and name == "policy":
-        grants = [{"src": [text_for("dns")], "dst": [text_for("tag")], "ip": ["80"]} for _ in range(size // 80)]
-        return json.dumps(POLICY | {"grants": grants}).ljust(size)
-    if "string" in kinds(schema):
-        return text_for(name).ljust(size, "a")[:size] if size else schema.get("enum", [text_for(name)])[-1]
-    return True if "boolean" in kinds(schema) else 1
-
-
-def fields(schema, name, place, label):
-    """Yields the label and limit of each part of a schema, and a function that builds the request for a size."""
-    for kind in set(kinds(schema)) & set(KEYWORDS):
-        if "properties" in schema:
-            for key, inner in schema["properties"].items():
-                yield from fields(inner, key, lambda it, key=key: place(sample(schema, name) | {key: it}), f"{label}.{key}")
-            continue
-        yield label, schema.get(KEYWORDS[kind]), lambda size: place(sample(schema, name, size))
-        yield from fields(schema.get("items"), name, lambda it: place([it]), f"{label}[]")
-        yield from fields(schema.get("additionalProperties"), "dns", lambda it: place({text_for(name): it}), f"{label}{{}}")
 
 
 class Caller:
@@ -134,15 +69,6 @@ def callers(replica):
     return [*(Caller(replica, name, it, ids) for name, it in own.items()), Caller(replica, "tenant", tenant, populate(tenant))]
 
 
-def fail(text):
-    failures.append(text)
-    print("FAILED:", text[:400])
-
-
-def exceeds(large, small):
-    return large.cpu_ms > GROWTH * small.cpu_ms + CPU_FLOOR_MS or large.mib > GROWTH * small.mib + MEMORY_FLOOR_MIB
-
-
 def check(label, limit, send, only_past):
     """Returns the responses, which are empty if the caller may not use the operation."""
     past = send(limit + 1)
@@ -152,16 +78,7 @@ def check(label, limit, send, only_past):
         fail(f"{label}: {limit + 1} gave status {past.status} and {len(past.text)} bytes: {past.text[:200]}")
     if only_past:
         return [past]
-    # Other work can only add to a measurement, so a request must be too expensive three times.
-    for _ in range(3):
-        small, large = send(max(1, limit // 10)), send(limit)
-        if 500 in (small.status, large.status):
-            fail(f"{label}: {small.text[:150]} {large.text[:150]}")
-        if not exceeds(large, small):
-            break
-    else:
-        fail(f"{label}: from {small.cpu_ms:.0f} to {large.cpu_ms:.0f} ms, and from {small.mib:.0f} to {large.mib:.0f} MiB")
-    return [past, small, large]
+    return [past, *check_growth(label, limit, send)]
 
 
 def operations(replica):
@@ -199,10 +116,11 @@ def settings(admin):
 
 def run(replica):
     everyone, responses, count = callers(replica), [], 0
+    clients.run(replica, everyone[0], everyone[-1])
     for label, limit, method, build in [*operations(replica), *settings(everyone[0])]:
         if limit is None:
             fail(f"{label} has no limit")
-        elif os.environ.get("ONLY", "") in label:
+        elif re.search(os.environ.get("ONLY", ""), label):
             count += 1
             is_setting = label.startswith("setting")
             for caller in [everyone[0], everyone[-1]] if is_setting else everyone:
@@ -218,7 +136,7 @@ def run(replica):
     for caller in everyone:
         own = [status for name, status, *_ in responses if name == caller.name]
         print(f"{caller.name}: {len(own)} permitted requests, {sum(status < 300 for status in own)} accepted")
-        assert bool(own) != (caller.name == "anonymous") or os.environ.get("ONLY")
+        assert any(status < 300 for status in own) != (caller.name == "anonymous") or os.environ.get("ONLY")
     for name, _, cpu_ms, label in sorted(responses, key=lambda it: -it[2])[:5]:
         print(f"{cpu_ms:.0f} ms: {label} as {name}")
     print(f"{count} fields, at most {replica.peak:.0f} MiB, longest steps in seconds: {replica.longest_steps()}")
