@@ -127,6 +127,7 @@ def key_rotations(_api: Api, _tailnet: str, key: str) -> Load:
 
 
 LOADS: dict[str, Callable[[Api, str, str], Load]] = {
+    "relay": lambda _api, _tailnet, key: (key, []),
     "writes": many_writes,
     "policy": large_policy,
     "routers": many_routers,
@@ -161,10 +162,10 @@ def create_tailnet(api: Api, name: str, **quotas: int) -> tuple[str, str]:
     return api.post("/apikey", {}, name)["apiKey"], user
 
 
-def relay_traffic(tailnet: str, mib_per_second: float, seconds: int, burst: int = 1) -> subprocess.Popen[bytes]:
+def relay_traffic(tailnet: str, mib_per_second: float, seconds: int, burst: int = 1, launcher: tuple[str, ...] = ()) -> subprocess.Popen[bytes]:
     options = {"address": "127.0.77.1:8443", "pid": (DIRECTORY / "node1/pid").read_text().strip(), "pairs": 1, "idle": 0}
     options |= {"seed": tailnet, "rate": mib_per_second, "duration": f"{seconds}s", "burst": burst}
-    return subprocess.Popen([os.environ["RELAYLOAD"], *(f"-{name}={it}" for name, it in options.items())], stdout=subprocess.PIPE)
+    return subprocess.Popen([*launcher, os.environ["RELAYLOAD"], *(f"-{name}={it}" for name, it in options.items())], stdout=subprocess.PIPE)
 
 
 def p99(key: str, path: str, per_second: int) -> float:
@@ -189,15 +190,28 @@ def latencies(key: str, user: str, auth_key: str) -> dict[str, float]:
     return results | {"map": swarm(*options, "--until", "fanout", "--flaps", "0", "--settle", "0s")["fanout"]["p99_ms"]}
 
 
+def compare(name: str, alone: list[dict[str, float]], beside: list[dict[str, float]]) -> None:
+    medians = {kind: [statistics.median(run[kind] for run in runs) for runs in (alone, beside)] for kind in alone[0]}
+    print(f"{name}:", ", ".join(f"{kind} {a:.1f} to {b:.1f} ms ({b / a:.1f})" for kind, (a, b) in medians.items()))
+    print("  worst run:", ", ".join(f"{kind} {max(run[kind] for run in beside):.1f} ms" for kind in medians))
+
+
 def measure_neighbor(api: Api) -> None:
     quiet = (*create_tailnet(api, "quiet", writesPerSecond=100_000), api.auth_key("quiet"))
+    alone = [latencies(*quiet) for _ in range(RUNS)]
+    # Shows how much this machine slows down when its cores are busy with something else, at the lowest priority.
+    unrelated = [subprocess.Popen(["chrt", "--idle", "0", "sha256sum", "/dev/zero"]) for _ in range(os.cpu_count() or 1)]
+    try:
+        compare("no neighbor, busy cores", alone, [latencies(*quiet) for _ in range(RUNS)])
+    finally:
+        for process in unrelated:
+            process.kill()
     for name in os.environ.get("LOADS", "").split() or LOADS:
-        alone = [latencies(*quiet) for _ in range(RUNS)]
         api.connection.close()
         key, user = create_tailnet(api, name)
         key, lists = LOADS[name](api, name, key)
         noise = [multiprocessing.Process(target=make_noise, args=(s, key, it, user), daemon=True) for s in SERVERS for it in lists]
-        traffic = relay_traffic(name, 2, 600, burst=8)
+        traffic = relay_traffic(name, 2, 600, burst=8, launcher=("chrt", "--idle", "0"))
         try:
             for process in noise:
                 process.start()
@@ -208,8 +222,7 @@ def measure_neighbor(api: Api) -> None:
         finally:
             for running in [*noise, traffic]:
                 running.kill()
-        medians = {kind: [statistics.median(run[kind] for run in runs) for runs in (alone, beside)] for kind in alone[0]}
-        print(f"{name}:", ", ".join(f"{kind} {a:.1f} to {b:.1f} ms ({b / a:.1f})" for kind, (a, b) in medians.items()))
+        compare(name, alone, beside)
         api.connection.close()
         api.post(f"DELETE /tailnets/{name}", None)
         wait_until_idle()
