@@ -358,6 +358,7 @@ async fn redeem(
 ) -> Result<Tokens, ProviderError> {
     // A public client has no secret to send.
     let mut use_basic_auth = metadata.supports_basic_auth() && !client.secret.is_empty();
+    let mut first_refusal = None;
     let reply = loop {
         let (form, authorization) = token_request(client, grant, use_basic_auth);
         let authorization = authorization.as_ref().map(|text| text.as_str());
@@ -367,8 +368,12 @@ async fn redeem(
         // `invalid_grant` shows that the client was authenticated, so retry other errors with the secret in the form.
         let is_refused = reply.status.is_client_error() && !ErrorResponse::parse(&reply.body).is_invalid_grant();
         if !use_basic_auth || !is_refused {
-            break reply;
+            // A provider that only accepts Basic authentication gave its reason for refusing the token the first time.
+            break first_refusal
+                .filter(|_| ErrorResponse::parse(&reply.body).error == "invalid_client")
+                .unwrap_or(reply);
         }
+        first_refusal = Some(reply).filter(|it| it.status != 401 && grant.contains(&("grant_type", "refresh_token")));
         use_basic_auth = false;
     };
     if reply.status.is_server_error() {
