@@ -38,10 +38,15 @@ class Replica:
         self.command, self.peak, self.request = [binary, "-c", config], 0, "startup"
         self.process = subprocess.Popen([*self.command, "serve"], stdout=self.log.open("w"), stderr=subprocess.STDOUT)
         self.proc = pathlib.Path(f"/proc/{self.process.pid}")
-        threading.Thread(target=self.enforce_cap, daemon=True).start()
+        self.watcher = threading.Thread(target=self.enforce_cap, daemon=True)
+        self.watcher.start()
         while subprocess.run([*self.command, "users", "list"], capture_output=True).returncode:
             assert self.process.poll() is None, self.log.read_text()
             time.sleep(0.2)
+
+    def stop(self):
+        self.process.kill()
+        self.watcher.join()
 
     def enforce_cap(self):
         while self.process.poll() is None:

@@ -21,6 +21,8 @@ from replica import Replica
 from samples import POLICY, fields, sample, text_for
 
 LONGEST_STEP = 0.25
+# A replica keeps a replaced policy for up to this many seconds, which must not count against the next operation.
+POLICY_RETENTION = 40
 # These would end a caller's access, or wait for a replica that doesn't exist, so they only get requests past their limits.
 ONLY_PAST = re.compile(r"/cluster/(members|leader)|offboard|/account/link")
 
@@ -116,7 +118,6 @@ def settings(admin):
 
 def run(replica):
     everyone, responses, count = callers(replica), [], 0
-    clients.run(replica, everyone[0], everyone[-1])
     for label, limit, method, build in [*operations(replica), *settings(everyone[0])]:
         if limit is None:
             fail(f"{label} has no limit")
@@ -130,6 +131,8 @@ def run(replica):
                     caller.send(method, "/api/v1/settings", {"values": {label.split()[1]: None}})
                 if method != "GET" and re.search(r"/(policy|acl) ", label):
                     caller.send("PUT", "/api/v1/policy", {"policy": json.dumps(POLICY)})
+            if label.startswith("PUT /api/v1/policy .policy"):
+                time.sleep(POLICY_RETENTION)
     backup = ("POST", "/api/v1/cluster/snapshot", {"passphrase": text_for("passphrase")})
     statuses = set(concurrent.futures.ThreadPoolExecutor(10).map(lambda _: everyone[0].send(*backup).status, range(10)))
     assert statuses == {200}, statuses
@@ -139,17 +142,28 @@ def run(replica):
         assert any(status < 300 for status in own) != (caller.name == "anonymous") or os.environ.get("ONLY")
     for name, _, cpu_ms, label in sorted(responses, key=lambda it: -it[2])[:5]:
         print(f"{cpu_ms:.0f} ms: {label} as {name}")
-    print(f"{count} fields, at most {replica.peak:.0f} MiB, longest steps in seconds: {replica.longest_steps()}")
+    print(f"{count} fields")
+
+
+def run_clients(replica):
+    admin, *_, tenant = callers(replica)
+    clients.run(replica, admin, tenant)
+
+
+def check_steps(replica):
+    print(f"at most {replica.peak:.0f} MiB, longest steps in seconds: {replica.longest_steps()}")
     if max(replica.longest_steps().values()) > LONGEST_STEP:
         fail("a step took too long")
         print(*(line for line in replica.log.read_text().splitlines() if "one step delayed" in line), sep="\n")
 
 
 sys.stdout.reconfigure(line_buffering=True)
-with tempfile.TemporaryDirectory() as work:
-    server = Replica(sys.argv[1], work)
-    try:
-        run(server)
-    finally:
-        server.process.kill()
+for part in [run, run_clients]:
+    with tempfile.TemporaryDirectory() as work:
+        server = Replica(sys.argv[1], work)
+        try:
+            part(server)
+            check_steps(server)
+        finally:
+            server.stop()
 sys.exit(f"{len(failures)} checks failed" if failures else 0)
