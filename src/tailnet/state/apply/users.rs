@@ -71,7 +71,11 @@ pub(crate) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) ->
 /// Stores a user whose nodes may have lost or regained access. No quota limits revocations, so repeating one must be cheap.
 pub(super) fn put_access(txn: &mut Transaction, user: User) {
     let id = user.id;
-    let is_same = txn.has_join_rules() && txn.before().user(id).is_some_and(|before| **before == user);
+    // Their clients show a warning during a grace period.
+    let grace = |state: &State| state.refresh_token(id).and_then(|token| token.grace);
+    let is_same = txn.has_join_rules()
+        && grace(txn) == grace(txn.before())
+        && txn.before().user(id).is_some_and(|before| **before == user);
     txn.put::<Users>(id, user);
     let nodes: Vec<_> = txn.nodes_of_user(id).take_while(|_| !is_same).map(|node| node.id).collect();
     nodes.into_iter().for_each(|node| txn.touch_node(node));
