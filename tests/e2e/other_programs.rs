@@ -9,7 +9,10 @@ use serde_json::{Value, json};
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, and needs root"]
 async fn current_pebble_certifies_an_address_with_a_profile() {
-    assert_eq!([certify_address("").await, certify_address("acme_profile: default").await], [6, 90]);
+    assert_eq!(
+        [certify_address("acme_profile: shortlived").await, certify_address("acme_profile: default").await],
+        [6, 90]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
