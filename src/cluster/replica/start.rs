@@ -25,7 +25,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// The number of threads for Raft, its store and its peers. Work in other parts of the server
-/// cannot delay these threads.
+/// cannot delay these threads. A single one would wake up less often, but a slow command would delay heartbeats.
 const THREADS: usize = 2;
 /// How long startup waits for a quorum and the cluster's keys. After that, the replica starts without them and reports
 /// this in its status.
