@@ -162,7 +162,7 @@ impl Cluster {
             .and(debt)
             .and_then(|debt| Ok(debt.max(quotas.writes.reserve(id, cost as f64, rate, MAX_WAIT)?)));
         let from_reserve = |wait| match removal {
-            // Only commands of its own kind can have used up that time, as with a reserve.
+            // The budget for long steps is per command kind, so it already acts as a reserve.
             Removal::Possible if is_large && long_steps.is_err() => Err(wait),
             Removal::Possible => self.use_reserve(kind).map(|()| Duration::ZERO),
             Removal::Never | Removal::Only => Err(wait),
