@@ -25,6 +25,12 @@ use std::process::Command;
 /// compiler needs more than 1.2 GB of memory for a unit.
 const UNITS: usize = 18;
 
+/// The memory that the compiler needs for a selective build in a single unit. It then instantiates
+/// each template only once, which halves its CPU time.
+const MEMORY_FOR_ONE_UNIT: u64 = 4500 << 20;
+/// The memory to leave for each of Cargo's other jobs.
+const MEMORY_PER_JOB: u64 = 2 << 30;
+
 /// The fixed cost of a file, expressed as a number of source bytes. It is used to give all units
 /// about the same compile time.
 const COST_OF_A_FILE: u64 = 8_000;
@@ -237,13 +243,33 @@ fn compile(config: &cc::Build, optimization: Optimization, directory: &Path) -> 
         let objects = config.clone().file(hot).try_compile_intermediates()?;
         config.objects(objects).opt_level_str("g");
     }
-    precompile_common_headers(&mut config, directory)?;
+    let memory = MEMORY_FOR_ONE_UNIT + (required("NUM_JOBS")?.parse::<u64>()? - 1) * MEMORY_PER_JOB;
+    let units = if optimization == Optimization::Selective && has_memory(memory) { 1 } else { UNITS };
+    if units > 1 {
+        precompile_common_headers(&mut config, directory)?;
+    }
     // This file contains RocksDB's version. The crate on crates.io has it filled in.
     config.file(source.join("build_version.cc"));
-    config.files(write_units(&source, &files, directory)?);
+    config.files(write_units(&source, &files, units, directory)?);
     config.try_compile("rocksdb")?;
-    // The precompiled header takes hundreds of megabytes.
-    Ok(fs::remove_file(directory.join("common.h.gch"))?)
+    if units > 1 {
+        // The precompiled header takes hundreds of megabytes.
+        fs::remove_file(directory.join("common.h.gch"))?;
+    }
+    Ok(())
+}
+
+/// Returns true if this many bytes are available, also within the limits of a container or a service.
+fn has_memory(bytes: u64) -> bool {
+    let field = |file, name| {
+        let text = fs::read_to_string(file).ok()?;
+        text.lines().find_map(|line| Some(line.strip_prefix(name)?.trim_end_matches("kB").trim().to_owned()))
+    };
+    let available = field("/proc/meminfo", "MemAvailable:").and_then(|kib| kib.parse::<u64>().ok());
+    let group = PathBuf::from(format!("/sys/fs/cgroup{}", field("/proc/self/cgroup", "0::").unwrap_or_default()));
+    let files = group.ancestors().flat_map(|it| [it.join("memory.max"), it.join("memory/memory.limit_in_bytes")]);
+    let mut limits = files.filter_map(|file| fs::read_to_string(file).ok()?.trim().parse::<u64>().ok());
+    available.is_some_and(|kib| kib << 10 >= bytes) && limits.all(|limit| limit >= bytes)
 }
 
 /// Makes every file start with [`COMMON_HEADERS`], which the compiler then parses only once.
@@ -286,17 +312,17 @@ fn source_directory() -> Result<PathBuf> {
 
 /// Writes source files that each include several of RocksDB's, so that the compiler handles those
 /// as one file.
-fn write_units(source: &Path, names: &[&str], directory: &Path) -> Result<Vec<PathBuf>> {
+fn write_units(source: &Path, names: &[&str], count: usize, directory: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for name in names {
         files.push((name, fs::metadata(source.join("rocksdb").join(name))?.len() + COST_OF_A_FILE));
     }
     let all = files.iter().map(|(_, cost)| cost).sum::<u64>();
-    let mut units = vec![String::new(); UNITS];
+    let mut units = vec![COMMON_HEADERS.to_owned(); count];
     let mut before = 0;
     for (name, cost) in files {
         // The unit is chosen by the position of the file's middle in the sequence of all files.
-        let unit = (before + cost / 2) * UNITS as u64 / all;
+        let unit = (before + cost / 2) * count as u64 / all;
         units[usize::try_from(unit)?].push_str(&include(name));
         before += cost;
     }
