@@ -43,6 +43,7 @@ formats! {
     /// An [`Id`], or an empty string for none.
     IdOrEmpty {"type": ["string", "integer"], "format": "uint64", "pattern": digits(0), "minimum": 0, "maximum": MAX_ID}
     Time {"format": "date-time"}
+    Duration {"pattern": "^(0|([0-9]+y)?([0-9]+w)?([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?)$"}
     Limit {"pattern": "^([1-9][0-9]{0,2}|1000)$", "examples": ["100"]}
     UserName {
         "pattern": r#"^[^\s\x00-\x1f\x7f-\x9f"\\/]*[^\s\x00-\x1f\x7f-\x9f"\\/@]$"#,

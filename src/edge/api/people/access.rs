@@ -101,6 +101,7 @@ struct NewRequest {
     #[schemars(length(min = 1, max = MAX_REASON))]
     reason: String,
     /// How long the access lasts after its approval, such as `4h`.
+    #[schemars(with = "quorumscale_admin::formats::Duration", length(min = 1))]
     duration: String,
 }
 

@@ -17,8 +17,10 @@ async fn only_observed_absence_leads_to_the_trash() {
     };
     let set = async |values: Value| world.ok("PATCH", "/settings", json!({ "values": values })).await;
 
-    assert_eq!(world.ok("GET", "/absent-nodes?owners=alice", Value::Null).await["total"], 2);
+    assert_eq!(world.ok("GET", "/absent-nodes?owners=alice&after=", Value::Null).await["total"], 2);
     assert_eq!(world.error("GET", "/absent-nodes?owners=alcie", Value::Null).await.0, 409);
+    assert_eq!(world.error("GET", "/absent-nodes?after=soon", Value::Null).await.0, 400);
+    assert_eq!(world.error("GET", "/absent-nodes?after=999999y", Value::Null).await.0, 409);
     set(json!({"node.cleanup.owners": ["alice"], "node.cleanup.after": "30d"})).await;
     for (cluster, days) in [("first", 400), ("first", 29), ("restored", 29), ("restored", 0), ("restored", 29)] {
         pass(cluster, days).await;

@@ -21,6 +21,7 @@ pub struct CleanupQuery {
     /// Comma-separated tags and users to try instead of `node.cleanup.owners`.
     pub owners: String,
     /// A duration to try instead of `node.cleanup.after`, such as `30d`.
+    #[schemars(with = "crate::formats::Duration")]
     pub after: String,
 }
 
@@ -49,8 +50,12 @@ fn candidates<'v>(view: &'v View, owners: &'v Selection) -> impl Iterator<Item =
 pub fn preview(options: &Options, view: &View, query: &CleanupQuery) -> Result<CleanupPreview, OperationError> {
     let after = match query.after.as_str() {
         "" => options.setting(key::NODE_CLEANUP_AFTER),
-        text => duration::prometheus(text)
-            .map_err(|_| OperationError::bad_request(format!("{text:?} is not a duration such as 30d")))?,
+        text => duration::prometheus(text).map_err(|error| match error {
+            duration::DurationError::Range => {
+                OperationError::conflict(format!("{text} is too long: use a duration such as 30d"))
+            }
+            _ => OperationError::bad_request(format!("{text:?} is not a duration such as 30d")),
+        })?,
     };
     let (owners, selection) = if query.owners.is_empty() {
         let owners = options.setting(key::NODE_CLEANUP_OWNERS);
