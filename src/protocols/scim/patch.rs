@@ -6,8 +6,10 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 pub(crate) const MAX_OPERATIONS: usize = 1000;
-/// The estimated bytes that one request may add to a resource. A filter can copy one value into many items.
+/// The estimated bytes that one request may add to a resource.
 const MAX_ADDED: usize = 64 << 20;
+/// The part of those that filters copy into further items, and that the size of the request doesn't limit.
+const MAX_COPIED: usize = 1 << 20;
 /// The estimated bytes that one request may look at.
 const MAX_VISITED: usize = 128 << 20;
 
@@ -103,6 +105,7 @@ fn combine<'r>(steps: Vec<(Op, &'r str, &'r Value)>) -> Result<Vec<Step<'r>>, Er
 #[derive(Default)]
 struct Cost {
     added: usize,
+    copied: usize,
     visited: usize,
 }
 
@@ -119,11 +122,12 @@ impl Cost {
                 .filter
                 .as_ref()
                 .map_or(1, |filter| values(target).iter().filter(|it| filter.matches(it)).count().max(1));
-            self.added += copies
-                * (size(value, OBJECT) + path.sub_attribute.iter().map(|name| name.len() + VALUE).sum::<usize>());
+            let each = size(value, OBJECT) + path.sub_attribute.iter().map(|name| name.len() + VALUE).sum::<usize>();
+            self.added += copies * each;
+            self.copied += if value.is_null() { 0 } else { (copies - 1) * each };
             self.visited += copies * size(value, 0) * passes;
         }
-        let is_within = self.added <= MAX_ADDED && self.visited <= MAX_VISITED;
+        let is_within = self.added <= MAX_ADDED && self.copied <= MAX_COPIED && self.visited <= MAX_VISITED;
         is_within
             .then_some(())
             .ok_or_else(|| Error::new(413, "these operations change too much data: send fewer or smaller ones"))
@@ -241,7 +245,7 @@ mod tests {
     #[test]
     fn expensive_operations_are_refused() {
         let items = json!({"op": "add", "path": "emails", "value": vec![json!({"type": "a"}); 5000]});
-        let copy = json!({"op": "replace", "path": "emails[type eq \"a\"].value", "value": "x".repeat(200_000)});
+        let copy = json!({"op": "replace", "path": "emails[type eq \"a\"].value", "value": "x".repeat(1000)});
         let fields: Value = (0..50_000).map(|n| (format!("f{n}"), 1)).collect();
         for operations in [json!([items, copy]), json!([{"op": "add", "path": "name", "value": fields}])] {
             assert_eq!(patch(json!({"name": {}}), &json!({"Operations": operations})).unwrap_err().status, 413);
