@@ -2,7 +2,7 @@
 
 use super::index::Indexes;
 use super::{Time, UserId};
-use imbl::{OrdMap, OrdSet};
+use crate::ordered::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 /// The author and source of a write. Before format 11, it was used only for the audit log.

@@ -3,7 +3,7 @@
 
 use super::index::Indexes;
 use super::{Actor, ApiKeyId, AuditRecord, AuditValues, AuthKeyId, Expiry, NodeId, ServiceName, State, UserId};
-use imbl::{OrdMap, OrdSet};
+use crate::ordered::{OrdMap, OrdSet};
 use quorumscale_util::redact;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -167,16 +167,17 @@ pub(crate) fn reindex(ix: &mut Indexes, id: &u64, old: Option<&AuditDetail>, new
     let [old, new] = [old, new].map(|detail| detail.filter(|detail| detail.can_be_shortened()));
     let size = |detail| super::table::stored_value::<AuditDetail>(detail).len();
     if let Some(old) = old
-        && let Some((bytes, ids)) = index.by_actor.remove(&old.actor)
+        && let Some((bytes, mut ids)) = index.by_actor.remove(&old.actor)
     {
         let size = size(old);
         index.bytes -= size;
         if bytes > size {
-            index.by_actor.insert(old.actor.clone(), (bytes - size, ids.without(id)));
+            ids.remove(id);
+            index.by_actor.insert(old.actor.clone(), (bytes - size, ids));
         }
     }
     if let Some(new) = new {
-        let (size, (bytes, ids)) = (size(new), index.by_actor.entry(new.actor.clone()).or_default());
+        let (size, (bytes, ids)) = (size(new), index.by_actor.get_or_default(new.actor.clone()));
         ids.insert(*id);
         *bytes += size;
         index.bytes += size;

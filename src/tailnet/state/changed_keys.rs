@@ -1,8 +1,7 @@
 //! Compares two versions of a table. They share structure, so the cost follows the number of changes.
 
 use super::table::Single;
-use imbl::OrdMap;
-use imbl::ordmap::DiffItem;
+use crate::ordered::OrdMap;
 use quorumscale_util::id_map::{Id, IdMap};
 use quorumscale_util::small_map::SmallMap;
 
@@ -32,8 +31,17 @@ impl<K: Id, V: Clone + PartialEq> ChangedKeys<K> for IdMap<K, V> {
 
 impl<K: Ord + Clone, V: PartialEq> ChangedKeys<K> for OrdMap<K, V> {
     fn changed_keys(&self, earlier: &Self) -> Vec<K> {
-        let key =
-            |(DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. })| K::clone(key);
-        self.diff(earlier).map(key).collect()
+        let mut keys = Vec::new();
+        self.visit_unshared(earlier, &mut |key, value| {
+            if earlier.get(key) != Some(value) {
+                keys.push(key.clone());
+            }
+        });
+        earlier.visit_unshared(self, &mut |key, _| {
+            if !self.contains_key(key) {
+                keys.push(key.clone());
+            }
+        });
+        keys
     }
 }

@@ -5,7 +5,7 @@
 //! report is kept.
 
 use super::{ReplicaId, State, Time};
-use imbl::OrdMap;
+use crate::ordered::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use super::bookkeeping::{Incarnation, RememberedRequest};
 use super::dns::{ClaimKind, DnsIndex};
 use super::*;
-use imbl::{OrdMap, OrdSet};
+use crate::ordered::{OrdMap, OrdSet};
 use ipnet::IpNet;
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use smol_str::SmolStr;
@@ -94,7 +94,7 @@ pub(super) fn webhook_events(
         ix.queued_node_events.insert(owner, count - 1);
     }
     if let Some(owner) = owner(new) {
-        *ix.queued_node_events.entry(owner).or_default() += 1;
+        *ix.queued_node_events.get_or_default(owner) += 1;
     }
 }
 

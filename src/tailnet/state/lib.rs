@@ -65,6 +65,7 @@ mod node_access;
 mod node_warnings;
 mod oauth;
 mod old_roles;
+mod ordered;
 mod outcome;
 mod posture;
 mod provider;

@@ -20,7 +20,7 @@
 //! An existing node keeps its name even if the name becomes reserved. If the name has a record or is one that software
 //! looks up automatically, the node cannot get a certificate until you rename the node.
 
-use imbl::OrdMap;
+use crate::ordered::OrdMap;
 
 /// The longest DNS label, in bytes (RFC 1035).
 const MAX_LABEL: usize = 63;

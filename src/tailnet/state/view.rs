@@ -3,9 +3,9 @@
 use super::index::Indexes;
 use super::table::{self, Tables};
 use super::*;
+use crate::ordered::OrdSet;
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
-use imbl::OrdSet;
 use ipnet::IpNet;
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use quorumscale_util::id_map::Difference;
@@ -334,7 +334,7 @@ impl State {
 
     /// Returns the reserved prefix that contains an address.
     pub(super) fn reservation_of(&self, address: IpAddr) -> Option<IpNet> {
-        let (prefix, _) = self.tables.reservations.get_prev(&IpNet::from(address))?;
+        let (prefix, _) = self.tables.reservations.range(..=IpNet::from(address)).next_back()?;
         prefix.contains(&address).then_some(*prefix)
     }
 

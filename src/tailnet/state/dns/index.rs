@@ -1,7 +1,7 @@
 //! Combines the stored DNS rows into one view, and tracks which names they use.
 
 use super::{DnsRecord, ManagedDns};
-use imbl::OrdMap;
+use crate::ordered::OrdMap;
 use std::sync::Arc;
 
 /// The data derived from the DNS tables.
@@ -39,7 +39,7 @@ impl DnsIndex {
 
     pub fn claim(&mut self, kind: ClaimKind, name: &str) {
         for key in keys(kind, name) {
-            *self.claims.entry(key).or_default() += 1;
+            *self.claims.get_or_default(key) += 1;
         }
     }
 

@@ -27,8 +27,8 @@ pub mod wake;
 
 use crate::apply::Cause;
 use crate::apply::{self, Transaction};
+use crate::ordered::OrdSet;
 use crate::{AdminAction, Done, NodeId, Refused, SecretHash, State, Time, UserId, table, tailnets};
-use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 /// The commands that features define in their own modules.

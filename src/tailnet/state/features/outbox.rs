@@ -2,11 +2,11 @@
 
 use crate::apply::{Edited, Transaction};
 use crate::index::Indexes;
+use crate::ordered::OrdSet;
 use crate::people::invites::{self, Invite};
 use crate::refusal::Limit;
 use crate::table::{Outbox, UserInvites};
 use crate::{Refused, State, Time};
-use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -205,8 +205,10 @@ pub(super) fn expire(txn: &mut Transaction) {
 
 pub(crate) fn reindex(ix: &mut Indexes, key: &str, old: Option<&Email>, new: Option<&Email>) {
     let OutboxIndex { waiting, finished } = &mut ix.features.outbox;
-    if let Some(entry) = old.map(|old| (old.time, key.to_owned())) {
-        waiting.remove(&entry).or_else(|| finished.remove(&entry));
+    if let Some(entry) = old.map(|old| (old.time, key.to_owned()))
+        && !waiting.remove(&entry)
+    {
+        finished.remove(&entry);
     }
     if let Some(new) = new {
         if new.delivery.is_waiting() { waiting } else { finished }.insert((new.time, key.into()));

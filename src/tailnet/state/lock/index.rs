@@ -2,8 +2,8 @@
 
 use crate::NodeId;
 use crate::index::Indexes;
+use crate::ordered::{OrdMap, OrdSet};
 use crate::table::RowKey;
-use imbl::{OrdMap, OrdSet};
 use quorumscale_tka::{Aum, AumHash, LockKey, Log, NodeKeySignature};
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub(crate) fn signatures(
         }
     }
     if let Some(new) = new {
-        signed_by.entry(new.signer()).or_default().insert(*id);
+        signed_by.get_or_default(new.signer()).insert(*id);
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{Advertisement, Approvals, Service, ServiceName};
 use crate::NodeId;
 use crate::index::Indexes;
-use imbl::{OrdMap, OrdSet};
+use crate::ordered::{OrdMap, OrdSet};
 use std::net::IpAddr;
 use std::ops::Range;
 
@@ -44,7 +44,7 @@ pub(crate) fn approvals(ix: &mut Indexes, name: &ServiceName, old: Option<&Appro
         remove(&mut ix.services.decided, node, name);
     }
     for node in new.into_iter().flat_map(Approvals::keys).filter(|node| lacks(old, node)) {
-        ix.services.decided.entry(*node).or_default().insert(name.clone());
+        ix.services.decided.get_or_default(*node).insert(name.clone());
     }
 }
 
@@ -59,7 +59,7 @@ pub(crate) fn advertisements(
         remove(&mut ix.services.advertisers, name, node);
     }
     for name in new.into_iter().flat_map(|new| new.services.keys()).filter(|name| lacks(old, name)) {
-        ix.services.advertisers.entry(name.clone()).or_default().insert(*node);
+        ix.services.advertisers.get_or_default(name.clone()).insert(*node);
     }
 }
 

@@ -26,7 +26,7 @@ pub use ports::{MAX_SERVICE_PORTS, ServicePort, ServicePorts};
 pub use routing::{ServiceClient, ServiceRouting};
 
 use super::{State, Tag, Time};
-use imbl::OrdMap;
+use crate::ordered::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

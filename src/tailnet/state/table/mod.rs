@@ -16,8 +16,8 @@ use super::index::{self, Indexes};
 use super::view::{LoadError, Row, State};
 use super::write_set::{self, WriteSet};
 use super::*;
+use crate::ordered::OrdMap;
 use declaration::{Declaration, Declared};
-use imbl::OrdMap;
 use ipnet::IpNet;
 use quorumscale_util::id_map::IdMap;
 use quorumscale_util::small_map::SmallMap;
@@ -144,10 +144,10 @@ macro_rules! tables {
             /// Returns the rows that turn `earlier` into these tables.
             pub fn rows_since(&self, earlier: &Self) -> Vec<Row> {
                 let mut rows = Vec::new();
-                $(rows.extend(self.$field.changed_keys(&earlier.$field).iter().map(|key| Row {
-                    key: stored_key::<$Table>(key),
-                    value: $Table::get(self, key).map(stored_value),
-                }));)*
+                $(for key in &self.$field.changed_keys(&earlier.$field) {
+                    let value = $Table::get(self, key).map(|record| stored_value(&**record));
+                    rows.push(Row { key: stored_key::<$Table>(key), value });
+                })*
                 rows
             }
         }
@@ -167,14 +167,15 @@ macro_rules! tables {
 
         /// Reads one stored record into `state`.
         pub(super) fn load_row(state: &mut State, key: &[u8], value: &[u8]) -> Result<(), LoadError> {
-            match key.first() {
-                $(Some($number) => load_into::<$Table>(state, stringify!($field), key, value),)*
-                number => Err(LoadError {
+            let loaded = match key.first() {
+                $(Some($number) => load_into::<$Table>(state, key, value),)*
+                number => return Err(LoadError {
                     table: number.map_or("(none)".into(), u8::to_string),
                     key: hex::encode(key),
                     reason: "unknown table; the record was written by a newer release".into(),
                 }),
-            }
+            };
+            loaded.map_err(|error| LoadError { table: kind(key).into(), key: hex::encode(key), reason: error.to_string() })
         }
     };
 }
@@ -301,13 +302,12 @@ fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {
     Row { key: stored_key::<T>(key.borrow()), value: Some(stored_value(record)) }
 }
 
-fn load_into<T: Table>(state: &mut State, name: &str, key: &[u8], value: &[u8]) -> Result<(), LoadError> {
-    let error = |reason: String| LoadError { table: name.into(), key: hex::encode(key), reason };
-    let row_key = T::Key::read(&key[1..]).ok_or_else(|| error("malformed key".into()))?;
-    let record: T::Record = serde_json::from_slice(value).map_err(|e| error(e.to_string()))?;
+fn load_into<T: Table>(state: &mut State, key: &[u8], value: &[u8]) -> serde_json::Result<()> {
+    let row_key = T::Key::read(&key[1..]).ok_or_else(|| serde::de::Error::custom("malformed key"))?;
+    let record: Arc<T::Record> = Arc::new(serde_json::from_slice(value)?);
     // Hash this release's encoding, because an older release may have encoded the record differently.
-    state.state_hash.add(key, &stored_value(&record));
-    T::replace(state, row_key, None, Some(Arc::new(record)));
+    state.state_hash.add(key, &stored_value(&*record));
+    T::replace(state, row_key, None, Some(record));
     Ok(())
 }
 

@@ -4,9 +4,9 @@
 
 use super::{Claim, TailnetId};
 use crate::apply::Write;
+use crate::ordered::{OrdMap, OrdSet};
 use crate::table::{self, Nodes, PolicyTable, RowKey, Table, Tables};
 use crate::*;
-use imbl::{OrdMap, OrdSet};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -132,7 +132,7 @@ impl Directory {
             }
         }
         for run in after.keys().filter(|run| !before.contains_key(*run)) {
-            *self.runs.entry(*run).or_default() += 1;
+            *self.runs.get_or_default(*run) += 1;
         }
         self.tailnets.insert(id, Hosted { state: new.clone(), stored_bytes, counted_bytes, deadline });
     }

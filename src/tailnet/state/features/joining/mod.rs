@@ -4,8 +4,8 @@ pub mod stale_maps;
 pub mod superseded;
 
 use crate::apply::{Edited, Transaction};
+use crate::ordered::{OrdMap, OrdSet};
 use crate::{AuthId, NodeId, table};
-use imbl::{OrdMap, OrdSet};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use serde::{Deserialize, Serialize};
 

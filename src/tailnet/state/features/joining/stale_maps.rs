@@ -81,7 +81,7 @@ fn remember(txn: &mut Transaction, &Node { id, node_key, machine_key, cap_ver, .
     forget_key(txn, &node_key);
     let (all, transient) = (&txn.tables.stale_maps, &txn.indexes.features.joining.transient);
     let is_full = all.len() >= MAX || is_transient && transient.len() >= MAX_TRANSIENT;
-    if let Some(oldest) = transient.get_min().or(all.keys().next()).copied().filter(|_| is_full) {
+    if let Some(oldest) = transient.get_min().or(all.get_min().map(|(id, _)| id)).copied().filter(|_| is_full) {
         txn.delete::<StaleMaps>(&oldest);
     }
     txn.put::<StaleMaps>(id, StaleMap { node: id, node_key, machine_key, cap_ver, is_transient });

@@ -55,7 +55,7 @@ impl TrashEdit {
             }
             Self::Empty => {
                 labels = tailnets::purge_deleted(txn, None)?;
-                ("trash.purge", txn.tables.trash.clone().into_iter().collect())
+                ("trash.purge", txn.tables.trash.iter().map(|(key, item)| (*key, item.clone())).collect())
             }
             Self::SetLimits(limits) => {
                 set_limits(txn, *limits);

@@ -18,10 +18,10 @@ pub use edit::TrashEdit;
 pub(crate) use retention::{capture, expire, follow_merge, next_due, rewind, set_limits};
 
 use crate::index::Indexes;
+use crate::ordered::OrdSet;
 use crate::table::declaration::Parent;
 use crate::table::lifecycle::{self, SavedParts};
 use crate::*;
-use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -132,7 +132,7 @@ pub(crate) struct TrashIndex {
 
 impl TrashIndex {
     pub fn holds(&self, address: IpAddr) -> bool {
-        self.addresses.get_next(&(address, (0, 0))).is_some_and(|(held, _)| *held == address)
+        self.addresses.range((address, (0, 0))..).next().is_some_and(|(held, _)| *held == address)
     }
 }
 
