@@ -131,21 +131,8 @@ macro_rules! methods {
             #[doc = concat!("Creates a `", stringify!($method), "` operation.")]
             pub fn $name<H: Endpoint<P>, P>(path: &'static str, id: &'static str, summary: &'static str, handler: H) -> $declared
             {
-                $wrap(Self {
-                    method: Method::$method,
-                    path,
-                    id,
-                    summary,
-                    description: "",
-                    permissions: Vec::new(),
-                    limits: None,
-                    audit: Audit::ChangesNothing,
-                    errors: &[],
-                    describe: H::describe,
-                    reach: Reach::Any,
-                    method_filter: MethodFilter::$method,
-                    handler: Arc::new(move |request, options| handler.clone().call(request, options)),
-                })
+                let handler = Arc::new(move |request, options| handler.clone().call(request, options));
+                $wrap(Self::new((Method::$method, MethodFilter::$method), [path, id, summary], H::describe, handler))
             }
         )*
     };
@@ -158,6 +145,29 @@ impl Operation {
         put PUT Unaudited Unaudited;
         patch PATCH Unaudited Unaudited;
         delete DELETE Unaudited Unaudited;
+    }
+
+    fn new(
+        (method, method_filter): (Method, MethodFilter),
+        [path, id, summary]: [&'static str; 3],
+        describe: fn(&mut Draft),
+        handler: ErasedHandler,
+    ) -> Self {
+        Self {
+            method,
+            path,
+            id,
+            summary,
+            description: "",
+            permissions: Vec::new(),
+            limits: None,
+            audit: Audit::ChangesNothing,
+            errors: &[],
+            describe,
+            reach: Reach::Any,
+            method_filter,
+            handler,
+        }
     }
 
     /// Declares the actions that a `GET` adds to the audit log, because its response is sensitive.
