@@ -1,5 +1,6 @@
 //! Runs blocking work off the async runtime.
 
+use quorumscale_util::boxed;
 use std::io;
 
 /// Runs file operations on a blocking thread.
@@ -11,5 +12,5 @@ pub(super) async fn blocking<T: Send + 'static>(
     if crate::testing::hooks::is_simulated() {
         return work();
     }
-    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
+    boxed::spawn_blocking(work).await.map_err(io::Error::other)?
 }

@@ -13,6 +13,7 @@ use futures::stream::FuturesUnordered;
 #[allow(clippy::disallowed_types, reason = "selects the tailnet of a request")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, ReplicaId, TailnetId};
+use quorumscale_util::boxed::SpawnBoxed;
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -220,7 +221,7 @@ impl Cluster {
         let address = own.address(replica).ok_or(C2nError::ReplicaUnreachable(replica))?;
         let (links, deadline) = (own.links().clone(), own.timing().allow(time_limit + FORWARDING_MARGIN, 3));
         // Connections to peers belong to the cluster's runtime.
-        let call = AbortOnDropHandle::new(own.runtime().spawn(async move {
+        let call = AbortOnDropHandle::new(own.runtime().spawn_boxed(async move {
             let mut client = links.client(replica, &address, ConnectionPurpose::Calls);
             tokio::time::timeout(deadline, client.ask_node(message)).await
         }));

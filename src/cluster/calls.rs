@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 #[allow(clippy::disallowed_types, reason = "drops the handlers of purged tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{ReplicaId, TailnetId};
+use quorumscale_util::boxed::{self, SpawnBoxed};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::HashMap;
@@ -42,7 +43,7 @@ impl CallHandlers {
         let wire::FeatureRequest { name, tailnet, json } = request;
         let handler = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&(TailnetId(tailnet), name)).cloned();
         // A handler may visit every connection, which must not delay Raft.
-        let json = tokio::task::spawn_blocking(move || handler?(&json)).await.ok().flatten();
+        let json = boxed::spawn_blocking(move || handler?(&json)).await.ok().flatten();
         json.map(|json| wire::FeatureResponse { json }).ok_or_else(|| Status::unimplemented("the call is not served"))
     }
 }
@@ -74,7 +75,7 @@ impl Cluster {
             let address = node.address(replica).ok_or(CallError::Unreachable)?;
             let (links, time_limit) = (node.links().clone(), node.timing().allow(TIMEOUT, 3));
             // Connections to peers belong to the cluster's runtime.
-            let call = AbortOnDropHandle::new(node.runtime().spawn(async move {
+            let call = AbortOnDropHandle::new(node.runtime().spawn_boxed(async move {
                 let mut client = links.client(replica, &address, ConnectionPurpose::Calls);
                 tokio::time::timeout(time_limit, client.call_feature(request)).await
             }));

@@ -5,6 +5,7 @@
 //! something in it.
 
 use quorumscale_state::{AdminAction, AuditAuthor, ClusterEvent, ClusterEventKind, Origin, ReplicaId, State, Time};
+use quorumscale_util::boxed;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -144,7 +145,7 @@ impl Journal {
         }
         saved.clone_from(&backlog);
         let content = JournalFile { backlog, authors: self.authors().clone() };
-        let written = tokio::task::spawn_blocking(move || write(&path, &content)).await;
+        let written = boxed::spawn_blocking(move || write(&path, &content)).await;
         if let Ok(Err(error)) = written {
             tracing::warn!(%error, "cannot save the journal; a restart would lose its events and audit entries");
         }

@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Redirect};
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{AcmeChallenge, Config, ServerUrl, Tls};
 use quorumscale_control::ViaFormerUrl;
+use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use std::collections::BTreeSet;
 use std::collections::btree_map::{BTreeMap, Entry};
@@ -101,7 +102,7 @@ impl FormerUrl {
                     Ok(listener) => {
                         tracing::info!("listening on {address} for the nodes that use a former server_url");
                         let stop = CancellationToken::new();
-                        tokio::spawn(listen::tcp(listener.into(), None, self.router(), limiter.clone(), stop.clone()));
+                        boxed::spawn(listen::tcp(listener.into(), None, self.router(), limiter.clone(), stop.clone()));
                         entry.insert(stop.drop_guard());
                     }
                     Err(error) => {

@@ -49,6 +49,7 @@ use quorumscale_diagnostics::gauges;
 use quorumscale_diagnostics::metrics;
 use quorumscale_netmap::Hub;
 use quorumscale_settings::TailnetSettings;
+use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
@@ -221,7 +222,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_cancellable(&stop, quorumscale_diagnostics::allocator::give_back_regularly());
     let stop_access = stop.child_token();
     let access = quorumscale_client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
-    let access = tokio::spawn(supervised_until(stop_access.clone(), access));
+    let access = boxed::spawn(supervised_until(stop_access.clone(), access));
     if let PolicySource::File(Some(path)) = &config.policy {
         let hash_path = config.data_dir.join("policy-proposed");
         spawn_until(&stop, policy_file::follow(cluster.clone(), path.clone(), hash_path, reload.clone(), stop.clone()));
@@ -266,7 +267,7 @@ async fn start_settings(
     stop: &CancellationToken,
 ) -> quorumscale_config::LiveConfig {
     // Wait briefly so that the first clients get the settings from `setup`, but don't make startup depend on a quorum.
-    let initial = tokio::spawn(supervised(settings.clone().store_initial()));
+    let initial = boxed::spawn(supervised(settings.clone().store_initial()));
     let _ = tokio::time::timeout(INITIAL_SETTINGS_TIMEOUT, initial).await;
     let (live, follow) = settings.follow();
     spawn_cancellable(stop, follow);

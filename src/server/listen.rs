@@ -14,6 +14,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use quorumscale_control::{Cork, Corked, ViaTls};
 use quorumscale_derp::PortSharing;
 use quorumscale_limits::{ConnectionPermit, accept_client};
+use quorumscale_util::boxed;
 use quorumscale_web::{ConnectionEnds, LocalIp};
 use socket2::TcpKeepalive;
 use std::io;
@@ -80,7 +81,7 @@ pub async fn tcp(
     while let Some((slot, (stream, peer))) = next_connection(&slots, &stop, || accept_client(&listener)).await {
         let (tls, router, limiter, stop) = (tls.clone(), router.clone(), limiter.clone(), stop.clone());
         let permit = limiter.admit(peer);
-        tokio::spawn(async move {
+        boxed::spawn(async move {
             while_admitted(permit, peer, pin!(tcp_connection(stream, peer, tls, router, limiter, stop))).await;
             drop(slot);
         });
@@ -97,7 +98,7 @@ pub async fn unix(listener: UnixListener, router: Router, stop: CancellationToke
             user.and_then(|user| extensions.insert(user));
         };
         let (router, stop) = (router.clone(), stop.clone());
-        tokio::spawn(async move {
+        boxed::spawn(async move {
             serve(stream, ends, router, stop).await;
             drop(slot);
         });

@@ -9,6 +9,7 @@ use super::StartError;
 use quorumscale_cluster::{Cluster, Concern, Unavailable, WriteError};
 use quorumscale_policy::{Policy, PolicyError};
 use quorumscale_state::{Command, Origin, Refused, SecretHash, State};
+use quorumscale_util::boxed;
 use quorumscale_util::text_file;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -157,7 +158,7 @@ impl PolicyFileWatcher {
         }
         let (path, checked) = (self.path.clone(), text.clone());
         // Running the policy's tests can take seconds.
-        tokio::task::spawn_blocking(move || validate(&path, &checked, &view)).await??;
+        boxed::spawn_blocking(move || validate(&path, &checked, &view)).await??;
         let author = format!("file {} on replica {}", self.path.display(), self.cluster.id());
         let origin = Origin::new(author.clone(), format!("replica {}", self.cluster.id()));
         let command = Command::PutPolicy { text, author, expected_version: None, restores: None };

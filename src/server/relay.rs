@@ -4,6 +4,7 @@ use super::{StartError, directory_permissions};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, RelayConfig, RelayListener};
 use quorumscale_derp::{Bootstrap, Certificate, FileError, Relay};
+use quorumscale_util::boxed;
 use quorumscale_util::supervisor::supervised;
 use std::net::IpAddr;
 use std::num::NonZeroU16;
@@ -46,7 +47,7 @@ impl RelayParts {
             max_handshakes: config.limits.relay_handshakes,
         });
         if section.verify_clients {
-            tokio::spawn(supervised(quorumscale_derp::disconnect_revoked(relay.clone(), cluster.clone())));
+            boxed::spawn(supervised(quorumscale_derp::disconnect_revoked(relay.clone(), cluster.clone())));
         }
         let (listener, cert_sha256) = match section.listener {
             RelayListener::Main => (None, None),

@@ -8,6 +8,7 @@ use super::listener_limiter::ListenerLimiter;
 use axum::Router;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::LiveConfig;
+use quorumscale_util::boxed;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -49,7 +50,7 @@ impl SharedLoopback {
         socket.set_reuseport(true)?;
         socket.bind(address)?;
         let (listener, stop) = (socket.listen(super::sockets::BACKLOG.cast_unsigned())?, CancellationToken::new());
-        tokio::spawn(listen::tcp(
+        boxed::spawn(listen::tcp(
             listener.into(),
             self.tls.clone(),
             self.router.clone(),

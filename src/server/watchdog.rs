@@ -4,6 +4,7 @@
 //! systemd's watchdog, which covers a process that is stopped as a whole.
 
 use super::deflector::Deflector;
+use quorumscale_util::boxed::SpawnBoxed;
 use quorumscale_util::process::end_stuck_process;
 use std::ffi::OsString;
 use std::io;
@@ -92,7 +93,7 @@ struct Pulse {
 
 impl Pulse {
     fn new(name: &'static str, runtime: Handle) -> Self {
-        Self { name, task: runtime.spawn(async {}), runtime, missed: 0 }
+        Self { name, task: runtime.spawn_boxed(async {}), runtime, missed: 0 }
     }
 
     /// Returns the number of consecutive checks at which the task had not run.

@@ -1,5 +1,6 @@
 //! Group commit: items that arrive at about the same time are sent in one batch.
 
+use crate::boxed;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -140,7 +141,7 @@ impl<T, R: Send + 'static> Worker<T, R> {
             };
             if self.queue.pipelined.load(Ordering::Relaxed) {
                 // The task continues after the timeout.
-                let _ = tokio::time::timeout(PIPELINE_INTERVAL, tokio::spawn(batch)).await;
+                let _ = tokio::time::timeout(PIPELINE_INTERVAL, boxed::spawn(batch)).await;
             } else {
                 batch.await;
             }

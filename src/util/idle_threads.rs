@@ -1,5 +1,6 @@
 //! Runs a cleanup on each of the runtimes' worker threads, which tokio has no API for.
 
+use crate::boxed;
 use std::cell::Cell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,7 +28,7 @@ pub async fn request_cleanup() {
     REQUESTS.fetch_add(1, Ordering::Relaxed);
     // A worker that sleeps has to be woken first. Each task occupies one worker long enough for the next to be needed.
     for _ in 0..tokio::runtime::Handle::current().metrics().num_workers() {
-        tokio::spawn(async { std::thread::sleep(Duration::from_micros(200)) });
+        boxed::spawn(async { std::thread::sleep(Duration::from_micros(200)) });
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
 }

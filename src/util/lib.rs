@@ -1,7 +1,9 @@
 //! Small building blocks that don't depend on the rest of Quorumscale.
 
 pub mod batcher;
+pub mod boxed;
 mod built;
+pub mod certificate;
 pub mod certificate_verifier;
 pub mod clock;
 pub mod connect;

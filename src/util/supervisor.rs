@@ -4,9 +4,11 @@
 //! without doing the task's work. A supervised task instead logs the reason and exits the process with status 1, so
 //! that systemd or the container runtime restarts it. Clients fail over to another replica in the meantime.
 
+use crate::boxed;
 use crate::process::end_process;
-use crate::work::inherit;
+use crate::work::inherit_boxed;
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tokio_util::sync::CancellationToken;
@@ -15,29 +17,42 @@ const REMEDY: &str = "systemd will restart it; if this happens again, report a b
 
 /// Spawns a task that must keep running until `stop` is canceled.
 pub fn spawn_until(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(inherit(supervised_until(stop.clone(), task)));
+    boxed::spawn(in_lane(Some(stop.clone()), task));
 }
 
 /// Spawns a task that runs forever, and drops it when `stop` is canceled.
 pub fn spawn_cancellable(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(stop.clone().run_until_cancelled_owned(inherit(supervised_until(stop.clone(), task))));
+    boxed::spawn(stop.clone().run_until_cancelled_owned(in_lane(Some(stop.clone()), task)));
 }
 
 /// Runs a task that is allowed to finish. Exits the process if it panics.
-pub async fn supervised(task: impl Future<Output = ()>) {
+pub fn supervised<'a>(task: impl Future<Output = ()> + Send + 'a) -> BoxFuture<'a, ()> {
+    supervise(task_name(&task), None, task.boxed())
+}
+
+/// Prepares a task for spawning in the current tailnet's lane. Unless `stop` is `None`, it must not finish early.
+pub fn in_lane(
+    stop: Option<CancellationToken>,
+    task: impl Future<Output = ()> + Send + 'static,
+) -> BoxFuture<'static, ()> {
     let name = task_name(&task);
-    if let Err(panic) = AssertUnwindSafe(task).catch_unwind().await {
-        end_process(&format!("the background task {name} panicked: {}", panic_message(&*panic)), REMEDY);
-    }
+    inherit_boxed(name, supervise(name, stop, task.boxed())).boxed()
 }
 
 /// Runs a task that must keep running until `stop` is canceled. Exits the process if it panics or returns early.
-pub async fn supervised_until(stop: CancellationToken, task: impl Future<Output = ()>) {
-    let name = task_name(&task);
-    supervised(task).await;
-    if !stop.is_cancelled() {
-        end_process(&format!("the background task {name} exited unexpectedly"), REMEDY);
-    }
+pub fn supervised_until<'a>(stop: CancellationToken, task: impl Future<Output = ()> + Send + 'a) -> BoxFuture<'a, ()> {
+    supervise(task_name(&task), Some(stop), task.boxed())
+}
+
+fn supervise<'a>(name: &'static str, stop: Option<CancellationToken>, task: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        if let Err(panic) = AssertUnwindSafe(task).catch_unwind().await {
+            end_process(&format!("the background task {name} panicked: {}", panic_message(&*panic)), REMEDY);
+        }
+        if stop.is_some_and(|stop| !stop.is_cancelled()) {
+            end_process(&format!("the background task {name} exited unexpectedly"), REMEDY);
+        }
+    })
 }
 
 /// Runs the body of a thread. Exits the process if it panics.

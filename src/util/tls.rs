@@ -1,5 +1,6 @@
 //! The cryptography of public TLS listeners, and the certificates that outgoing connections trust.
 
+use crate::certificate::CertificateFields;
 use crate::processor::IS_FAST;
 use crate::time::Time;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -192,8 +193,8 @@ pub(crate) fn explain(error: &io::Error) -> String {
 
 /// Checks that a certificate is valid at this time. The error completes the phrase "the certificate".
 pub fn check_validity(certificate: &CertificateDer<'_>, now: Time) -> Result<(), String> {
-    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|_| "is malformed")?;
-    match [parsed.validity().not_before, parsed.validity().not_after].map(|time| Time(1000 * time.timestamp())) {
+    let parsed = CertificateFields::parse(certificate).ok_or("is malformed")?;
+    match [parsed.not_before, parsed.not_after] {
         [start, _] if now < start => Err(format!("is not valid until {start}")),
         [_, end] if now > end => Err(format!("expired at {end}")),
         _ => Ok(()),
@@ -203,17 +204,16 @@ pub fn check_validity(certificate: &CertificateDer<'_>, now: Time) -> Result<(),
 /// Checks the validity period and name of a certificate that is itself trusted. `openssl req -x509` marks its output as
 /// a CA and puts the host only in the common name, and the Web PKI rules allow neither.
 fn verify_local(certificate: &CertificateDer<'_>, name: &ServerName<'_>, now: UnixTime) -> Result<(), Error> {
-    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|_| CertificateError::BadEncoding)?;
-    let now = now.as_secs().cast_signed();
-    if now < parsed.validity().not_before.timestamp() {
+    let parsed = CertificateFields::parse(certificate).ok_or(CertificateError::BadEncoding)?;
+    let now = Time(1000 * now.as_secs().cast_signed());
+    if now < parsed.not_before {
         return Err(CertificateError::NotValidYet.into());
     }
-    if now > parsed.validity().not_after.timestamp() {
+    if now > parsed.not_after {
         return Err(CertificateError::Expired.into());
     }
-    let mut common_names = parsed.subject().iter_common_name().filter_map(|name| name.as_str().ok());
-    if matches!(parsed.subject_alternative_name(), Ok(None))
-        && common_names.any(|common| common.eq_ignore_ascii_case(&name.to_str()))
+    if !parsed.has_alternative_names
+        && parsed.common_names.iter().any(|common| common.eq_ignore_ascii_case(&name.to_str()))
     {
         return Ok(());
     }

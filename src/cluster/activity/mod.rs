@@ -24,6 +24,7 @@ use crate::peer::ConnectionPurpose;
 use crate::{Cluster, ClusterStatus, wire};
 use futures::future::join_all;
 use quorumscale_state::ReplicaId;
+use quorumscale_util::boxed::SpawnBoxed;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -112,7 +113,7 @@ impl Cluster {
 
     async fn copy_activity(&self, from: ReplicaId) {
         let node = self.replica.node.clone();
-        let request = self.replica.node.runtime().spawn(async move {
+        let request = self.replica.node.runtime().spawn_boxed(async move {
             let mut client = node.links().client(from, &node.address(from)?, ConnectionPurpose::Calls);
             timeout(COPY_TIMEOUT, client.activity(wire::ActivityRequest {})).await.ok()?.ok()
         });

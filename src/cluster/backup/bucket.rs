@@ -7,6 +7,7 @@ use super::names::BackupNames;
 use super::{BackupError, EncryptionKey};
 use bytes::{Buf, Bytes};
 use quorumscale_s3::{S3Client, S3Location, S3Url};
+use quorumscale_util::boxed;
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -125,7 +126,7 @@ where
 {
     let (sender, parts) = mpsc::channel(PARTS_AHEAD);
     let (name, key) = (PathBuf::from(object.to_string()), key.clone());
-    let decoder = tokio::task::spawn_blocking(move || {
+    let decoder = boxed::spawn_blocking(move || {
         let mut records = R::default();
         let input = Download { parts, current: Bytes::new() };
         let decoded = file::decode(input, &name, &key, |key, value| records.extend([(key, value)]))?;

@@ -10,6 +10,7 @@ use crate::raft::node::RaftNode;
 use crate::read::Reader;
 use bytes::Bytes;
 use quorumscale_state::{ReplicaId, State, Time};
+use quorumscale_util::boxed;
 use quorumscale_util::sensitive::Sensitive;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
@@ -29,7 +30,7 @@ fn stream(
 ) -> Option<mpsc::Receiver<io::Result<Bytes>>> {
     let manifest = manifest(&view, keyring, replica, term)?;
     let (parts, receiver) = mpsc::channel(PARTS_AHEAD);
-    tokio::task::spawn_blocking(move || {
+    boxed::spawn_blocking(move || {
         let out = BufWriter::with_capacity(PART, Parts(parts.clone()));
         if let Err(error) = archive::write(out, &manifest, &view) {
             // The reader either receives the error, or is gone.

@@ -9,6 +9,7 @@ use crate::store::{REPLACE, RecordChecker};
 use crate::wire;
 use metrics::gauge;
 use quorumscale_state::ReplicaId;
+use quorumscale_util::boxed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -82,7 +83,7 @@ impl Integrity {
         let reason =
             format!("at log entry {index}, its records of kind {} differed from the majority's", kinds.join(", "));
         let (record_checker, text) = (self.record_checker.clone(), reason.clone());
-        let noted = tokio::task::spawn_blocking(move || record_checker.mark_corrupt(&text)).await;
+        let noted = boxed::spawn_blocking(move || record_checker.mark_corrupt(&text)).await;
         if let Ok(Err(error)) = noted {
             tracing::error!("cannot mark this replica's data as corrupt on disk: {error}");
         }
@@ -102,7 +103,7 @@ impl Integrity {
         gauge!("quorumscale_writes_halted").set(if reason.is_some() { 1.0 } else { 0.0 });
         *self.halted.lock().unwrap_or_else(PoisonError::into_inner) = reason.clone();
         let record_checker = self.record_checker.clone();
-        let noted = tokio::task::spawn_blocking(move || record_checker.halt(reason.as_deref())).await;
+        let noted = boxed::spawn_blocking(move || record_checker.halt(reason.as_deref())).await;
         if let Ok(Err(error)) = noted {
             tracing::error!("cannot record on disk whether writes are disabled: {error}");
         }

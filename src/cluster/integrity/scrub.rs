@@ -5,6 +5,7 @@ use crate::fatal::FatalExit;
 use crate::raft::node::RaftNode;
 use crate::store::{REPLACE, RecordCheck, RecordChecker, Snapshots};
 use metrics::{counter, histogram};
+use quorumscale_util::boxed;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
@@ -59,7 +60,7 @@ impl Scrubber {
     pub async fn scrub(&self) {
         let (record_checker, stopping) = (self.record_checker.clone(), self.node.stopping().clone());
         let started_at = Instant::now();
-        let result = tokio::task::spawn_blocking(move || read(&record_checker, &stopping)).await;
+        let result = boxed::spawn_blocking(move || read(&record_checker, &stopping)).await;
         if self.node.stopping().is_cancelled() {
             return;
         }
@@ -88,7 +89,7 @@ impl Scrubber {
     pub async fn check_snapshot(&self) {
         let Some(file) = self.snapshots.current() else { return };
         let checked = file.clone();
-        let Ok(Err(error)) = tokio::task::spawn_blocking(move || checked.check()).await else { return };
+        let Ok(Err(error)) = boxed::spawn_blocking(move || checked.check()).await else { return };
         // If a newer snapshot replaced this one in the meantime, the deleted file stays readable,
         // so that is not the cause.
         tracing::error!("snapshot {} is damaged ({error}): rebuilding it", file.path().display());

@@ -10,6 +10,7 @@ use crate::write::Writer;
 use crate::{RequestContext, Unavailable, Verification, VerifiedReplica};
 use futures::future::join_all;
 use quorumscale_state::{Command, ReplicaId, Row, State};
+use quorumscale_util::boxed::{self, SpawnBoxed};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +65,11 @@ impl Verifier {
     /// Compares all members.
     pub async fn verify(self: &Arc<Self>) -> Result<Verification, Unavailable> {
         let this = self.clone();
-        self.node.runtime().spawn(async move { this.compare_all().await }).await.unwrap_or(Err(Unavailable::Stopping))
+        self.node
+            .runtime()
+            .spawn_boxed(async move { this.compare_all().await })
+            .await
+            .unwrap_or(Err(Unavailable::Stopping))
     }
 
     async fn compare_all(&self) -> Result<Verification, Unavailable> {
@@ -141,7 +146,7 @@ impl Verifier {
     async fn digest_state(&self, state: State) -> wire::DigestResponse {
         let record_checker = self.record_checker.clone();
         let work = move || (kinds(&state), record_checker.audit(|_| true));
-        let (kinds, differs_on_disk, disk_problem) = match tokio::task::spawn_blocking(work).await {
+        let (kinds, differs_on_disk, disk_problem) = match boxed::spawn_blocking(work).await {
             Ok((kinds, Ok(RecordCheck { applied: Some(problem), .. }))) => (kinds, Vec::new(), problem),
             Ok((kinds, Ok(check))) => (kinds, check.disk.into_iter().map(str::to_owned).collect(), String::new()),
             Ok((kinds, Err(error))) => (kinds, Vec::new(), error.to_string()),

@@ -5,6 +5,7 @@ use super::reception::proof;
 use super::{ALPN, Token};
 use crate::peer::authority_pin;
 use quorumscale_state::{COMMAND_FORMAT, Time};
+use quorumscale_util::boxed;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
 use quorumscale_util::sensitive::Sensitive;
 use rustls::pki_types::{CertificateDer, ServerName, SignatureVerificationAlgorithm, UnixTime};
@@ -76,11 +77,11 @@ impl Applicant {
         })?;
         let number = Sensitive::new(hex::encode(rand::random::<[u8; 16]>()));
         let proof = proof(&number);
-        let proof_server = tokio::spawn(async move {
+        let proof_server = boxed::spawn(async move {
             while let Ok((mut stream, _)) = socket.accept().await {
                 let proof = proof.clone();
                 // An error means that the other end closed the connection and needs no response.
-                tokio::spawn(async move {
+                boxed::spawn(async move {
                     let _ = stream.write_all(proof.as_bytes()).await;
                     let _ = stream.shutdown().await;
                 });

@@ -9,6 +9,7 @@ use crate::read::Reader;
 use crate::write::Writer;
 use crate::{MembershipError, RequestContext, Unavailable, WriteError};
 use quorumscale_state::{Command, InvitationStep, ReplicaId, SecretHash, Time};
+use quorumscale_util::boxed::SpawnBoxed;
 use quorumscale_util::sensitive::Sensitive;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -78,7 +79,8 @@ impl Issuer {
             return Err(MembershipError::refused(crate::membership::refusal::Refusal::Automatic));
         }
         let this = self.clone();
-        let issued = self.node.runtime().spawn(async move { this.issue_invitation(handle, ctx, request).await }).await;
+        let issued =
+            self.node.runtime().spawn_boxed(async move { this.issue_invitation(handle, ctx, request).await }).await;
         issued.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 

@@ -14,6 +14,7 @@ use crate::read::Reader;
 use crate::write::Writer;
 use crate::{MembershipError, RequestContext, Rotation, Unavailable, WriteError};
 use quorumscale_state::Command;
+use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -53,7 +54,7 @@ impl SecretRotation {
     /// secret.
     pub async fn rotate_secret(self: &Arc<Self>) -> Result<Rotation, MembershipError> {
         let this = self.clone();
-        let rotated = self.node.runtime().spawn(async move { this.rotate_here().await }).await;
+        let rotated = self.node.runtime().spawn_boxed(async move { this.rotate_here().await }).await;
         rotated.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 

@@ -20,6 +20,7 @@ use futures::future::BoxFuture;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{BasicNode, ChangeMembers, ServerState};
 use quorumscale_state::{Command, ReplicaId};
+use quorumscale_util::boxed::SpawnBoxed;
 use quorumscale_util::request_id::TraceId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -104,7 +105,7 @@ impl MembershipChanges {
                     changed = this.change_somewhere(change, trace) => changed,
                 }
             };
-            self.node.runtime().spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
+            self.node.runtime().spawn_boxed(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
         })
     }
 

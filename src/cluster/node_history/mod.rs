@@ -17,6 +17,7 @@ use futures::future::join_all;
 #[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, ReplicaId, Time};
+use quorumscale_util::boxed::SpawnBoxed;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -73,7 +74,7 @@ impl Cluster {
         let history = &self.replica.node_history;
         for _ in 0..store::MAX_PAGES {
             let (node, request) = (self.replica.node.clone(), history.next_request(peer));
-            let call = self.replica.node.runtime().spawn(async move {
+            let call = self.replica.node.runtime().spawn_boxed(async move {
                 let mut client = node.links().client(peer, &node.address(peer)?, ConnectionPurpose::Calls);
                 timeout(COPY_TIMEOUT, client.node_history(request)).await.ok()?.ok()
             });

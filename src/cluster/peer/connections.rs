@@ -1,12 +1,11 @@
 //! Persistent connections to other replicas, which reconnect automatically.
 
-use super::MESSAGE_LIMIT;
 use super::acknowledged::Acknowledged;
 use super::identity::Sender;
 use super::tls::{self, PeerTls};
 use crate::feed::Feed;
 use crate::peer::round_trips::RoundTrips;
-use crate::wire::peer_client::PeerClient;
+use crate::wire::{PeerClient, grpc};
 use arc_swap::ArcSwap;
 use hyper_util::rt::TokioIo;
 use quorumscale_state::ReplicaId;
@@ -166,9 +165,7 @@ impl PeerConnections {
         let channel = channels.entry((peer.clone(), purpose)).or_insert_with(|| self.connect(peer)).clone();
         let sender =
             Sender { own: self.own, target, feed: self.feed.clone(), acknowledged: self.acknowledged.by(target) };
-        PeerClient::with_interceptor(channel, sender)
-            .max_decoding_message_size(MESSAGE_LIMIT)
-            .max_encoding_message_size(MESSAGE_LIMIT)
+        PeerClient(grpc::Client::new(InterceptedService::new(channel, sender)))
     }
 
     /// Returns why a replica cannot be reached, if the last attempt to connect failed.

@@ -4,6 +4,7 @@ use super::ConnectionPurpose;
 use crate::{Cluster, wire};
 use futures::future::{BoxFuture, join_all};
 use quorumscale_state::ReplicaId;
+use quorumscale_util::boxed::SpawnBoxed;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -35,7 +36,7 @@ impl Reporter {
     /// Returns the report, or `None` if the server is not running. Rendering it must not hold up Raft's threads.
     pub(super) async fn report(&self) -> Option<String> {
         let (runtime, source) = self.0.get()?;
-        AbortOnDropHandle::new(runtime.spawn(source())).await.ok()
+        AbortOnDropHandle::new(runtime.spawn_boxed(source())).await.ok()
     }
 }
 
@@ -61,7 +62,7 @@ impl Cluster {
         let own = &self.replica.node;
         let links = own.links().clone();
         // Connections to peers belong to the cluster's runtime.
-        let call = AbortOnDropHandle::new(own.runtime().spawn(async move {
+        let call = AbortOnDropHandle::new(own.runtime().spawn_boxed(async move {
             let mut client = links.client(replica, &address, ConnectionPurpose::Calls);
             tokio::time::timeout(TIME_LIMIT, client.debug_report(wire::DebugReportRequest {})).await
         }));

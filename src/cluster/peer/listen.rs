@@ -1,15 +1,14 @@
 //! The peer port, which accepts connections from replicas that have the cluster secret.
 
-use super::MESSAGE_LIMIT;
 use super::identity::Checker;
 use super::relay_link::{self, RelayInbox};
 use super::server::PeerService;
 use super::tls::{self, PeerTls};
 use crate::invite::{self, InvitationService};
 use crate::stateful_set::PodService;
-use crate::wire::peer_server::PeerServer;
-use crate::wire::pods_server::PodsServer;
+use crate::wire::{Peer, Pods, grpc};
 use quorumscale_limits::{ConnectionLimiter, SourceNetwork};
+use quorumscale_util::boxed;
 use rustls::pki_types::CertificateDer;
 use std::io;
 use std::net::SocketAddr;
@@ -77,7 +76,7 @@ impl Listener {
     async fn serve_services(
         self,
         reception: InvitationService,
-        peers: Option<InterceptedService<PeerServer<PeerService>, Checker>>,
+        peers: Option<InterceptedService<grpc::Server<dyn Peer>, Checker>>,
         pods: Option<PodService>,
     ) {
         let (sender, accepted) = mpsc::channel(ACCEPT_QUEUE);
@@ -89,7 +88,7 @@ impl Listener {
             .initial_connection_window_size(CONNECTION_WINDOW)
             .http2_max_pending_accept_reset_streams(Some(MAX_PENDING_RESETS))
             .add_optional_service(peers)
-            .add_optional_service(pods.map(PodsServer::new))
+            .add_optional_service(pods.map(|pods| grpc::Server::<dyn Pods>(Arc::new(pods))))
             .serve_with_incoming(tokio_stream::wrappers::ReceiverStream::new(accepted));
         // Neither task is useful without the other.
         tokio::select! {
@@ -102,10 +101,8 @@ impl Listener {
 }
 
 /// Returns the gRPC service, which checks the identity of each call first.
-pub fn service(server: PeerService, checker: Checker) -> InterceptedService<PeerServer<PeerService>, Checker> {
-    let service =
-        PeerServer::new(server).max_decoding_message_size(MESSAGE_LIMIT).max_encoding_message_size(MESSAGE_LIMIT);
-    InterceptedService::new(service, checker)
+pub fn service(server: PeerService, checker: Checker) -> InterceptedService<grpc::Server<dyn Peer>, Checker> {
+    InterceptedService::new(grpc::Server(Arc::new(server)), checker)
 }
 
 async fn accept(
@@ -130,7 +127,7 @@ async fn accept(
             (tls.clone(), reception.clone(), accepted.clone(), last_rejection_log.clone());
         let relay = relay.clone();
         let permit = handshakes.enter(SourceNetwork::of(address.ip()));
-        tokio::spawn(async move {
+        boxed::spawn(async move {
             let done = tokio::select! {
                 done = receive(&tls, &reception, stream, address) => done,
                 () = permit.evicted() => return,

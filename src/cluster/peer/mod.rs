@@ -34,4 +34,4 @@ pub use tls::certificate;
 pub use tls::{ANY_REPLICA, PeerTls, TlsError, authority_pin, is_other_secret};
 
 /// The maximum message size: an append with the largest log entry, plus room for the other fields.
-const MESSAGE_LIMIT: usize = 80 << 20;
+pub(crate) const MESSAGE_LIMIT: usize = 80 << 20;

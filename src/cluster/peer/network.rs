@@ -20,6 +20,7 @@ use openraft::raft::{
 };
 use openraft::{BasicNode, OptionalSend};
 use quorumscale_state::ReplicaId;
+use quorumscale_util::boxed;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -255,7 +256,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
         let start = wire::snapshot_chunk::Start { vote: Some((&vote).into()), size: file.size() };
         // The task ends when the receiver is dropped, or at the end of the file. If the file cannot
         // be read, the task ends early, and the other replica notices that the rest is missing.
-        tokio::spawn(send_chunks(file, start, chunks));
+        boxed::spawn(send_chunks(file, start, chunks));
         let mut client = self.client();
         let call = client.install_snapshot(tokio_stream::wrappers::ReceiverStream::new(receiver));
         let response = tokio::select! {

@@ -3,9 +3,8 @@
 use super::identity::Caller;
 use crate::invite::{InvitationService, Reception};
 use crate::replica::Replica;
-use crate::wire::{self, AppendResult, ErrorCode, TransferResult, peer_server};
+use crate::wire::{self, AppendResult, ErrorCode, TransferResult};
 use futures::StreamExt;
-use futures::stream::BoxStream;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use quorumscale_state::ReplicaId;
 use quorumscale_util::request_id::TraceId;
@@ -59,13 +58,11 @@ fn stopping() -> Status {
 }
 
 #[tonic::async_trait]
-impl peer_server::Peer for PeerService {
-    type AppendStream = BoxStream<'static, Result<wire::AppendResponse, Status>>;
-
+impl wire::Peer for PeerService {
     async fn append(
         &self,
         request: Request<Streaming<wire::AppendRequest>>,
-    ) -> Result<Response<Self::AppendStream>, Status> {
+    ) -> Result<Response<wire::grpc::Responses<wire::AppendResponse>>, Status> {
         let caller = caller(&request)?;
         let replica = self.replica()?;
         check_own_data(&replica, caller).await?;

@@ -8,6 +8,7 @@ use crate::status::local::LocalStatus;
 use crate::wire::{self, ErrorCode};
 use futures::future::join_all;
 use quorumscale_state::ReplicaId;
+use quorumscale_util::boxed::SpawnBoxed;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -125,7 +126,8 @@ impl Prober {
     /// member may be down permanently.
     pub async fn applied_everywhere(self: &Arc<Self>, index: u64, time_limit: Duration) {
         let this = self.clone();
-        let task = self.node.runtime().spawn(timeout(time_limit, async move { this.poll_until_applied(index).await }));
+        let task =
+            self.node.runtime().spawn_boxed(timeout(time_limit, async move { this.poll_until_applied(index).await }));
         let _: Result<Result<(), _>, _> = task.await;
     }
 

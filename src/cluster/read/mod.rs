@@ -18,6 +18,7 @@ use crate::{Unavailable, wire};
 use openraft::LinearizerOption;
 use openraft::errors::{LinearizableReadError, RaftError};
 use quorumscale_state::{ReplicaId, State};
+use quorumscale_util::boxed::{self, SpawnBoxed};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -84,7 +85,7 @@ impl Reader {
                 view = this.read() => view,
             }
         };
-        self.node.runtime().spawn(task).await.unwrap_or(Err(Unavailable::Stopping))
+        self.node.runtime().spawn_boxed(task).await.unwrap_or(Err(Unavailable::Stopping))
     }
 
     /// Returns true if the view is known to contain every write that was acknowledged more than `max_age` ago.
@@ -100,7 +101,7 @@ impl Reader {
             if self.node.timing().is_distant && self.quorum.is_available() {
                 let this = self.clone();
                 // Each read has a timeout, which limits how many overlap.
-                tokio::spawn(async move { this.linearizable().await.map(drop) });
+                boxed::spawn(async move { this.linearizable().await.map(drop) });
             }
         }
     }

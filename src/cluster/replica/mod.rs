@@ -55,6 +55,7 @@ use crate::write::Writer;
 use crate::write::compat::ReleaseGate;
 use openraft::ServerState;
 use quorumscale_state::{Command, Standing};
+use quorumscale_util::boxed;
 use quorumscale_util::supervisor::supervised;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -230,11 +231,15 @@ impl Replica {
 
     /// Runs a task until this replica stops. The task keeps the replica alive, so the store stays open while it runs.
     fn spawn(self: &Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_until_stopped(supervised(task));
+    }
+
+    fn spawn_until_stopped(self: &Arc<Self>, task: futures::future::BoxFuture<'static, ()>) {
         let replica = self.clone();
-        tokio::spawn(async move {
+        boxed::spawn(async move {
             tokio::select! {
                 () = replica.node.stopping().cancelled() => {}
-                () = supervised(task) => {}
+                () = task => {}
             }
         });
     }
@@ -292,7 +297,7 @@ impl Replica {
             runtime.stop();
             store.close();
         };
-        if tokio::task::spawn_blocking(stop).await.is_err() {
+        if boxed::spawn_blocking(stop).await.is_err() {
             tracing::error!("the store did not close cleanly");
         }
     }

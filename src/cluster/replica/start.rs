@@ -19,6 +19,7 @@ use crate::store::{IdleTrim, StateMachine, Store};
 use crate::{Options, StartError};
 use futures::future::BoxFuture;
 use openraft::{Config, SnapshotPolicy};
+use quorumscale_util::boxed;
 use quorumscale_util::supervisor::supervised_until;
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,7 +92,7 @@ async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> 
 
     let (data_dir, id) = (options.data_dir.clone(), options.id);
     let syncs = SyncLatency::new(options.slow_sync);
-    let opened = tokio::task::spawn_blocking(move || Store::open_watched(&data_dir, id, syncs)).await;
+    let opened = boxed::spawn_blocking(move || Store::open_watched(&data_dir, id, syncs)).await;
     let (store, machine, feed) = opened
         .map_err(|e| StartError::System { what: "opening its store".into(), source: std::io::Error::other(e) })??;
     match (feed.view().server_keys(), &options.noise_key_path) {

@@ -5,7 +5,7 @@ use super::size::MAX_REPLICAS;
 use super::survey::Survey;
 use crate::keys::secret::Secrets;
 use crate::peer::{ANY_REPLICA, PeerTls, TlsError, connect_once, is_other_secret};
-use crate::wire::{self, pods_client::PodsClient};
+use crate::wire::{self, PodsClient, grpc};
 use futures::future::join_all;
 use quorumscale_state::ReplicaId;
 use std::time::Duration;
@@ -114,7 +114,7 @@ impl PodClient {
                     continue;
                 }
             };
-            error = match tokio::time::timeout(time_limit, request(PodsClient::new(channel))).await {
+            error = match tokio::time::timeout(time_limit, request(PodsClient(grpc::Client::new(channel)))).await {
                 Ok(Ok(response)) => return Ok(response.into_inner()),
                 // A status that the pod sent has no source. A rejected certificate shows up as a broken connection.
                 Ok(Err(status)) if std::error::Error::source(&status).is_none() => {

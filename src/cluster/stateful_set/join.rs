@@ -14,6 +14,7 @@ use crate::store::{StoredReplica, has_data};
 use crate::wire::Pod;
 use crate::{InitialState, NEW_CLUSTER, Options, StartError};
 use quorumscale_state::{ReplicaId, Time};
+use quorumscale_util::boxed;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -101,7 +102,7 @@ impl Joiner<'_> {
         let wants_recovery = volume::take_recovery_request(data_dir).map_err(io_error(data_dir))?;
         let path = data_dir.clone();
         let read = move || if was_removed(&path) { Ok(None) } else { StoredReplica::read(&path) };
-        let stored = tokio::task::spawn_blocking(read).await.map_err(std::io::Error::other);
+        let stored = boxed::spawn_blocking(read).await.map_err(std::io::Error::other);
         if let Some(stored) = stored.map_err(io_error(data_dir))??
             && self.is_current(&stored).await?
         {

@@ -13,6 +13,7 @@ use crate::status::notes::Notes;
 use crate::write::Writer;
 use crate::{Concern, RequestContext, StartError, Unavailable, WriteError, wire};
 use quorumscale_state::{Command, Origin, ReplicaId};
+use quorumscale_util::boxed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -136,7 +137,7 @@ impl Member {
             tokio::time::sleep(CHECK_INTERVAL).await;
             let size = self.size.clone();
             // The file may be on a slow disk, and this runtime also runs Raft.
-            if let Ok(reloaded) = tokio::task::spawn_blocking(move || size.reload()).await {
+            if let Ok(reloaded) = boxed::spawn_blocking(move || size.reload()).await {
                 self.note(Concern::StatefulSetSize, reloaded.err().map(|error| error.to_string()));
             }
         }

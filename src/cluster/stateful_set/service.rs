@@ -2,7 +2,7 @@
 
 use super::member::Member;
 use super::size::{InvalidSize, MAX_REPLICAS, Size};
-use crate::wire::{self, pods_server};
+use crate::wire;
 use quorumscale_state::ReplicaId;
 use std::sync::{Arc, Weak};
 use tonic::{Request, Response, Status};
@@ -29,7 +29,7 @@ fn upgrade<T>(weak: &Weak<T>) -> Result<Arc<T>, Status> {
 }
 
 #[tonic::async_trait]
-impl pods_server::Pods for PodService {
+impl wire::Pods for PodService {
     async fn describe(&self, _request: Request<wire::DescribePodRequest>) -> Result<Response<wire::Pod>, Status> {
         self.pod().map(Response::new)
     }

@@ -2,6 +2,7 @@
 
 use crate::{Cluster, ProblemKind};
 use quorumscale_state::{LeaseHolder, ReplicaId};
+use quorumscale_util::boxed::SpawnBoxed;
 
 /// How many log entries a replica may be behind and still hold the virtual IP.
 const MAX_LAG: u64 = 1000;
@@ -62,7 +63,7 @@ impl Cluster {
         let Some(address) = self.replica.node.address(run.replica) else { return false };
         let (prober, index) = (self.replica.prober.clone(), self.view().index());
         let request =
-            self.replica.node.runtime().spawn(async move { prober.probe_member(run.replica, &address).await });
+            self.replica.node.runtime().spawn_boxed(async move { prober.probe_member(run.replica, &address).await });
         let Ok(Ok(status)) = request.await else { return false };
         status.incarnation == run.incarnation
             && status.applied.is_some_and(|applied| index.saturating_sub(applied) <= MAX_LAG)

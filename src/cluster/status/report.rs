@@ -8,6 +8,7 @@ use crate::status::concern::{self, Concern, Placement};
 use crate::status::local::LocalStatus;
 use crate::{ClientAccess, ClusterStatus, MemberStatus, PodStatus, Problem, ProblemKind, Rejoin, RoundTrip, wire};
 use quorumscale_state::{ReplicaId, Withdrawal, restoration};
+use quorumscale_util::boxed::SpawnBoxed;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::time::Instant;
@@ -54,7 +55,7 @@ impl StatusReporter {
     /// Asks every replica for its status, on the runtime of the peer connections.
     pub async fn poll(self: &Arc<Self>) -> ProbeResults {
         let this = self.clone();
-        let task = self.node.runtime().spawn(async move { this.probe_under_one_leader().await });
+        let task = self.node.runtime().spawn_boxed(async move { this.probe_under_one_leader().await });
         // The task fails if this replica is stopping.
         task.await.unwrap_or_default()
     }

@@ -8,6 +8,7 @@ use crate::fatal::die;
 #[cfg(any(test, feature = "testing"))]
 use crate::store::simulated::{Op, SimDisk, Tables};
 use quorumscale_state::ReplicaId;
+use quorumscale_util::boxed;
 use rocksdb::{
     BlockBasedOptions, ColumnFamilyDescriptor, ColumnFamilyRef, DB, DBCompressionType, DBIterator, DBRecoveryMode,
     Options, ReadOptions, WriteBatch,
@@ -251,7 +252,7 @@ impl Disk {
             Engine::Simulated(_) => Ok(()),
         };
         // Nothing is lost, and the next write reports a failing disk.
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(flush).await {
+        if let Ok(Err(error)) = boxed::spawn_blocking(flush).await {
             tracing::warn!(%error, "cannot flush the store's memtables");
         }
     }

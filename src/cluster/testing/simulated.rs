@@ -7,7 +7,7 @@ use crate::raft::types::{LogId, Vote};
 use crate::read::confirm_leadership::Confirmations;
 use crate::replica::{Replica, start};
 use crate::store::{Disk, Store};
-use crate::wire::peer_server::PeerServer;
+use crate::wire::{Peer, grpc};
 use crate::{Cluster, Options, RunningReplica, StartError, wire};
 use openraft::ServerState;
 use prost::Message;
@@ -46,7 +46,7 @@ impl ClusterSecret {
 #[derive(Clone)]
 pub struct SimulatedReplica {
     replica: Arc<Replica>,
-    service: InterceptedService<PeerServer<PeerService>, Checker>,
+    service: InterceptedService<grpc::Server<dyn Peer>, Checker>,
     _store: Arc<Store>,
 }
 

@@ -2,6 +2,7 @@
 //! openraft's types. Data from peers and from the disk is validated here.
 
 pub mod error_code;
+pub mod grpc;
 
 use crate::raft::types::{self, LoggedProposal};
 use openraft::EntryPayload;
@@ -11,9 +12,7 @@ use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[allow(clippy::all, clippy::pedantic, missing_docs)]
-mod generated {
-    tonic::include_proto!("quorumscale.peer.v1");
-}
+mod generated;
 pub use generated::*;
 
 type LeaderId = openraft::alias::LeaderIdOf<types::TypeConfig>;

@@ -49,6 +49,7 @@ use openraft::raft::WriteResult;
 pub use quorumscale_cluster_types::PROPOSAL_LIMIT;
 use quorumscale_state::{AnyProposal, Done, Envelope, Proposal, ReplicaId, Time};
 use quorumscale_util::batcher::{BatchLimits, Batcher};
+use quorumscale_util::boxed::SpawnBoxed;
 use quorumscale_util::request_id::TraceId;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -143,7 +144,7 @@ impl Writer {
         }
         // On the caller's runtime, so that Raft's threads are woken once for a batch, and not for each write.
         let runtime = Handle::try_current().unwrap_or_else(|_| self.node.runtime().clone());
-        runtime.spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
+        runtime.spawn_boxed(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 
     async fn write_now(

@@ -12,6 +12,7 @@ use futures::{FutureExt, StreamExt};
 use quorumscale_http2::{Handler, Reuse, Timeouts};
 use quorumscale_netmap::ClientActivity;
 use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
+use quorumscale_util::boxed;
 use quorumscale_web::{LocalIp, request_id};
 use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
@@ -189,7 +190,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let mut http = quorumscale_http2::Connection::new(stream, handler, first, &TIMEOUTS);
     let machine = peer.machine_key;
     // An async block would reserve space for the connection twice.
-    tokio::spawn(std::future::poll_fn(move |cx| {
+    boxed::spawn(std::future::poll_fn(move |cx| {
         match closing.poll_next_unpin(cx) {
             Poll::Ready(Some(CloseReason::Abort(reason))) => {
                 tracing::debug!(?machine, "closed client connection: {reason}");

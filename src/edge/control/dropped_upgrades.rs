@@ -1,6 +1,7 @@
 //! Reports a proxy that removes the `Upgrade` header. Its clients time out without showing the cause.
 
 use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_util::boxed;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -24,7 +25,7 @@ impl DroppedUpgrades {
         let mut reporter = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Reporter::Stopped = std::mem::replace(&mut *reporter, Reporter::Due(ip)) {
             let (this, cluster) = (self.clone(), cluster.clone());
-            tokio::spawn(async move {
+            boxed::spawn(async move {
                 while this.report(&cluster) {
                     tokio::time::sleep(INTERVAL).await;
                 }

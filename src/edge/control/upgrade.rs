@@ -14,6 +14,7 @@ use futures::{SinkExt, StreamExt};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use quorumscale_cluster::Unavailable;
+use quorumscale_util::boxed;
 use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
@@ -148,7 +149,7 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
     // Send the upgrade response and the handshake response in one write.
     let cork = request.extensions().get::<Cork>().cloned().unwrap_or_default();
     cork.engage();
-    tokio::spawn(async move {
+    boxed::spawn(async move {
         let upgraded = timeout(HANDSHAKE_TIMEOUT, upgraded).await;
         cork.release();
         match upgraded {

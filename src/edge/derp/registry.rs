@@ -6,6 +6,7 @@ use super::send_queue::SendQueue;
 use bytes::Bytes;
 use quorumscale_state::TailnetId;
 use quorumscale_tailcfg::NodeKey;
+use quorumscale_util::boxed;
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -254,7 +255,7 @@ impl Registry {
                 continue;
             }
             client.outbox.push_notice(frame::frame(frame::kind::PING, &[&rand::random::<[u8; 8]>()]));
-            tokio::spawn(async move {
+            boxed::spawn(async move {
                 tokio::time::sleep(PING_TIMEOUT).await;
                 if client.is_suspect.load(Ordering::Relaxed) {
                     client.close.cancel();

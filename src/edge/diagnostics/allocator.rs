@@ -3,6 +3,7 @@
 #![allow(unsafe_code)]
 
 use mimalloc::MiMalloc;
+use quorumscale_util::boxed;
 use std::alloc::{GlobalAlloc, Layout};
 use std::time::Duration;
 
@@ -64,7 +65,7 @@ pub async fn give_back_regularly() {
     });
     loop {
         quorumscale_util::idle_threads::request_cleanup().await;
-        let _ = tokio::task::spawn_blocking(give_back).await;
+        let _ = boxed::spawn_blocking(give_back).await;
         tokio::time::sleep(Duration::from_secs(30)).await;
     }
 }

@@ -10,6 +10,7 @@ use quorumscale_cluster::Cluster;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_tailcfg::NetInfo;
+use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use std::fmt::{Display, Write};
 use std::sync::Arc;
@@ -31,7 +32,7 @@ async fn respond(cluster: Cluster, is_enabled: bool, rendering: Arc<Semaphore>) 
         return (StatusCode::SERVICE_UNAVAILABLE, "this replica has no quorum: scrape another one\n").into_response();
     }
     let permit = rendering.acquire_owned().await;
-    let page = tokio::task::spawn_blocking(move || {
+    let page = boxed::spawn_blocking(move || {
         let _permit = permit;
         render(&cluster)
     });

@@ -9,6 +9,7 @@ use quorumscale_cluster::{Rotation, Unavailable};
 use quorumscale_limits::workers::Workers;
 use quorumscale_recorder::RecordingId;
 use quorumscale_state::{Command, InvitationStep, ReplicaId, State as View};
+use quorumscale_util::boxed;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -116,7 +117,7 @@ pub async fn take_backup(
         false => AdminActions::record_or_fail(options, &ctx, None, admin_action).await?,
     }
     let (sender, receiver) = mpsc::channel(1);
-    tokio::spawn(async move {
+    boxed::spawn(async move {
         while let Some(part) = parts.recv().await {
             if sender.send_timeout(part, READ_TIMEOUT).await.is_err() {
                 drop((slot, parts));

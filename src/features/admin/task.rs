@@ -1,6 +1,7 @@
 //! Spawns work on behalf of a request. A plain tokio task would lose the request's ID and span.
 
 use futures::future::BoxFuture;
+use quorumscale_util::boxed;
 use quorumscale_util::request_id::TraceId;
 use quorumscale_util::work::Account;
 use tokio::task::JoinHandle;
@@ -10,16 +11,16 @@ use tracing::{Instrument, Span};
 pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     let work: BoxFuture<T> = Box::pin(work.in_current_span());
     match (Account::current(), TraceId::current()) {
-        (Some(account), _) => tokio::spawn(account.serve(work)),
-        (None, Some(id)) => tokio::spawn(id.scope(work)),
-        (None, None) => tokio::spawn(work),
+        (Some(account), _) => boxed::spawn(account.serve(work)),
+        (None, Some(id)) => boxed::spawn(id.scope(work)),
+        (None, None) => boxed::spawn(work),
     }
 }
 
 /// Runs blocking work in the current span.
 pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     let span = Span::current();
-    tokio::task::spawn_blocking(move || span.in_scope(work))
+    boxed::spawn_blocking(move || span.in_scope(work))
 }
 
 #[cfg(test)]

@@ -1,11 +1,11 @@
 //! Reads a certificate's expiry time (RFC 5280, section 4.1).
 
 use quorumscale_state::Time;
+use quorumscale_util::certificate::CertificateFields;
 
 /// Returns the `notAfter` of a DER-encoded certificate, or `None` if it is not a valid certificate.
 pub fn not_after(certificate: &[u8]) -> Option<Time> {
-    let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
-    jiff::Timestamp::from_second(certificate.validity().not_after.timestamp()).ok().map(Time::from_jiff)
+    CertificateFields::parse(certificate).map(|fields| fields.not_after)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use quorumscale_state::{
     ClientAccessEdit, Command, LeaseHolder, LeasePhase, Predecessor, Standing, State, VirtualIpLease,
     VirtualIpReadiness,
 };
+use quorumscale_util::boxed;
 use std::net::IpAddr;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -74,7 +75,7 @@ impl Holder {
             stop.run_until_cancelled(self.serve()).await;
             self.resign().await;
         };
-        let result = tokio::task::spawn_blocking(move || runtime.block_on(work)).await;
+        let result = boxed::spawn_blocking(move || runtime.block_on(work)).await;
         if let Some(panic) = result.err().and_then(|error| error.try_into_panic().ok()) {
             std::panic::resume_unwind(panic);
         }
@@ -200,7 +201,7 @@ impl Holder {
         let Some(lease) = view.virtual_ip_lease().filter(is_due) else { return };
         if self.held.is_some() && self.acquiring.as_ref().is_none_or(JoinHandle::is_finished) {
             let edit = ClientAccessEdit::Acquire { epoch: lease.epoch };
-            self.acquiring = Some(tokio::spawn(write(self.cluster.clone(), Command::EditClientAccess { edit })));
+            self.acquiring = Some(boxed::spawn(write(self.cluster.clone(), Command::EditClientAccess { edit })));
         }
     }
 

@@ -8,6 +8,7 @@ use super::{IDLE_INTERVAL, RENEW_INTERVAL};
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::calls::Call;
 use quorumscale_state::LeasePhase;
+use quorumscale_util::boxed;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -60,7 +61,7 @@ pub(super) async fn run(cluster: &Cluster, listener: Listener) {
 async fn prompt(local: SocketAddr, clients: Vec<SocketAddr>) {
     for _ in 0..PROMPTS {
         let clients = clients.clone();
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || host::tickle(local, &clients)).await {
+        if let Ok(Err(error)) = boxed::spawn_blocking(move || host::tickle(local, &clients)).await {
             return tracing::warn!(%error, "cannot reset the previous holder's connections; clients reconnect after a timeout");
         }
         sleep(PROMPT_INTERVAL).await;

@@ -32,6 +32,7 @@ use quorumscale_cluster::{Cluster, PeerContact, Unavailable, WriteError};
 #[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Command, Probe, Replica, ReplicaId, SessionId, Standing, State, TailnetId, Time};
+use quorumscale_util::boxed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
@@ -75,7 +76,7 @@ pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationTo
         for (id, probes) in watch.failovers(&view, Instant::now()) {
             // A hosted tailnet may have to wait for its quota.
             let tailnet = cluster.tailnets().map_or_else(|| cluster.clone(), |tailnets| tailnets.open(id));
-            tokio::spawn(async move { propose(&tailnet, Command::Probed(probes)).await });
+            boxed::spawn(async move { propose(&tailnet, Command::Probed(probes)).await });
         }
     }
 }

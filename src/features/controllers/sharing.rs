@@ -11,6 +11,7 @@ use quorumscale_state::sharing::ShareEdit;
 #[allow(clippy::disallowed_types, reason = "connects tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{FeatureEdit, KindHash, NodeId, PolicyText, State, TailnetId};
+use quorumscale_util::boxed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
@@ -52,7 +53,7 @@ impl Sharing {
             }
             hosted = hosted.resubscribe();
             let cluster = root.clone();
-            let task = tokio::task::spawn_blocking(move || (evaluation.update(&cluster, &view), evaluation));
+            let task = boxed::spawn_blocking(move || (evaluation.update(&cluster, &view), evaluation));
             let (changed, updated) = match task.await.map_err(tokio::task::JoinError::try_into_panic) {
                 Ok(result) => result,
                 Err(Err(_)) => return,

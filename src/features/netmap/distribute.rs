@@ -13,6 +13,7 @@ use super::tailnet_lock;
 use quorumscale_cluster::{FeedEvent, Subscription};
 use quorumscale_policy::{CompiledPolicies, PolicyView, ViewDiff};
 use quorumscale_state::{Batch, Change, NodeChange, NodeId, ServiceChange, ServiceName, SessionId, State, UserId};
+use quorumscale_util::boxed::SpawnBoxed;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -107,7 +108,7 @@ async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
     let add = |_, mailbox: &Arc<Mailbox>| mailbox.add(0, |changes| changes.everything = true);
     add_to_each(inner, existing_streams(inner, &view), Priority::Urgent, add).await;
     for session in inner.registry.missing_in(|| inner.cluster.view()) {
-        inner.runtime.spawn(inner.clone().reopen(session));
+        inner.runtime.spawn_boxed(inner.clone().reopen(session));
     }
     Distributed::of(&inner.policies, view)
 }
@@ -148,7 +149,7 @@ async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distribu
         session.replica == inner.cluster.id() && session.incarnation == inner.cluster.incarnation()
     };
     for session in changes.closed.into_iter().filter(is_own) {
-        inner.runtime.spawn(inner.clone().reopen(session));
+        inner.runtime.spawn_boxed(inner.clone().reopen(session));
     }
     after
 }

@@ -8,6 +8,7 @@ use super::Inner;
 use super::mailbox::StreamEnd;
 use super::registry::StreamId;
 use quorumscale_state::{FEATURE_FORMAT, InternalCommand, NodeId, SessionId};
+use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -22,7 +23,7 @@ impl Inner {
     pub fn watch_displaced(self: &Arc<Self>, node: NodeId) {
         let Some(current) = self.cluster.view().node(node).and_then(|node| node.disco_key) else { return };
         for stream in self.registry.claim_displaced(node, current) {
-            self.runtime.spawn(self.clone().watch(stream));
+            self.runtime.spawn_boxed(self.clone().watch(stream));
         }
     }
 

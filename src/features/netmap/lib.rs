@@ -126,7 +126,7 @@ use quorumscale_policy::CompiledPolicies;
 use quorumscale_policy::client_messages::MessageSettings;
 use quorumscale_state::{ClientReport, NodeId, NodeUpdate};
 use quorumscale_tailcfg::{CapVer, DerpMap};
-use quorumscale_util::supervisor::supervised;
+use quorumscale_util::supervisor::in_lane;
 use reconnect_storm::StormDetector;
 use registry::StreamRegistry;
 use render::Renderer;
@@ -306,18 +306,18 @@ impl Hub {
         stream_calls::serve(&inner);
         policy_delivery::serve(&inner);
         let mut tasks = JoinSet::new();
-        tasks.spawn(inherit(supervised(async move { updates.run().await })));
+        tasks.spawn(in_lane(None, async move { updates.run().await }));
         let (hub, mut is_restart) = (inner.clone(), false);
         let distribute =
             move |it: Cluster| distribute::follow(hub.clone(), it.changes(), std::mem::replace(&mut is_restart, true));
         tasks.spawn(inherit(quorumscale_cluster::crashes::restarting(&cluster, "the delivery of maps", distribute)));
-        tasks
-            .spawn(inherit(supervised(follow(inner.clone(), environment.derp_map, |changes| changes.derp_map = true))));
-        tasks.spawn(inherit(supervised(follow(inner.clone(), environment.dns, |changes| {
-            (changes.dns, changes.rules) = (true, true)
-        }))));
-        tasks.spawn(inherit(supervised(end_without_quorum(inner.clone()))));
-        tasks.spawn(inherit(supervised(trim_caches(inner.clone()))));
+        tasks.spawn(in_lane(None, follow(inner.clone(), environment.derp_map, |changes| changes.derp_map = true)));
+        tasks.spawn(in_lane(
+            None,
+            follow(inner.clone(), environment.dns, |changes| (changes.dns, changes.rules) = (true, true)),
+        ));
+        tasks.spawn(in_lane(None, end_without_quorum(inner.clone())));
+        tasks.spawn(in_lane(None, trim_caches(inner.clone())));
         Self { inner: Opaque::new(inner), _tasks: Arc::new(tasks) }
     }
 

@@ -6,6 +6,7 @@ use super::registry::{ClosingSession, RegisteredStream, StreamId};
 use super::{ClientActivity, Inner};
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_state::{ClientReport, Command, NodeUpdate, Probe, Refused, SessionId};
+use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -99,7 +100,7 @@ impl Inner {
     fn remove(self: &Arc<Self>, stream: StreamId) -> Option<SessionId> {
         let closing = self.registry.remove(stream)?;
         let session = closing.session;
-        self.runtime.spawn(self.clone().close(closing));
+        self.runtime.spawn_boxed(self.clone().close(closing));
         Some(session)
     }
 
@@ -112,7 +113,7 @@ impl Inner {
         }
         let cluster = self.cluster.clone();
         let others: Vec<_> = view.sessions_of(node).collect();
-        self.runtime.spawn(async move {
+        self.runtime.spawn_boxed(async move {
             tokio::time::sleep(FAILOVER_DELAY).await;
             let view = cluster.view();
             let has_returned = view.sessions_of(node).any(|open| !others.contains(&open));

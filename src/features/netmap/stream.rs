@@ -14,6 +14,7 @@ use bytes::{Bytes, BytesMut};
 use futures::FutureExt;
 use quorumscale_cluster::crashes;
 use quorumscale_state::{Refused, State, Time};
+use quorumscale_util::boxed;
 use quorumscale_util::timer_coalescing::coalesce;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -135,7 +136,7 @@ impl Stream {
         let (mut sender, permit) = oneshot::channel();
         // Use a separate task, because the connection may not poll this stream for a long time, which would block the
         // clients queued behind it.
-        tokio::spawn(async move {
+        boxed::spawn(async move {
             let nodes = inner.cluster.view().node_count();
             let permit = tokio::select! {
                 permit = inner.full_maps.acquire(connected, nodes) => permit,
@@ -178,7 +179,7 @@ impl Stream {
         let Some(time) = view.clock_corrections().last().map(|correction| correction.time) else { return };
         if std::mem::replace(&mut self.repeated_for, time) != time && view.clock().since(time) < REPEAT_PERIOD {
             let (mailbox, updates) = (self.session.mailbox.clone(), self.inner.updates.clone());
-            tokio::spawn(async move {
+            boxed::spawn(async move {
                 tokio::time::sleep(REPEAT_DELAY).await;
                 mailbox.add(0, |changes| changes.everything = true);
                 updates.request_round(Priority::Routine);

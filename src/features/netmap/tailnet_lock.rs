@@ -12,6 +12,7 @@ use quorumscale_state::tka::{AumHash, Log};
 use quorumscale_state::{NodeId, State};
 use quorumscale_tailcfg::MapResponse;
 use quorumscale_tailcfg::tka::TkaInfo;
+use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,7 +27,7 @@ impl Hub {
     pub fn report_lock_head(&self, node: NodeId, reported: Option<AumHash>) {
         if was_ever_enabled(&self.inner.cluster.view()) && !self.inner.record_lock_head(node, reported) {
             let call = StreamCall::LockHead { node, head: reported };
-            self.inner.runtime.spawn(Arc::clone(&self.inner).call_streams(vec![node], call));
+            self.inner.runtime.spawn_boxed(Arc::clone(&self.inner).call_streams(vec![node], call));
         }
     }
 }

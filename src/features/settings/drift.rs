@@ -3,6 +3,7 @@
 use super::{FORMAT, TailnetSettings, core_record};
 use quorumscale_config::settings::{ComparedValue, Setting};
 use quorumscale_state::{Command, FileSetting, FileSettings, State};
+use quorumscale_util::boxed;
 use std::time::Duration;
 
 /// How often to reread the files referenced by the configuration.
@@ -23,7 +24,7 @@ impl TailnetSettings {
                 continue;
             }
             let settings = self.clone();
-            let Ok(values) = tokio::task::spawn_blocking(move || settings.summarize_file()).await else { continue };
+            let Ok(values) = boxed::spawn_blocking(move || settings.summarize_file()).await else { continue };
             if view.file_settings(replica) != Some(&values)
                 && let Err(error) = self.cluster.write(Command::ReportFileSettings { replica, values }).await
             {

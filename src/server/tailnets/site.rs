@@ -22,9 +22,10 @@ use quorumscale_operations::id_token::Issuer;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_state::{State, TailnetId, Time};
 use quorumscale_tailcfg::DerpMap;
+use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
-use quorumscale_util::supervisor::{spawn_cancellable, supervised};
+use quorumscale_util::supervisor::{in_lane, spawn_cancellable};
 use quorumscale_web::KnownHosts;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
@@ -292,7 +293,7 @@ fn start_providers(
             .unwrap_or_default()
     };
     let providers = providers.boxed().shared();
-    tokio::spawn(quorumscale_util::work::inherit(supervised(providers.clone().map(drop))));
+    boxed::spawn(in_lane(None, providers.clone().map(drop)));
     providers
 }
 

@@ -1,5 +1,6 @@
 //! Sends HTTP/1 requests over a connection, for every client in the server and the CLI.
 
+use crate::boxed;
 use bytes::Bytes;
 use http::{Request, Response};
 use hyper::body::{Body, Incoming};
@@ -25,6 +26,6 @@ where
     B: Body<Data = Bytes, Error: Error + Send + Sync> + Send + 'static,
 {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    let guard = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
+    let guard = AbortOnDropHandle::new(boxed::spawn(connection.with_upgrades()));
     Ok((sender.send_request(request).await?, guard))
 }

@@ -142,7 +142,10 @@ pub fn inherit<F: Future<Output = ()> + Send + 'static>(task: F) -> impl Future<
     inherit_boxed(std::any::type_name::<F>(), task.boxed())
 }
 
-fn inherit_boxed(name: &'static str, task: BoxFuture<'static, ()>) -> impl Future<Output = ()> + Send + 'static {
+pub(crate) fn inherit_boxed(
+    name: &'static str,
+    task: BoxFuture<'static, ()>,
+) -> impl Future<Output = ()> + Send + 'static {
     match Account::current() {
         Some(account) => Either::Left(account.run(task)),
         None => Either::Right(super::steps::measured(name, task)),

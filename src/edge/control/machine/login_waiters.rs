@@ -3,6 +3,7 @@
 
 use quorumscale_cluster::{Cluster, FeedEvent, Subscription};
 use quorumscale_state::{AuthId, Change, LoginDecision, SshVerdict, State};
+use quorumscale_util::boxed;
 use quorumscale_util::supervisor::supervised;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -31,7 +32,7 @@ impl LoginWaiters {
     /// Spawns the watcher task, which exits after the returned value is dropped.
     pub fn spawn(cluster: &Cluster) -> Arc<Self> {
         let logins = Arc::new(Self { waiting: Mutex::default() });
-        tokio::spawn(supervised(wake(Arc::downgrade(&logins), cluster.changes())));
+        boxed::spawn(supervised(wake(Arc::downgrade(&logins), cluster.changes())));
         logins
     }
 

@@ -1,5 +1,6 @@
 //! Runs `dns.challenge_command`, which publishes responses to ACME challenges on other name servers.
 
+use quorumscale_util::boxed;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -27,7 +28,7 @@ pub(super) enum PublishError {
 pub(super) async fn publish(program: &Path, name: &str, values: Vec<String>) -> Result<(), PublishError> {
     let mut command = Command::new(program);
     command.arg(name).args(values).stdin(Stdio::null()).stdout(Stdio::null());
-    let run = tokio::task::spawn_blocking(move || run(command, TIMEOUT)).await;
+    let run = boxed::spawn_blocking(move || run(command, TIMEOUT)).await;
     run.unwrap_or_else(|error| Err(PublishError::Start(io::Error::other(error))))
 }
 

@@ -6,6 +6,7 @@
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use quorumscale_tailcfg::MachineKey;
+use quorumscale_util::boxed::SpawnBoxed;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::runtime::Handle;
@@ -52,7 +53,7 @@ struct FinishOnDrop<T: Send + 'static>(Option<BoxFuture<'static, T>>);
 impl<T: Send + 'static> Drop for FinishOnDrop<T> {
     fn drop(&mut self) {
         if let (Some(future), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
-            runtime.spawn(future);
+            runtime.spawn_boxed(future);
         }
     }
 }

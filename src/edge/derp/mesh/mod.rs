@@ -30,6 +30,7 @@ use quorumscale_state::ReplicaId;
 #[allow(clippy::disallowed_types, reason = "the relay serves all tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_tailcfg::NodeKey;
+use quorumscale_util::boxed;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,7 +72,7 @@ pub fn run_mesh(relay: Relay, cluster: Cluster, verifies: bool) -> BoxFuture<'st
                     follow_membership(&relay, &cluster, &mut members);
                     let Some(member) = members.get_mut(&id) else { continue };
                     let serve = incoming::serve(relay.clone(), link, cluster.metronome(), access_check(cluster.clone(), verifies));
-                    member.incoming = Some(AbortOnDropHandle::new(tokio::spawn(serve)));
+                    member.incoming = Some(AbortOnDropHandle::new(boxed::spawn(serve)));
                     member.retry.notify_one();
                 }
             }
@@ -96,7 +97,7 @@ fn follow_membership(relay: &Relay, cluster: &Cluster, members: &mut BTreeMap<Re
     for id in others {
         members.entry(id).or_insert_with(|| {
             let retry = Arc::new(Notify::new());
-            let outgoing = tokio::spawn(outgoing::maintain(relay.clone(), cluster.clone(), id, retry.clone()));
+            let outgoing = boxed::spawn(outgoing::maintain(relay.clone(), cluster.clone(), id, retry.clone()));
             Member { retry, _outgoing: AbortOnDropHandle::new(outgoing), incoming: None }
         });
     }

@@ -4,13 +4,14 @@
 
 use crate::allocator;
 use crate::process::Process;
+use quorumscale_util::boxed;
 
 /// Releases free memory to the operating system and reports the result.
 pub async fn page() -> String {
     let resident = || Process::now().resident_bytes.unwrap_or(0) as f64 / f64::from(1 << 20);
     let before = resident();
     // Releasing memory can block for a while if the heap is large.
-    let _ = tokio::task::spawn_blocking(allocator::give_back).await;
+    let _ = boxed::spawn_blocking(allocator::give_back).await;
     format!(
         "Resident memory: {before:.1} MiB before, {:.1} MiB now.\n\nThis server has no garbage collector. The \
          allocator returned its free memory to the operating system.\n",

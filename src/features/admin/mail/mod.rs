@@ -11,6 +11,7 @@ use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit, Topic};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::invites::InviteEdit;
 use quorumscale_state::{Caller, FeatureEdit, User};
+use quorumscale_util::boxed;
 use std::time::Duration;
 
 const PURPOSE: &str = "email";
@@ -96,7 +97,7 @@ pub fn notify<'u>(options: &Options, users: impl IntoIterator<Item = &'u User>, 
     let messages = users.flat_map(|user| message(options, Topic::Notice, &user.email, subject, text)).collect();
     // Members cause notices, but may not write to the queue.
     let options = options.acting_as(Caller::default());
-    tokio::spawn(quorumscale_util::work::inherit(async move {
+    boxed::spawn(quorumscale_util::work::inherit(async move {
         if let Err(error) = send(&options, messages).await {
             tracing::warn!("cannot queue a notice: {error}");
         }

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode};
 use instant_acme::CertificateIdentifier;
 use quorumscale_state::{IssuedCertificate, Time};
+use quorumscale_util::certificate::CertificateFields;
 use quorumscale_util::http_client::{HttpClient, HttpError};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -129,7 +130,8 @@ async fn get<T: DeserializeOwned>(http: &HttpClient, url: &str) -> Result<(Heade
 /// Returns the identifier of the first certificate in a chain (RFC 9773, section 4.1), or `None` if it has no authority
 /// key identifier.
 pub fn certificate_identifier(chain: &str) -> Option<CertificateIdentifier<'static>> {
-    CertificateIdentifier::try_from(&CertificateDer::from_pem_slice(chain.as_bytes()).ok()?).ok()
+    let fields = CertificateFields::parse(&CertificateDer::from_pem_slice(chain.as_bytes()).ok()?)?;
+    Some(CertificateIdentifier::new(fields.authority_key_id?.into(), fields.serial.into()))
 }
 
 #[cfg(test)]

@@ -3,13 +3,14 @@
 use super::MacAddress;
 use super::netlink::{Netlink, malformed};
 use ipnet::IpNet;
-use netlink_packet_core::{Emitable, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE, NlasIterator, Parseable};
-use netlink_packet_route::AddressFamily;
-use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessage, CacheInfo};
-use netlink_packet_route::link::{LinkAttribute, LinkFlags, LinkHeader, LinkLayerType, LinkMessage};
+use netlink_packet_core::{DefaultNla, Emitable, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE, NlasIterator};
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
+
+/// The sizes of `ifaddrmsg` and `ifinfomsg`, which precede the attributes. Both have the interface's index in word 1.
+const ADDRESS_HEADER: usize = 8;
+const LINK_HEADER: usize = 16;
 
 pub(super) struct Interface {
     pub(super) index: u32,
@@ -29,62 +30,64 @@ pub(super) struct Address {
 }
 
 pub(super) fn addresses() -> io::Result<Vec<Address>> {
-    let responses = request(libc::RTM_GETADDR, NLM_F_DUMP, &AddressMessage::default())?;
-    // Addresses of other families may not parse, and are irrelevant.
-    let messages = responses.iter().filter_map(|payload| AddressMessage::parse(&payload[..]).ok());
-    Ok(messages.filter_map(|message| parse_address(&message)).collect())
+    let responses = request(libc::RTM_GETADDR, NLM_F_DUMP, &[0; ADDRESS_HEADER])?;
+    Ok(responses.iter().filter_map(|payload| parse_address(payload)).collect())
 }
 
-fn parse_address(message: &AddressMessage) -> Option<Address> {
+/// Returns `None` for a family other than IPv4 and IPv6.
+fn parse_address(payload: &[u8]) -> Option<Address> {
+    let (&[family, prefix_len, ..], attributes) = payload.split_first_chunk::<ADDRESS_HEADER>()?;
+    let ip = |bytes: &[u8]| match family.into() {
+        libc::AF_INET => <[u8; 4]>::try_from(bytes).ok().map(IpAddr::from),
+        libc::AF_INET6 => <[u8; 16]>::try_from(bytes).ok().map(IpAddr::from),
+        _ => None,
+    };
     let (mut local, mut address, mut seconds) = (None, None, u32::MAX);
-    for attribute in &message.attributes {
-        match attribute {
-            AddressAttribute::Local(ip) => local = Some(*ip),
-            AddressAttribute::Address(ip) => address = Some(*ip),
-            AddressAttribute::CacheInfo(info) => seconds = info.ifa_valid,
+    for attribute in NlasIterator::new(attributes) {
+        let attribute = attribute.ok()?;
+        match attribute.kind() {
+            libc::IFA_LOCAL => local = ip(attribute.value()),
+            libc::IFA_ADDRESS => address = ip(attribute.value()),
+            libc::IFA_CACHEINFO => seconds = word(attribute.value(), 1)?,
             _ => {}
         }
     }
     // On a point-to-point link, `address` is the peer's.
-    let net = IpNet::new(local.or(address)?, message.header.prefix_len).ok()?;
-    Some(Address { interface: message.header.index, net, lifetime: Duration::from_secs(seconds.into()) })
+    let net = IpNet::new(local.or(address)?, prefix_len).ok()?;
+    Some(Address { interface: word(payload, 1)?, net, lifetime: Duration::from_secs(seconds.into()) })
 }
 
 pub(super) fn by_index(index: u32) -> io::Result<Option<Interface>> {
-    let mut query = LinkMessage::default();
-    query.header.index = index;
-    find(&query)
+    find(&words([0, index, 0, 0]))
 }
 
 pub(super) fn by_name(name: &str) -> io::Result<Option<Interface>> {
-    let mut query = LinkMessage::default();
-    query.attributes.push(LinkAttribute::IfName(name.into()));
-    find(&query)
+    find(&[vec![0; LINK_HEADER], attribute(libc::IFLA_IFNAME, format!("{name}\0").into())].concat())
 }
 
 /// Returns true if any interface of this machine has the MAC address.
 pub(super) fn is_local(mac: MacAddress) -> io::Result<bool> {
-    let responses = request(libc::RTM_GETLINK, NLM_F_DUMP, &LinkMessage::default())?;
+    let responses = request(libc::RTM_GETLINK, NLM_F_DUMP, &[0; LINK_HEADER])?;
     Ok(responses.iter().any(|payload| parse_interface(payload).is_ok_and(|interface| interface.mac == Some(mac))))
 }
 
-fn find(query: &LinkMessage) -> io::Result<Option<Interface>> {
+fn find(query: &[u8]) -> io::Result<Option<Interface>> {
     match request(libc::RTM_GETLINK, NLM_F_ACK, query) {
         Err(error) if error.raw_os_error() == Some(libc::ENODEV) => Ok(None),
         responses => responses?.first().map(|payload| parse_interface(payload)).transpose(),
     }
 }
 
-/// Parses only the attributes that are needed. Others change size between kernel versions, and could fail to parse.
 fn parse_interface(payload: &[u8]) -> io::Result<Interface> {
-    let header = LinkHeader::parse(payload).map_err(malformed)?;
-    let is_up = header.flags.contains(LinkFlags::Up | LinkFlags::LowerUp);
-    let mut interface = Interface { index: header.index, name: String::new(), mac: None, is_up };
-    for attribute in NlasIterator::new(payload.get(header.buffer_len()..).unwrap_or_default()) {
+    const UP: u32 = (libc::IFF_UP | libc::IFF_LOWER_UP).cast_unsigned();
+    let (index, flags) = word(payload, 1).zip(word(payload, 2)).ok_or(io::ErrorKind::InvalidData)?;
+    let is_ethernet = payload[2..4] == libc::ARPHRD_ETHER.to_ne_bytes();
+    let mut interface = Interface { index, name: String::new(), mac: None, is_up: flags & UP == UP };
+    for attribute in NlasIterator::new(payload.get(LINK_HEADER..).unwrap_or_default()) {
         let attribute = attribute.map_err(malformed)?;
         match attribute.kind() {
             libc::IFLA_IFNAME => interface.name = String::from_utf8_lossy(attribute.value()).replace('\0', ""),
-            libc::IFLA_ADDRESS if header.link_layer_type == LinkLayerType::Ether => {
+            libc::IFLA_ADDRESS if is_ethernet => {
                 interface.mac = attribute.value().try_into().ok().map(MacAddress);
             }
             _ => {}
@@ -98,13 +101,12 @@ fn parse_interface(payload: &[u8]) -> io::Result<Interface> {
 /// Outgoing connections would break when the address moves, so the kernel must not choose it as their source. A host
 /// prefix prevents that for IPv4, and a preferred lifetime of zero for IPv6.
 pub(super) fn add(interface: u32, address: IpAddr, lifetime: Duration) -> io::Result<()> {
-    let mut lifetimes = CacheInfo::default();
-    lifetimes.ifa_valid = u32::try_from(lifetime.as_secs()).map_err(io::Error::other)?;
+    let valid = u32::try_from(lifetime.as_secs()).map_err(io::Error::other)?;
     let mut message = host_address(interface, address);
-    message.attributes.push(AddressAttribute::CacheInfo(lifetimes));
+    message.extend(attribute(libc::IFA_CACHEINFO, words([0, valid, 0, 0])));
     if address.is_ipv6() {
         // The caller has probed already, and the kernel's duplicate address detection would take another second.
-        message.attributes.push(AddressAttribute::Flags(AddressFlags::Nodad | AddressFlags::Noprefixroute));
+        message.extend(attribute(libc::IFA_FLAGS, words([libc::IFA_F_NODAD | libc::IFA_F_NOPREFIXROUTE])));
     }
     request(libc::RTM_NEWADDR, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE, &message).map(drop)
 }
@@ -117,17 +119,30 @@ pub(super) fn remove(interface: u32, address: IpAddr) -> io::Result<()> {
     }
 }
 
-fn host_address(interface: u32, address: IpAddr) -> AddressMessage {
-    let mut message = AddressMessage::default();
-    message.header.family = if address.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
-    message.header.prefix_len = IpNet::from(address).max_prefix_len();
-    message.header.index = interface;
-    message.attributes = vec![AddressAttribute::Local(address), AddressAttribute::Address(address)];
-    message
+fn host_address(interface: u32, address: IpAddr) -> Vec<u8> {
+    let (family, prefix_len, octets) = match address {
+        IpAddr::V4(address) => (libc::AF_INET, 32, address.octets().to_vec()),
+        IpAddr::V6(address) => (libc::AF_INET6, 128, address.octets().to_vec()),
+    };
+    let [local, address] = [libc::IFA_LOCAL, libc::IFA_ADDRESS].map(|kind| attribute(kind, octets.clone()));
+    [vec![family as u8, prefix_len, 0, 0], words([interface]), local, address].concat()
 }
 
-fn request(kind: u16, flags: u16, message: &impl Emitable) -> io::Result<Vec<Vec<u8>>> {
-    let mut payload = vec![0; message.buffer_len()];
-    message.emit(&mut payload);
-    Netlink::open(libc::NETLINK_ROUTE)?.request(kind, flags, &payload)
+fn attribute(kind: u16, value: Vec<u8>) -> Vec<u8> {
+    let attribute = DefaultNla::new(kind, value);
+    let mut bytes = vec![0; attribute.buffer_len()];
+    attribute.emit(&mut bytes);
+    bytes
+}
+
+fn word(bytes: &[u8], index: usize) -> Option<u32> {
+    bytes.as_chunks().0.get(index).copied().map(u32::from_ne_bytes)
+}
+
+fn words<const N: usize>(words: [u32; N]) -> Vec<u8> {
+    words.map(u32::to_ne_bytes).concat()
+}
+
+fn request(kind: u16, flags: u16, payload: &[u8]) -> io::Result<Vec<Vec<u8>>> {
+    Netlink::open(libc::NETLINK_ROUTE)?.request(kind, flags, payload)
 }

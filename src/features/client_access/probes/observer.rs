@@ -4,6 +4,7 @@ use super::endpoint::{Endpoint, FailureKind, ProbeError};
 use super::{Finding, Observation, SILENCE, recent_report};
 use quorumscale_cluster::Cluster;
 use quorumscale_state::{LeasePhase, ReplicaId, Standing};
+use quorumscale_util::boxed;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -46,7 +47,7 @@ impl Observer {
         let observe = |id: ReplicaId| {
             let target = targets.entry(id).or_insert_with(|| {
                 let (publish, findings) = watch::channel(Observation::default());
-                let task = tokio::spawn(probe_continuously(cluster.clone(), id, trusted_epoch.clone(), publish));
+                let task = boxed::spawn(probe_continuously(cluster.clone(), id, trusted_epoch.clone(), publish));
                 Target { added: Instant::now(), findings, _task: AbortOnDropHandle::new(task) }
             });
             let last_response = cluster.probe_report(id).map_or(target.added, |(received, _)| received);

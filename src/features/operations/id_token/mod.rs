@@ -21,6 +21,7 @@ use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_jwt::{SigningError, SigningKey};
 use quorumscale_limits::workers::{WorkError, Workers};
 use quorumscale_state::{Command, IdTokenKey, State, Time};
+use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use quorumscale_util::work::at_low_priority;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -84,7 +85,7 @@ impl Issuer {
             let guard = self.creating.clone().lock_owned().await;
             let creation = create_first_key(self.cluster.clone(), self.server_url.get());
             // The task keeps the lock even if the client disconnects.
-            let task = tokio::spawn(async move {
+            let task = boxed::spawn(async move {
                 let _guard = guard;
                 creation.await
             });

@@ -4,6 +4,7 @@ use super::answer::{Transport, ZoneData, answer, truncated_response};
 use super::{FunnelLookup, ZoneSettings};
 use quorumscale_limits::{ConnectionLimiter, FailureLimiter, SourceNetwork, accept_client};
 use quorumscale_state::State;
+use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use quorumscale_util::udp::ReplySocket;
 use std::net::{IpAddr, SocketAddr};
@@ -133,7 +134,7 @@ pub async fn serve_tcp(server: Arc<NameServer>, listener: TcpListener) {
         };
         let permit = connections.enter(SourceNetwork::of(from.ip()));
         let server = server.clone();
-        tokio::spawn(async move {
+        boxed::spawn(async move {
             tokio::select! {
                 () = serve_connection(&server, stream, from) => {}
                 () = permit.evicted() => {}

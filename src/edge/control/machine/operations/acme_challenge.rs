@@ -13,6 +13,7 @@ use quorumscale_state::{
     AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, ServiceEdit, ServiceName, State as View,
 };
 use quorumscale_tailcfg::NodeKey;
+use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -105,7 +106,7 @@ impl Publisher {
         let view = self.cluster.view();
         let record = request.check(&view, view.node(node.id).ok_or(SetDnsError::NodeNotFound)?, peer)?;
         // The task keeps the permit even if the client cancels its request, because the program keeps running.
-        let task = tokio::spawn(self.clone().write(record.clone(), digest, permit));
+        let task = boxed::spawn(self.clone().write(record.clone(), digest, permit));
         task.await.map_err(|_| SetDnsError::Interrupted)??;
         match (self.provider.get(), self.certificates.get()) {
             (Some(provider), _) => provider.wait_for(&record.name, &request.value).await?,

@@ -4,6 +4,7 @@ use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_operations::public_address::GetPublicAddress;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::{InternalCommand, NodeId, State};
+use quorumscale_util::boxed;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -30,7 +31,7 @@ impl PublicAddresses {
         cluster.serve_call(move |GetPublicAddress(node)| {
             Some(weak.upgrade()?.connected().get(&node).map(|(address, _)| *address))
         });
-        tokio::spawn(quorumscale_util::work::inherit(follow_policy(Arc::downgrade(&this), cluster.changes())));
+        boxed::spawn(quorumscale_util::work::inherit(follow_policy(Arc::downgrade(&this), cluster.changes())));
         this
     }
 

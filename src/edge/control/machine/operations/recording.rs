@@ -10,6 +10,7 @@ use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::{AdminAction, Command, NodeId, Origin};
 use quorumscale_state::{AuditValue, AuditValues};
 use quorumscale_tailcfg::{MachineKey, NodeKey, one_line};
+use quorumscale_util::boxed;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,7 +61,7 @@ impl FailureLog {
             ReportError::TooFrequent(wait.as_secs() + 1)
         })?;
         // Losing the quorum closes the connection, which must not cancel the task.
-        let _ = tokio::spawn(async move { self.store(origin, entry, values).await }).await;
+        let _ = boxed::spawn(async move { self.store(origin, entry, values).await }).await;
         Ok(())
     }
 

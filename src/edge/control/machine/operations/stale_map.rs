@@ -8,6 +8,7 @@ use quorumscale_netmap::{ClientActivity, MAP_CACHING};
 use quorumscale_state::joining::{JoiningEdit, stale_maps};
 use quorumscale_state::{FeatureEdit, NodeId};
 use quorumscale_tailcfg::{NodeKey, RegisterResponse};
+use quorumscale_util::boxed;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -61,7 +62,7 @@ pub fn watch(cluster: Cluster, node: NodeId, activity: ClientActivity) -> impl F
         let view = cluster.view();
         if stale_maps::of_node(&view, node).is_some_and(|stale| view.node_by_key(&stale.node_key).is_some()) {
             let (cluster, receipt) = (cluster.clone(), activity.receipt());
-            tokio::spawn(timeout(RECEIPT, async move {
+            boxed::spawn(timeout(RECEIPT, async move {
                 receipt.await;
                 confirm(&cluster, node).await;
             }));

@@ -12,6 +12,7 @@ use quorumscale_state::tka::{LockKey, NodeKeySignature};
 use quorumscale_state::{LockCredentials, State};
 use quorumscale_tailcfg::tka::Base64;
 use quorumscale_tailcfg::{MachineKey, NlKey, NodeKey, RegisterRequest, RegisterResponse};
+use quorumscale_util::boxed;
 
 /// The rate limit for each machine's verifications and lock key changes, and for each address's invalid signatures.
 const ATTEMPTS_PER_MINUTE: u32 = 60;
@@ -114,7 +115,7 @@ impl LockRegistrar {
             return;
         }
         let (cluster, node) = (self.cluster.clone(), node.id);
-        tokio::spawn(async move {
+        boxed::spawn(async move {
             if let Err(error) = lock::store_key(&cluster, node_key, machine_key, credentials).await {
                 tracing::info!(%node, %error, "failed to store a node's tailnet lock key");
             }
