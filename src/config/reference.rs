@@ -9,7 +9,10 @@ use super::keys::{KEYS, Key, Status};
 use super::load::Environment;
 use super::reader::Reader;
 use super::settings::{DefaultValue, Kind, SECTIONS, Setting, Source, is_tailnet_wide};
+use crate::settings::catalog::ORIGINS;
 use std::collections::{BTreeMap, BTreeSet};
+
+const OWN: &str = "Quorumscale";
 
 const HEAD: &str = "\
 # Configuration reference
@@ -52,7 +55,7 @@ pub fn reference() -> String {
                 value => format!("`{value}`"),
             });
             let kind = kinds.get(path).map_or("", String::as_str);
-            page += &row(path, kind, &default, description);
+            page += &row(path, kind, &default, if is_own(path) { OWN } else { "Headscale" }, description);
         }
     }
     page + &others()
@@ -62,11 +65,8 @@ fn table_head(title: &str) -> String {
     format!("\n### {title}\n\n| Key | Type | Default | Origin | Description |\n|---|---|---|---|---|\n")
 }
 
-fn row(key: &str, kind: &str, default: &str, description: &str) -> String {
-    format!(
-        "| `{key}` | {kind} | {default} | {} | {description} |\n",
-        if is_own(key) { "Quorumscale" } else { "Headscale" }
-    )
+fn row(key: &str, kind: &str, default: &str, origin: &str, description: &str) -> String {
+    format!("| `{key}` | {kind} | {default} | {origin} | {description} |\n")
 }
 
 fn tailnet_wide() -> String {
@@ -90,61 +90,35 @@ fn tailnet_wide() -> String {
                 DefaultValue::Value(value) => format!("`{value}`"),
                 DefaultValue::Derived(text) => (*text).to_owned(),
             };
-            text += &row(key, &kind, &default, description);
+            let origin = ORIGINS.iter().find(|(name, _)| name == key).map_or(OWN, |(_, origin)| origin);
+            text += &row(key, &kind, &default, origin, description);
         }
     }
     text
 }
 
-/// Returns true if Headscale does not have this key.
+/// Returns true if Headscale does not have this per-replica key.
 fn is_own(path: &str) -> bool {
-    const OWN: &[&str] = &[
+    const PREFIXES: &[&str] = &[
+        "acme_eab_hmac_key",
+        "acme_eab_kid",
         "acme_profile",
-        "metrics.per_node",
-        "policy.external_link",
-        "policy.managed_externally",
         "cli.json_as_of",
-        "import_on_start",
-        "derp.map",
-        "node.routes.regional",
+        "cluster.",
+        "console.",
         "data_dir",
+        "derp.server.advertise_",
+        "derp.server.hostname",
+        "derp.server.listen_addr",
+        "dns.authoritative.",
+        "dns.challenge_command",
+        "funnel.",
+        "import_on_start",
+        "limits.",
         "offline_grace",
         "trusted_hosts",
-        "acme_eab_kid",
-        "dns.nameservers.use_with_exit_node",
-        "dns.challenge_command",
-        "acme_eab_hmac_key",
-        "derp.server.listen_addr",
-        "derp.server.hostname",
-        "oidc.trust_usernames",
-        "oidc.groups_claim",
-        "oidc.omits_empty_groups",
     ];
-    OWN.contains(&path)
-        || path.starts_with("dns.authoritative.")
-        || path.starts_with("dns.rfc2136.")
-        || path.starts_with("derp.server.advertise_")
-        || path.starts_with("cluster.")
-        || path.starts_with("console.")
-        || path.starts_with("id_tokens.")
-        || path.starts_with("devices.")
-        || ["oidc.roles.", "oidc.refresh_", "oidc.providers"].iter().any(|start| path.starts_with(start))
-        || path.starts_with("funnel.")
-        || path.starts_with("limits.")
-        || [
-            "access_requests.",
-            "node.cleanup.",
-            "node.offline_alerts.",
-            "outbound.",
-            "quotas.",
-            "recordings.",
-            "smtp.",
-            "trash.",
-            "upgrade.",
-            "users.",
-        ]
-        .iter()
-        .any(|start| path.starts_with(start))
+    PREFIXES.iter().any(|prefix| path.starts_with(prefix))
 }
 
 /// Returns the expected type of every key that the server reads.

@@ -5,21 +5,28 @@ use super::DefaultValue::{Derived, Unset, Value};
 use super::typed::Accepts::{self, *};
 use super::typed::{Key, value_type};
 use super::{Access, Kind, Section, Setting};
+use quorumscale_state::setting_names as names;
 
 const DAY: u64 = 24 * 60 * 60;
 
 /// Defines each setting and its typed key. A setting with `accepts` is validated from its declaration, and read with its
 /// key. `build` validates the others, because they depend on each other or are part of the released `Config`.
+///
+/// `origin` names the product that defined the key, unless it is ours. `since` is the command format that all replicas
+/// need, for a setting that only works if each of them applies it.
 macro_rules! catalog {
     ($($title:literal for $access:ident {$(
-        $name:ident: $kind:ident $(($choices:expr))? = $key:literal, $default:expr, $description:literal
-        $(, replaces $replaces:literal)? $(, accepts $accepts:expr)?;
+        $name:ident: $kind:ident $(($choices:expr))? = $key:expr, $default:expr, $description:literal
+        $(, replaces $replaces:literal)? $(, accepts $accepts:expr)? $(, origin $origin:ident)? $(, since $since:literal)?;
     )*})*) => {
         /// The settings, in the order in which they are shown.
         pub const SECTIONS: &[Section] =
             &[$(Section { title: $title, access: Access::$access, settings: &[$(key::$name.setting),*] }),*];
 
         pub(crate) const DECLARED: &[(Setting, Accepts)] = &[$($($((key::$name.setting, $accepts),)?)*)*];
+
+        pub(crate) const ORIGINS: &[(&str, &str)] = &[$($($(($key, stringify!($origin)),)?)*)*];
+        pub const REQUIRED_FORMATS: &[(&str, u32)] = &[$($($(($key, $since),)?)*)*];
 
         /// The typed key of each setting.
         pub mod key {
@@ -38,34 +45,46 @@ macro_rules! catalog {
 catalog! {
     "DNS" for Network {
         DNS_MAGIC_DNS: Boolean = "dns.magic_dns", Value("true"),
-            "Lets nodes reach each other by name (MagicDNS).";
-        DNS_BASE_DOMAIN: Text = "dns.base_domain", Value("tailnet.internal"),
-            "The domain under which nodes get their MagicDNS names. It must not contain the host of server_url.";
-        DNS_NAMESERVERS_GLOBAL: List = "dns.nameservers.global", Unset,
-            "Name servers for all domains: IP, IP:PORT or DNS-over-HTTPS URLs.";
+            "Lets nodes reach each other by name (MagicDNS).",
+            origin Headscale;
+        DNS_BASE_DOMAIN: Text = names::DNS_BASE_DOMAIN, Value("tailnet.internal"),
+            "The domain under which nodes get their MagicDNS names. It must not contain the host of server_url.",
+            origin Headscale;
+        DNS_NAMESERVERS_GLOBAL: List = names::DNS_NAMESERVERS_GLOBAL, Unset,
+            "Name servers for all domains: IP, IP:PORT or DNS-over-HTTPS URLs.",
+            origin Headscale;
         DNS_OVERRIDE_LOCAL_DNS: Boolean = "dns.override_local_dns", Derived("true if there are global name servers"),
-            "Makes clients use the global name servers instead of their own.";
-        DNS_NAMESERVERS_SPLIT: Structure = "dns.nameservers.split", Unset,
-            "Name servers for individual domains, such as {corp.example.com: [10.0.0.53]}.";
+            "Makes clients use the global name servers instead of their own.",
+            origin Headscale;
+        DNS_NAMESERVERS_SPLIT: Structure = names::DNS_NAMESERVERS_SPLIT, Unset,
+            "Name servers for individual domains, such as {corp.example.com: [10.0.0.53]}.",
+            origin Headscale;
         DNS_NAMESERVERS_USE_WITH_EXIT_NODE: List = "dns.nameservers.use_with_exit_node", Unset,
             "The name servers that clients keep using while they use an exit node.";
-        DNS_SEARCH_DOMAINS: List = "dns.search_domains", Unset,
-            "The domains in which clients look up short names, after the base domain.";
-        DNS_EXTRA_RECORDS: Structure = "dns.extra_records", Unset,
+        DNS_SEARCH_DOMAINS: List = names::DNS_SEARCH_DOMAINS, Unset,
+            "The domains in which clients look up short names, after the base domain.",
+            origin Headscale;
+        DNS_EXTRA_RECORDS: Structure = names::DNS_EXTRA_RECORDS, Unset,
             "Records that clients resolve locally, such as [{name: wiki.example.com, type: A, value: 100.64.0.3}].",
-            replaces "dns.extra_records_path";
+            replaces "dns.extra_records_path",
+            origin Headscale;
     }
     "Node certificates" for Admin {
         DNS_CERTIFICATES_ENABLED: Boolean = "dns.certificates.enabled", Value("false"),
-            "Lets nodes and services get certificates through the DNS provider.";
+            "Lets nodes and services get certificates through the DNS provider.",
+            origin Headscale, since 12;
         DNS_CERTIFICATES_ZONE: Text = "dns.certificates.zone", Derived("the provider's closest zone"),
-            "The provider's zone that contains the base domain.";
+            "The provider's zone that contains the base domain.",
+            origin Headscale, since 12;
         DNS_CHALLENGE_PROVIDER: Structure = "dns.challenge.provider", Unset,
-            "The DNS provider and its credentials, such as {name: cloudflare, api_token: TOKEN}.";
+            "The DNS provider and its credentials, such as {name: cloudflare, api_token: TOKEN}.",
+            origin Headscale, since 12;
         DNS_CHALLENGE_PROPAGATION_TIMEOUT: Duration = "dns.challenge.propagation_timeout", Value("2m"),
-            "How long to wait for a record to reach the provider's name servers. 0 skips the check.";
+            "How long to wait for a record to reach the provider's name servers. 0 skips the check.",
+            origin Headscale, since 12;
         DNS_CHALLENGE_RESOLVERS: List = "dns.challenge.resolvers", Derived("the zone's name servers"),
-            "The servers that this check queries, as IP or IP:PORT.";
+            "The servers that this check queries, as IP or IP:PORT.",
+            origin Headscale, since 12;
         DNS_AUTHORITATIVE_AUTOMATIC: Boolean = "dns.authoritative.automatic", Value("false"),
             "Makes each replica a name server of the base domain on port 53, unless its file sets \
              dns.authoritative.listen_addr.";
@@ -94,16 +113,18 @@ catalog! {
              They override funnel.public_addresses.";
     }
     "Nodes" for Features {
-        DEVICES_APPROVAL: Boolean = "devices.approval", Value("false"),
+        DEVICES_APPROVAL: Boolean = names::DEVICES_APPROVAL, Value("false"),
             "Requires an admin to approve each new node before it has access.";
-        USERS_APPROVAL: Boolean = "users.approval", Value("false"),
+        USERS_APPROVAL: Boolean = names::USERS_APPROVAL, Value("false"),
             "Requires an admin to approve each new user from an identity provider.",
             accepts Any;
         NODE_EXPIRY: Expiry = "node.expiry", Value("0"),
-            "How long the key of a personal node is valid after a login, such as 90d. 0 disables expiry.";
+            "How long the key of a personal node is valid after a login, such as 90d. 0 disables expiry.",
+            origin Headscale;
         NODE_EPHEMERAL_INACTIVITY_TIMEOUT: Duration = "node.ephemeral.inactivity_timeout", Value("2m"),
             "How long an ephemeral node can be offline before it is deleted.",
-            replaces "ephemeral_node_inactivity_timeout";
+            replaces "ephemeral_node_inactivity_timeout",
+            origin Headscale;
         NODE_ROUTES_REGIONAL: Boolean = "node.routes.regional", Value("false"),
             "Sends each client's subnet traffic through a healthy router in its home relay region, if there is one.",
             accepts Any;
@@ -112,26 +133,33 @@ catalog! {
         DEVICES_LATEST_VERSION: Text = "devices.latest_version", Unset,
             "Clients older than this version, such as 1.102.5, report that an update is available.";
         AUTO_UPDATE_ENABLED: Boolean = "auto_update.enabled", Value("false"),
-            "Turns on automatic updates by default. Each client can override this.";
+            "Turns on automatic updates by default. Each client can override this.",
+            origin Headscale;
         TAILDROP_ENABLED: Boolean = "taildrop.enabled", Value("true"),
-            "Lets clients send files to each other (Taildrop).";
+            "Lets clients send files to each other (Taildrop).",
+            origin Headscale;
     }
     "Offline nodes" for Admin {
-        NODE_OFFLINE_ALERTS_NODES: List = "node.offline_alerts.nodes", Unset,
+        NODE_OFFLINE_ALERTS_NODES: List = names::NODE_OFFLINE_ALERTS_NODES, Unset,
             "The tags and names of the nodes that cause an alert when they go offline.",
-            accepts Items(200, "");
+            accepts Items(200, ""),
+            since 12;
         NODE_OFFLINE_ALERTS_DELAY: Expiry = "node.offline_alerts.delay", Value("5m"),
             "How long a node must be offline before the alert.",
-            accepts Range(1, 7 * DAY);
+            accepts Range(1, 7 * DAY),
+            since 12;
         NODE_OFFLINE_ALERTS_EMAILS: List = "node.offline_alerts.emails", Unset,
             "The addresses that receive these alerts, in addition to webhooks.",
-            accepts Items(10, "@");
-        NODE_CLEANUP_OWNERS: List = "node.cleanup.owners", Unset,
+            accepts Items(10, "@"),
+            since 12;
+        NODE_CLEANUP_OWNERS: List = names::NODE_CLEANUP_OWNERS, Unset,
             "The tags and users whose absent nodes are moved to the trash. autogroup:member means all users.",
-            accepts Items(200, "");
+            accepts Items(200, ""),
+            since 12;
         NODE_CLEANUP_AFTER: Expiry = "node.cleanup.after", Value("90d"),
             "How long such a node must be absent. Only time during which the cleanup was on counts.",
-            accepts Range(DAY, 3650 * DAY);
+            accepts Range(DAY, 3650 * DAY),
+            since 12;
     }
     "Policy" for Features {
         POLICY_MANAGED_EXTERNALLY: Boolean = "policy.managed_externally", Value("false"),
@@ -143,42 +171,56 @@ catalog! {
     "Addresses and routes" for Network {
         PREFIXES_V4: Text = "prefixes.v4", Value("100.64.0.0/10"),
             "The range of IPv4 addresses for new nodes. Existing nodes keep their addresses. If a file sets only one \
-             range, the other is disabled.";
+             range, the other is disabled.",
+            origin Headscale;
         PREFIXES_V6: Text = "prefixes.v6", Value("fd7a:115c:a1e0::/48"),
-            "The range of IPv6 addresses for new nodes. Existing nodes keep their addresses.";
+            "The range of IPv6 addresses for new nodes. Existing nodes keep their addresses.",
+            origin Headscale;
         PREFIXES_ALLOCATION: Choice(&["sequential", "random"]) = "prefixes.allocation", Value("sequential"),
-            "The order in which addresses are assigned.";
+            "The order in which addresses are assigned.",
+            origin Headscale;
         NODE_ROUTES_HA_PROBE_INTERVAL: Duration = "node.routes.ha.probe_interval",
             Derived("3s, or 10s if the timeout is 3s or more"),
             "How often redundant subnet routers are probed. A router that does not respond loses its routes to \
-             another. 0 disables probing.";
+             another. 0 disables probing.",
+            origin Headscale;
         NODE_ROUTES_HA_PROBE_TIMEOUT: Duration = "node.routes.ha.probe_timeout", Value("2s"),
-            "How long a subnet router has to respond to a probe.";
+            "How long a subnet router has to respond to a probe.",
+            origin Headscale;
     }
     "Identity provider" for Admin {
         OIDC_ISSUER: Text = "oidc.issuer", Unset,
-            "The issuer URL of the OpenID Connect provider. Without a provider, an admin registers each node.";
+            "The issuer URL of the OpenID Connect provider. Without a provider, an admin registers each node.",
+            origin Headscale;
         OIDC_CLIENT_ID: Text = "oidc.client_id", Unset,
-            "The client ID that the provider assigned to this server.";
+            "The client ID that the provider assigned to this server.",
+            origin Headscale;
         OIDC_CLIENT_SECRET: Secret = "oidc.client_secret", Unset,
             "The client secret that the provider assigned to this server.",
-            replaces "oidc.client_secret_path";
+            replaces "oidc.client_secret_path",
+            origin Headscale;
         OIDC_SCOPE: List = "oidc.scope", Value("openid profile email"),
-            "The scopes to request.";
+            "The scopes to request.",
+            origin Headscale;
         OIDC_EXTRA_PARAMS: Structure = "oidc.extra_params", Unset,
-            "Additional parameters for the provider's login page, such as {prompt: select_account}.";
+            "Additional parameters for the provider's login page, such as {prompt: select_account}.",
+            origin Headscale;
         OIDC_PKCE_ENABLED: Boolean = "oidc.pkce.enabled", Value("false"),
-            "Binds each authorization code to the login that requested it (PKCE).";
+            "Binds each authorization code to the login that requested it (PKCE).",
+            origin Headscale;
         OIDC_PKCE_METHOD: Choice(&["S256", "plain"]) = "oidc.pkce.method", Value("S256"),
-            "The PKCE method.";
+            "The PKCE method.",
+            origin Headscale;
         OIDC_EMAIL_VERIFIED_REQUIRED: Boolean = "oidc.email_verified_required", Value("true"),
-            "Uses an email address only if the provider has verified it.";
+            "Uses an email address only if the provider has verified it.",
+            origin Headscale;
         OIDC_TRUST_USERNAMES: Boolean = "oidc.trust_usernames",
             Derived("only names that are already stored are trusted"),
             "Treats a user name like ann@example.com as that address. Turn it on only if the provider assigns names, \
              as with Entra ID's UPN.";
         OIDC_USE_EXPIRY_FROM_TOKEN: Boolean = "oidc.use_expiry_from_token", Value("false"),
-            "Expires a node's key when the token from its login expires.";
+            "Expires a node's key when the token from its login expires.",
+            origin Headscale;
         OIDC_GROUPS_CLAIM: Text = "oidc.groups_claim", Value("groups"),
             "The claim that lists a user's groups, such as groups_direct or realm_access.roles.";
         OIDC_OMITS_EMPTY_GROUPS: Boolean = "oidc.omits_empty_groups", Value("false"),
@@ -194,11 +236,14 @@ catalog! {
     }
     "Users and roles" for Admin {
         OIDC_ALLOWED_DOMAINS: List = "oidc.allowed_domains", Unset,
-            "The email domains that may log in. A user must match each allowed_* list that is not empty.";
+            "The email domains that may log in. A user must match each allowed_* list that is not empty.",
+            origin Headscale;
         OIDC_ALLOWED_USERS: List = "oidc.allowed_users", Unset,
-            "The email addresses that may log in.";
+            "The email addresses that may log in.",
+            origin Headscale;
         OIDC_ALLOWED_GROUPS: List = "oidc.allowed_groups", Unset,
-            "The groups that may log in.";
+            "The groups that may log in.",
+            origin Headscale;
         OIDC_ROLES_ADMIN: List = "oidc.roles.admin", Unset,
             "The email addresses and groups that get the admin role, with full access. Write a group with an @ in \
              its name as group:NAME.",
@@ -237,27 +282,35 @@ catalog! {
         SMTP_FROM: Text = "smtp.from", Unset,
             "The address that email is sent from.";
         SMTP_OAUTH_TOKEN_URL: Text = "smtp.oauth.token_url", Unset,
-            "The token endpoint of a mail service that requires OAuth instead of a password, such as Microsoft 365.";
+            "The token endpoint of a mail service that requires OAuth instead of a password, such as Microsoft 365.",
+            since 12;
         SMTP_OAUTH_CLIENT_ID: Text = "smtp.oauth.client_id", Unset,
-            "The ID of the application that may send email.";
+            "The ID of the application that may send email.",
+            since 12;
         SMTP_OAUTH_CLIENT_SECRET: Secret = "smtp.oauth.client_secret", Unset,
-            "The secret of that application.";
+            "The secret of that application.",
+            since 12;
         SMTP_OAUTH_SCOPE: Text = "smtp.oauth.scope", Value("https://outlook.office365.com/.default"),
             "The scope of its tokens.",
-            accepts Any;
+            accepts Any,
+            since 12;
     }
     "Relays and logs" for Admin {
         DERP_URLS: List = "derp.urls", Unset,
-            "The URLs of additional relay (DERP) maps. If a URL is unreachable, its last response is used.";
+            "The URLs of additional relay (DERP) maps. If a URL is unreachable, its last response is used.",
+            origin Headscale;
         DERP_MAP: RelayMap = "derp.map", Unset,
             "An additional relay map, as YAML text in the format of the files in derp.paths.",
             replaces "derp.paths";
         DERP_AUTO_UPDATE_ENABLED: Boolean = "derp.auto_update_enabled", Value("false"),
-            "Reloads the relay maps periodically.";
+            "Reloads the relay maps periodically.",
+            origin Headscale;
         DERP_UPDATE_FREQUENCY: Duration = "derp.update_frequency", Value("3h"),
-            "How often the relay maps are reloaded.";
+            "How often the relay maps are reloaded.",
+            origin Headscale;
         LOGTAIL_ENABLED: Boolean = "logtail.enabled", Value("false"),
-            "Lets clients send their logs to Tailscale. A client that has stopped sending them must be restarted.";
+            "Lets clients send their logs to Tailscale. A client that has stopped sending them must be restarted.",
+            origin Headscale;
         METRICS_PER_NODE: Boolean = "metrics.per_node", Value("false"),
             "Serves each node's name, status and traffic at /metrics/nodes on the metrics port, without authentication.",
             accepts Any;
@@ -293,10 +346,10 @@ catalog! {
             "The secret access key for the recordings' bucket.";
     }
     "Trash" for Admin {
-        TRASH_RETENTION: Expiry = "trash.retention", Value("30d"),
+        TRASH_RETENTION: Expiry = names::TRASH_RETENTION, Value("30d"),
             "How long deleted nodes, users and services can be restored. 0 empties and disables the trash.",
             accepts Any;
-        TRASH_MAX_SIZE_MIB: Number = "trash.max_size_mib", Value("32"),
+        TRASH_MAX_SIZE_MIB: Number = names::TRASH_MAX_SIZE_MIB, Value("32"),
             "The size of the trash in MiB, at most 1024. Beyond it, the oldest items are purged early.",
             accepts Range(1, 1024);
     }
@@ -358,7 +411,8 @@ catalog! {
     "Cluster" for Admin {
         SERVER_URL: Text = "server_url", Derived("the address in listen_addr"),
             "The URL in login links. Clients that use plain HTTP reconnect only to private or loopback IP addresses, \
-             so use HTTPS with a name. Nodes keep the URL that they logged in with.";
+             so use HTTPS with a name. Nodes keep the URL that they logged in with.",
+            origin Headscale;
         CLUSTER_VIRTUAL_IP: Text = "cluster.virtual_ip", Unset,
             "An unused address on the replicas' subnet that one healthy replica holds at a time.";
         CLUSTER_SPREAD_CLIENTS_ABOVE: Number = "cluster.spread_clients_above", Value("10000"),
@@ -369,7 +423,8 @@ catalog! {
             "Declares that a load balancer in front of all replicas serves server_url, which silences the warning \
              about a single point of failure.";
         CLUSTER_MANAGE_DNS_RECORDS: Boolean = "cluster.manage_dns_records", Value("false"),
-            "Keeps the address records of server_url equal to the healthy replicas, through the DNS provider.";
+            "Keeps the address records of server_url equal to the healthy replicas, through the DNS provider.",
+            since 12;
         CLUSTER_PREFERRED_LEADER: Number = "cluster.preferred_leader", Unset,
             "The ID of the replica that leads whenever it is healthy.";
         CLUSTER_AUTOPILOT_CLEANUP_DEAD_SERVERS: Boolean = "cluster.autopilot.cleanup_dead_servers", Value("false"),

@@ -17,16 +17,6 @@ use std::collections::BTreeMap;
 /// such as Terraform send dozens of changes in a row.
 const MAX_ATTEMPTS: usize = 200;
 
-/// The settings that only work if every replica applies them.
-const NEW_IN_FORMAT_12: &[&str] = &[
-    "cluster.manage_dns_records",
-    "dns.certificates.",
-    "dns.challenge.",
-    "node.cleanup.",
-    "node.offline_alerts.",
-    "smtp.oauth.",
-];
-
 /// A set of changes that is applied atomically.
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
@@ -262,8 +252,9 @@ impl TailnetSettings {
         let (mut next, mut values) = (current.clone(), BTreeMap::new());
         for (&key, (setting, value)) in &changes.values {
             if value.as_ref().is_some_and(|it| Some(it) != setting.default_value().as_ref())
-                && NEW_IN_FORMAT_12.iter().any(|it| key.starts_with(it))
-                && !self.cluster.supports(12)
+                && quorumscale_config::REQUIRED_FORMATS
+                    .iter()
+                    .any(|&(name, format)| name == key && !self.cluster.supports(format))
             {
                 let problem =
                     format!("release 0.4.0 would ignore {key}: upgrade all replicas, and finish the upgrade first");

@@ -76,6 +76,7 @@ mod revocation;
 mod role;
 mod scope;
 mod service;
+pub mod setting_names;
 pub mod setting_rules;
 mod settings;
 mod settings_drift;

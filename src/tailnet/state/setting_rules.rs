@@ -7,6 +7,7 @@
 //! These rules decide the outcome of commands, so a stricter one needs a new command format.
 
 use crate::apply::Transaction;
+use crate::setting_names;
 use crate::table::StoredSettings;
 use crate::{Command, DnsName, State, StoredValue};
 use ipnet::IpNet;
@@ -86,10 +87,11 @@ impl DnsCounts {
             _ => Value::Null,
         };
         let length = |list: &Value| list.as_array().map_or(0, Vec::len);
-        let split = value("dns.nameservers.split").as_object().map_or(0, |lists| lists.values().map(length).sum());
+        let split =
+            value(setting_names::DNS_NAMESERVERS_SPLIT).as_object().map_or(0, |lists| lists.values().map(length).sum());
         Self {
-            nameservers: length(&value("dns.nameservers.global")) + split + state.dns().nameservers.len(),
-            search_domains: length(&value("dns.search_domains")),
+            nameservers: length(&value(setting_names::DNS_NAMESERVERS_GLOBAL)) + split + state.dns().nameservers.len(),
+            search_domains: length(&value(setting_names::DNS_SEARCH_DOMAINS)),
         }
     }
 

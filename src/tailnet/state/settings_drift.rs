@@ -1,6 +1,7 @@
 //! Finds tailnet-wide settings that differ between the replicas' files.
 
 use super::{ReplicaId, State};
+use crate::setting_names;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +39,7 @@ impl State {
             // Replicas that report their files are compared below.
             if !replica.device_approval
                 && self.requires_approval()
-                && self.stored_setting("devices.approval").is_none()
+                && self.stored_setting(setting_names::DEVICES_APPROVAL).is_none()
                 && self.file_settings(replica.id).is_none()
             {
                 warnings.push(format!(

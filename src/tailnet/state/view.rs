@@ -4,6 +4,7 @@ use super::index::Indexes;
 use super::table::{self, Tables};
 use super::*;
 use crate::ordered::OrdSet;
+use crate::setting_names;
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
 use ipnet::IpNet;
@@ -356,7 +357,7 @@ impl State {
 
     /// Returns whether new nodes wait for an administrator's approval.
     pub fn requires_approval(&self) -> bool {
-        match self.stored_setting("devices.approval") {
+        match self.stored_setting(setting_names::DEVICES_APPROVAL) {
             Some(stored) => matches!(stored, super::StoredValue::Text(text) if text == "true"),
             None => self.tailnet().is_none() && self.replicas().any(|replica| replica.device_approval),
         }

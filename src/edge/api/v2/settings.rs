@@ -160,12 +160,12 @@ impl NewSettings {
     fn into_changes(self, regional_routing: Option<bool>) -> Result<Changes, ChangeError> {
         let values: [(&str, Option<Value>); 7] = [
             (REGIONAL, regional_routing.map(Value::from)),
-            ("users.approval", self.users_approval_on.map(Value::from)),
+            (key::USERS_APPROVAL.name(), self.users_approval_on.map(Value::from)),
             (MANAGED_EXTERNALLY, self.acls_externally_managed_on.map(Value::from)),
             (EXTERNAL_LINK, self.acls_external_link.map(Value::from)),
-            ("devices.approval", self.devices_approval_on.map(Value::from)),
+            (key::DEVICES_APPROVAL.name(), self.devices_approval_on.map(Value::from)),
             (AUTO_UPDATE, self.devices_auto_updates_on.map(Value::from)),
-            ("node.expiry", self.devices_key_duration_days.map(|days| format!("{days}d").into())),
+            (key::NODE_EXPIRY.name(), self.devices_key_duration_days.map(|days| format!("{days}d").into())),
         ];
         Changes::parse(values.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))))
     }

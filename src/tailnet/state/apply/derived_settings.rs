@@ -24,14 +24,16 @@ pub(super) fn reconcile(txn: &mut Transaction) {
 }
 
 fn requires_approval(state: &State) -> bool {
-    highest(state, "users.approval", false, |text| text.parse().ok())
+    highest(state, setting_names::USERS_APPROVAL, false, |text| text.parse().ok())
 }
 
 fn trash_limits(state: &State) -> TrashLimits {
     let TrashLimits { retention, max_bytes } = TrashLimits::default();
     TrashLimits {
-        retention: highest(state, "trash.retention", retention, |text| duration::prometheus(text).ok()),
-        max_bytes: highest(state, "trash.max_size_mib", max_bytes, |text| Some(text.parse::<u64>().ok()? << 20)),
+        retention: highest(state, setting_names::TRASH_RETENTION, retention, |text| duration::prometheus(text).ok()),
+        max_bytes: highest(state, setting_names::TRASH_MAX_SIZE_MIB, max_bytes, |text| {
+            Some(text.parse::<u64>().ok()? << 20)
+        }),
     }
 }
 

@@ -24,10 +24,10 @@ pub(super) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
         }
     }
     // A hosted tailnet has no file whose names the replicas would report.
-    if txn.tailnet().is_some() && edit.values.contains_key("dns.extra_records") {
+    if txn.tailnet().is_some() && edit.values.contains_key(setting_names::DNS_EXTRA_RECORDS) {
         txn.tables.configured_dns_names.clone().keys().for_each(|key| txn.delete::<table::ConfiguredDnsNames>(key));
     }
-    if let Some(Some(StoredValue::Json(records))) = edit.values.get("dns.extra_records")
+    if let Some(Some(StoredValue::Json(records))) = edit.values.get(setting_names::DNS_EXTRA_RECORDS)
         && txn.has_feature_format()
     {
         super::dns::reserve_names(txn, records);

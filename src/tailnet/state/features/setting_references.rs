@@ -2,12 +2,13 @@
 //! name is only for readers.
 
 use crate::apply::Transaction;
+use crate::setting_names;
 use crate::settings::{StoredSetting, StoredValue};
 use crate::table::{SettingsVersion, StoredSettings, Users};
 use crate::{NodeId, State, UserId};
 
-const NODES: &str = "node.offline_alerts.nodes";
-const USERS: &str = "node.cleanup.owners";
+const NODES: &str = setting_names::NODE_OFFLINE_ALERTS_NODES;
+const USERS: &str = setting_names::NODE_CLEANUP_OWNERS;
 
 pub fn id_of(entry: &str) -> Option<u64> {
     entry.rsplit_once('#')?.1.parse().ok()

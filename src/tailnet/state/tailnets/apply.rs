@@ -51,7 +51,7 @@ pub(crate) fn run(root: &mut Transaction, proposal: &AnyProposal) -> Outcome {
     check(command, &before, operator.is_some(), is_request)?;
     let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| apply::run_request(txn, proposal))?;
     if state.base_domain() != before.base_domain() {
-        SettingScope::check("dns.base_domain", operator.is_some())?;
+        SettingScope::check(setting_names::DNS_BASE_DOMAIN, operator.is_some())?;
     }
     let is_exempt = root.has_join_rules() && may_exceed_storage(root, command, &before, &state, &writes.0);
     check_quotas(root, &before, &state, if is_request && !is_exempt { &writes.0 } else { &[] })?;

@@ -1,0 +1,13 @@
+//! The settings that the state machine reads. The catalog, which depends on this crate, takes their names from here.
+
+pub const DEVICES_APPROVAL: &str = "devices.approval";
+pub const DNS_BASE_DOMAIN: &str = "dns.base_domain";
+pub const DNS_EXTRA_RECORDS: &str = "dns.extra_records";
+pub const DNS_NAMESERVERS_GLOBAL: &str = "dns.nameservers.global";
+pub const DNS_NAMESERVERS_SPLIT: &str = "dns.nameservers.split";
+pub const DNS_SEARCH_DOMAINS: &str = "dns.search_domains";
+pub const NODE_CLEANUP_OWNERS: &str = "node.cleanup.owners";
+pub const NODE_OFFLINE_ALERTS_NODES: &str = "node.offline_alerts.nodes";
+pub const TRASH_MAX_SIZE_MIB: &str = "trash.max_size_mib";
+pub const TRASH_RETENTION: &str = "trash.retention";
+pub const USERS_APPROVAL: &str = "users.approval";
