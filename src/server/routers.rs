@@ -13,7 +13,7 @@ use quorumscale_config::key;
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_diagnostics::debug;
 use quorumscale_diagnostics::metrics;
-use quorumscale_operations::id_token::{self, Subject};
+use quorumscale_operations::id_token::Subject;
 use quorumscale_pages::HostedPages;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::live::Live;
@@ -55,7 +55,7 @@ impl Components<'_> {
             sites.default.machine(),
             Some(sites.opener(|site| ready(site.machine()))),
         )
-        .merge(id_token::hosted_router(sites.opener(|site| ready(site.issuer.clone()))))
+        .merge(quorumscale_control::well_known::hosted_router(sites.opener(|site| ready(site.issuer.clone()))))
         .merge(quorumscale_derp::verify_router(quorumscale_derp::verify_against(cluster)));
         if config.console.enabled {
             others = others.merge(quorumscale_web::inside(console().layer(Extension(cluster.clone())), hosts.clone()));

@@ -37,6 +37,7 @@ mod noise;
 mod reuse;
 mod server_key;
 mod upgrade;
+pub mod well_known;
 
 pub use cork::{Cork, Corked};
 pub use machine::login_url::ViaFormerUrl;
@@ -112,7 +113,7 @@ pub fn router_with(
         connections: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
         admission: Admission::new(options.limits, options.hub.round_gate()),
     });
-    routes(shared).merge(id_token::router(issuer))
+    routes(shared).merge(well_known::router(issuer))
 }
 
 /// Returns the endpoints that a tailnet serves inside Noise connections.

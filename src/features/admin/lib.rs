@@ -25,6 +25,7 @@ pub mod error;
 pub mod error_text;
 pub mod formats;
 pub mod funnel;
+pub mod history;
 pub mod id_tokens;
 pub mod impact;
 pub mod import;

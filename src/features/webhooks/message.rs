@@ -62,26 +62,27 @@ fn describe_event(event: &WebhookEvent, quote: fn(&str) -> String) -> String {
         WebhookSubject::Policy { version } => format!("The tailnet policy (version {version})"),
         WebhookSubject::Webhook => "This webhook".into(),
     };
-    let change = match event.kind {
-        NodeCreated | UserCreated => "was created",
-        NodeDeleted | UserDeleted | WebhookDeleted => "was deleted",
-        PolicyUpdate | UserRoleUpdated | WebhookUpdated => "was updated",
+    let by_actor = |change: &str| match &event.actor {
+        Some(actor) => format!("{change} by {}", quote(actor)),
+        None => change.into(),
+    };
+    let change: &str = match event.kind {
+        NodeCreated | UserCreated => &by_actor("was created"),
+        NodeDeleted | UserDeleted | WebhookDeleted => &by_actor("was deleted"),
+        PolicyUpdate | UserRoleUpdated | WebhookUpdated => &by_actor("was updated"),
         NodeNeedsApproval => "needs approval",
-        NodeApproved => "was approved",
+        NodeApproved => &by_actor("was approved"),
         NodeNeedsSignature => "needs a tailnet lock signature",
-        NodeSigned => "was signed",
+        NodeSigned => &by_actor("was signed"),
         NodeKeyExpiringInOneDay => "has a key that expires in less than a day",
         NodeKeyExpired => "has an expired key",
-        UserSuspended => "was disabled",
-        UserRestored => "was enabled",
+        UserSuspended => &by_actor("was disabled"),
+        UserRestored => &by_actor("was enabled"),
         SubnetIpForwardingNotEnabled => "advertises subnet routes, but IP forwarding is turned off",
         ExitNodeIpForwardingNotEnabled => "is an exit node, but IP forwarding is turned off",
         Test => return "This is a test event".into(),
     };
-    match &event.actor {
-        Some(actor) if change.starts_with("was ") => format!("{subject} {change} by {}", quote(actor)),
-        _ => format!("{subject} {change}"),
-    }
+    format!("{subject} {change}")
 }
 
 /// Replaces the characters that could start a new line or reorder the text around them.

@@ -32,7 +32,21 @@ fn history() -> Vec<State> {
     let mut states: Vec<_> = log.into_iter().map(Proposal::into_any).chain(features).map(step).collect();
     let branches: Vec<_> = states.iter().step_by(4).flat_map(branches).collect();
     states.extend(branches);
+    states.push(with_rare_rows(&state));
     states
+}
+
+/// Adds the rows of an import from Headscale, a retired tag and an upgrade's pending links.
+fn with_rare_rows(state: &State) -> State {
+    let fingerprint = quorumscale_state::SecretHash::of("database");
+    let import =
+        serde_json::json!({"fingerprint": fingerprint, "source": "Headscale", "at": state.clock(), "author": "root"});
+    let rare = [("imports", "", import), ("retired_tags", "tag:old", 1.into()), ("pending_links", "", Value::Null)];
+    let rare = rare.map(|(table, key, value)| {
+        let number = (1..).find(|number| table_of(&[*number]) == table).unwrap();
+        ([&[number], key.as_bytes()].concat(), value.to_string().into_bytes())
+    });
+    State::load(state.rows().map(|row| (row.key, row.value.unwrap())).chain(rare).collect::<BTreeMap<_, _>>()).unwrap()
 }
 
 /// Returns the results of commands that fill the tables which the golden log leaves empty.
@@ -155,9 +169,13 @@ fn lasting(state: &State) -> BTreeSet<String> {
 }
 
 #[test]
-fn history_fills_every_table_with_a_reference() {
+fn history_fills_every_table_that_is_exported_or_has_a_reference() {
     let filled = history().iter().flat_map(State::rows).map(|row| table_of(&row.key)).collect();
-    assert_eq!(&linked_tables() - &filled, BTreeSet::new(), "add a sample that writes these tables");
+    assert_eq!(
+        &(&linked_tables() | &portable_tables()) - &filled,
+        BTreeSet::new(),
+        "add a sample that writes these tables"
+    );
 }
 
 #[test]

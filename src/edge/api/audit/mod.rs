@@ -1,7 +1,6 @@
 //! The audit log.
 
 mod entry;
-mod resource;
 
 use crate::rest::operation::Operation;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
@@ -12,8 +11,8 @@ use axum::Json;
 use entry::AuditEntry;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
+use quorumscale_admin::history::Resource;
 use quorumscale_state::{AuditRecord, State, Time, shown_part};
-use resource::Resource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -105,7 +104,15 @@ impl Filter {
             action: query.action.to_lowercase(),
             subject: query.subject.to_lowercase(),
             text: search_text(&query.q)?,
-            resource: if query.resource.is_empty() { None } else { Some(Resource::parse(&query.resource)?) },
+            resource: if query.resource.is_empty() {
+                None
+            } else {
+                Some(
+                    Resource::parse(&query.resource).ok_or_else(|| {
+                        invalid_param("resource", "node:ID or user:ID, such as node:7", &query.resource)
+                    })?,
+                )
+            },
             since: time("since", &query.since)?,
             until: time("until", &query.until)?,
             before: if query.before.is_empty() { None } else { Some(id("invalid record id", &query.before)?) },

@@ -91,7 +91,7 @@ pub(crate) async fn show(
         dns_profile: options.policies.in_force(&view).dns_profile(id).map(|profile| profile.name.clone()),
         messages: client_messages.warnings.values().map(ToString::to_string).collect(),
         warnings: [
-            super::wireguard::warnings::of(&view, local.as_deref(), &[node]),
+            quorumscale_admin::wireguard::warnings::of(&view, local.as_deref(), &[node]),
             view.warnings_about(node),
             outdated.into_iter().collect(),
         ]

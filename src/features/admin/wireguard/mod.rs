@@ -2,6 +2,7 @@
 
 pub mod description;
 pub mod file;
+pub mod warnings;
 
 use crate::error::OperationError;
 use crate::error_text::few;

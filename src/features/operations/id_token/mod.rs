@@ -13,10 +13,6 @@
 //! backups. It uses RS256, which is the only algorithm that Microsoft Entra ID supports. A replica whose CPU lacks
 //! modern cryptographic instructions creates an ES256 key instead; to get an RS256 key, rotate it on another replica.
 
-mod well_known;
-
-pub use well_known::{hosted_router, router};
-
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_jwt::{SigningError, SigningKey};
 use quorumscale_limits::workers::{WorkError, Workers};
@@ -75,6 +71,11 @@ pub enum KeyError {
 }
 
 impl Issuer {
+    /// Returns false if the tailnet is suspended or deleted.
+    pub fn is_active(&self) -> bool {
+        self.cluster.view().is_active()
+    }
+
     pub fn new(cluster: Cluster, server_url: Live<String>, subject: Live<Subject>) -> Arc<Self> {
         Arc::new(Self { subject, cluster, server_url, loaded: Mutex::default(), creating: Arc::default() })
     }

@@ -84,7 +84,7 @@ async fn add(
     let added: Vec<_> =
         body.peers.iter().filter_map(|peer| view.node_by_name(&peer.name())).map(AsRef::as_ref).collect();
     Ok(Json(AddedPeers {
-        warnings: warnings::of(&view, local.as_deref(), &added),
+        warnings: quorumscale_admin::wireguard::warnings::of(&view, local.as_deref(), &added),
         nodes: added.iter().map(|node| render::node(&view, node).into()).collect(),
     }))
 }

@@ -22,7 +22,7 @@ impl World {
         let cluster = cluster();
         let replica = |url: &str| {
             let issuer = Issuer::new(cluster.clone(), url.into(), Default::default());
-            router(&cluster, issuer.clone(), Limits::default()).merge(quorumscale_operations::id_token::router(issuer))
+            router(&cluster, issuer.clone(), Limits::default()).merge(crate::well_known::router(issuer))
         };
         let world = Self { one: replica("https://one.example.com"), two: replica("https://two.example.com"), cluster };
         let (display_name, email, profile_pic_url) = Default::default();

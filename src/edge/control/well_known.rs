@@ -1,7 +1,6 @@
 //! The public documents that other services read to verify ID tokens. They are served from the local state, so tokens
 //! can still be verified while the cluster has no quorum.
 
-use super::{Issuer, Signer};
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -9,6 +8,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use quorumscale_cluster::tailnets::Opener;
 use quorumscale_jwt::discovery;
+use quorumscale_operations::id_token::{Issuer, Signer};
 use quorumscale_state::TailnetId;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub fn router(issuer: Arc<Issuer>) -> Router {
 pub fn hosted_router(issuers: Opener<Arc<Issuer>>) -> Router {
     let document = |render: fn(&Signer) -> Value| {
         get(async move |State(issuers): State<Opener<Arc<Issuer>>>, Path(id): Path<u64>| {
-            match issuers(TailnetId(id)).await.filter(|issuer| issuer.cluster.view().is_active()) {
+            match issuers(TailnetId(id)).await.filter(|issuer| issuer.is_active()) {
                 Some(issuer) => respond(&issuer, render).await,
                 None => StatusCode::NOT_FOUND.into_response(),
             }

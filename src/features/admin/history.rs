@@ -1,12 +1,10 @@
 //! Finds the audit log entries about a node or a user.
 
-use crate::rest::request::invalid_param;
-use quorumscale_admin::error::OperationError;
-use quorumscale_admin::formats::read_id;
+use crate::formats::read_id;
 use quorumscale_state::{Actor, AuditRecord, AuditTarget, NodeId, State, UserId};
 
 /// A node or user. Entries are matched by ID, so renamed and deleted resources keep their history.
-pub(super) struct Resource {
+pub struct Resource {
     target: AuditTarget,
     /// The text that refers to the resource, such as `node 7`. The wording of entries never changes.
     reference: String,
@@ -16,17 +14,19 @@ pub(super) struct Resource {
 
 impl Resource {
     /// Parses `node:ID` or `user:ID`.
-    pub fn parse(text: &str) -> Result<Self, OperationError> {
+    pub fn parse(text: &str) -> Option<Self> {
         match text.split_once(':').map(|(kind, id)| (kind, read_id::<u64>(id))) {
-            Some(("node", Ok(id))) => {
-                Ok(Self { target: AuditTarget::Node(NodeId(id)), reference: format!("node {id}"), actors: Vec::new() })
-            }
+            Some(("node", Ok(id))) => Some(Self {
+                target: AuditTarget::Node(NodeId(id)),
+                reference: format!("node {id}"),
+                actors: Vec::new(),
+            }),
             Some(("user", Ok(id))) => {
                 let reference = format!("user {id}");
                 let actors = vec![Actor::Member(UserId(id)), Actor::Operator(reference.clone())];
-                Ok(Self { target: AuditTarget::User(UserId(id)), reference, actors })
+                Some(Self { target: AuditTarget::User(UserId(id)), reference, actors })
             }
-            _ => Err(invalid_param("resource", "node:ID or user:ID, such as node:7", text)),
+            _ => None,
         }
     }
 
@@ -87,7 +87,8 @@ mod tests {
                 detail: detail.into(),
                 actor,
             };
-            let matches = Resource::parse(resource).is_ok_and(|resource| resource.matches(&State::default(), &record));
+            let matches =
+                Resource::parse(resource).is_some_and(|resource| resource.matches(&State::default(), &record));
             assert_eq!(matches, expected, "{resource}: {record:?}");
         }
     }
