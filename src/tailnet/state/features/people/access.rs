@@ -97,7 +97,8 @@ impl AccessEdit {
 
 fn approve(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, Refused> {
     let (user, request) = request(txn, id)?;
-    if by == Some(user.id) {
+    // The requester can give their own credentials any label.
+    if by == Some(user.id) || txn.has_join_rules() && issuance::Issuance::by_caller(txn).0.people.contains(&user.id) {
         return Err(UserConflict::OwnRequest.into());
     }
     if request.status != RequestStatus::Pending {

@@ -220,10 +220,7 @@ fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
     // A removed provider grants no roles, but that is not a decision about this person.
     let is_decided = admission::of(txn, id) != Err(admission::Exclusion::ProviderRemoved);
     if is_decided && after.as_ref().is_some_and(|user| user.access.role < before.access.role) {
-        for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&id)) {
-            let demoted = issuance.demoted.iter().copied().chain([id]).collect();
-            txn.put::<Issuances>(key.clone(), Issuance { demoted, ..Issuance::clone(issuance) });
-        }
+        mark_demoted(txn, id);
     }
     let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
     let (old, new) = (role(&before), after.as_deref().and_then(role));
@@ -234,19 +231,42 @@ fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
         return Ok(true);
     }
     let person = txn.record_before::<People>(&id).filter(|_| old.is_some()).unwrap_or_default();
+    revoke_known(txn, &before, &person).map(|()| true)
+}
+
+/// Applies the consequences of a lower role to a user who is about to be merged into another.
+pub(super) fn demote(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
+    mark_demoted(txn, user.id);
+    if user.access.role == Role::Admin {
+        let person = person(txn, user.id);
+        revoke_known(txn, user, &person)?;
+    }
+    Ok(())
+}
+
+fn mark_demoted(txn: &mut Transaction, id: UserId) {
+    for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&id)) {
+        let demoted = issuance.demoted.iter().copied().chain([id]).collect();
+        txn.put::<Issuances>(key.clone(), Issuance { demoted, ..Issuance::clone(issuance) });
+    }
+}
+
+/// Revokes the secrets that would give a user their former rights back.
+fn revoke_known(txn: &mut Transaction, before: &User, person: &Person) -> Result<(), Refused> {
+    let is_deleted = txn.user(before.id).is_none();
     let new_rows: Vec<_> = created(txn).iter().map(AssetId::row).collect();
     let ends = |asset: &assets::Asset| match asset.id {
         AssetId::ReplicaInvitation(_) | AssetId::Invitation(_) => true,
         // Restoring a user doesn't bring back their credentials.
-        AssetId::ApiKey(_) => after.is_none(),
+        AssetId::ApiKey(_) => is_deleted,
         _ => false,
     };
-    for asset in assets::owned(txn, &before).into_iter().filter(ends).chain(assets::readable(txn, &before, &person)) {
+    for asset in assets::owned(txn, before).into_iter().filter(ends).chain(assets::readable(txn, before, person)) {
         if !new_rows.contains(&asset.id.row()) {
             asset.id.revoke(txn)?;
         }
     }
-    Ok(true)
+    Ok(())
 }
 
 /// Finds the user whom a label from a given time names.

@@ -101,6 +101,9 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
     let (other, has) = (if login == source { target } else { source }, |it| exclusions.contains(&Some(it)));
     let needs_approval = person(txn, into).needs_approval && directory::user(txn, from).is_none();
     txn.merged.push(from);
+    if txn.has_join_rules() && merged.access.role < source.access.role {
+        issuance::demote(txn, source)?;
+    }
     for asset in assets::owned(txn, source) {
         asset.id.transfer(txn, from, &User { name: merged.name.clone(), ..target.clone() })?;
     }

@@ -72,6 +72,14 @@ impl Offboarding {
         Ok(Edited::audited(Done::Changes(results.clone()), "user.offboard", super::subject(&user), results.join("; ")))
     }
 
+    /// Returns true for the share of a node that this deletes or gives another owner.
+    fn ends_with_node(&self, state: &State, asset: &AssetId) -> bool {
+        let AssetId::Share(id) = asset else { return false };
+        state.share(*id).and_then(|share| state.node(share.terms.node)).is_some_and(|node| {
+            node.owner == Owner::User(self.user) || self.revoke.contains(&AssetId::Node(node.id).to_string())
+        })
+    }
+
     /// Transfers the selected assets, removes them from the list, and describes the results.
     fn transfer(&self, txn: &mut Transaction, user: &User, assets: &mut Vec<Asset>) -> Result<Vec<String>, Refused> {
         let Some((recipient, ids)) = &self.transfer else { return Ok(Vec::new()) };
@@ -82,6 +90,13 @@ impl Offboarding {
         let mut results = Vec::new();
         for id in ids {
             let asset = take(assets, id, user)?;
+            if txn.has_join_rules() && self.ends_with_node(txn.before(), &asset.id) {
+                results.push(format!(
+                    "{id} cannot outlast its node or that node's owner: run \"quorumscale shares create\" again"
+                ));
+                assets.push(asset);
+                continue;
+            }
             if let AssetId::Node(node) = asset.id {
                 let domains = funnel_domains::of_node(txn, node);
                 results.extend(

@@ -242,6 +242,56 @@ fn keys_follow_a_demotion() {
 }
 
 #[test]
+fn merge_into_a_member_is_a_demotion() {
+    let mut world = World::new();
+    set_role(&mut world, BOB, Role::Admin);
+    let key = api_key(&mut world, None, "bob");
+    edit(&mut world, PeopleEdit::Merge { from: BOB, into: UserId(1) }).unwrap();
+    assert!(!works(&world, key));
+    set_role(&mut world, UserId(1), Role::Admin);
+    assert!(works(&world, key));
+}
+
+#[test]
+fn relabeled_key_cannot_approve_its_creators_request() {
+    let mut world = World::new();
+    let own = api_key(&mut world, None, "bob");
+    let (relabeled, other) = (api_key(&mut world, Some(own), "alice"), api_key(&mut world, None, "alice"));
+    let request = AccessEdit::Request {
+        user: BOB,
+        group: "group:oncall".into(),
+        reason: "outage".into(),
+        duration: Duration::from_secs(60),
+    };
+    edit(&mut world, PeopleEdit::Access(request)).unwrap();
+    let approve =
+        FeatureEdit::People(PeopleEdit::Access(AccessEdit::Approve { id: world.state.index(), by: Some(ALICE) }));
+    assert!(world.run_as(through(Some(relabeled)), approve.clone()).is_err());
+    world.run_as(through(Some(other)), approve).unwrap();
+}
+
+#[test]
+fn share_that_ends_with_its_owner_is_not_reported_as_transferred() {
+    use quorumscale_state::sharing::{ShareEdit, Terms};
+    let mut world = World::new();
+    let terms = Terms {
+        node: world.node(1),
+        is_multi_use: true,
+        allows_exit_node: false,
+        email: String::new(),
+        sharer: Some(ALICE),
+        ports: vec![],
+    };
+    world.edit(FeatureEdit::Share(ShareEdit::Invite(vec![terms]))).unwrap();
+    let transfer = Some((BOB, ["node:1".into(), "share:1".into()].into()));
+    let results = format!(
+        "{:?}",
+        edit(&mut world, PeopleEdit::Offboard(offboarding::Offboarding { user: ALICE, transfer, revoke: [].into() }))
+    );
+    assert!(results.contains("Revoked share:1") && !results.contains("Transferred share"), "{results}");
+}
+
+#[test]
 fn cascade_follows_a_long_chain_from_a_deleted_key() {
     let mut world = World::new();
     let newest = (0..60).fold(None, |issuer, _| Some(api_key(&mut world, issuer, ""))).unwrap();
