@@ -296,6 +296,27 @@ pub(crate) fn end_all(state: &State) -> Vec<ShareEvent> {
     state.shares().flat_map(revocations).chain(state.received_shares().map(departure)).collect()
 }
 
+/// Ends the shares that only one side has after an import. `root` has the other tailnets. Shares with a tailnet that is
+/// not in this cluster stay, because it may be imported next.
+pub(crate) fn match_other_sides(txn: &mut Transaction, root: &State, replaced: Option<&State>) {
+    #[allow(clippy::disallowed_types, reason = "a share has two sides")]
+    use tailnets::AcrossTailnets;
+    let has = |state: &State, share: u64, user: UserId| {
+        state.tables.received_shares.contains_key(&(share, user.0))
+            || state.share(share).is_some_and(|it| it.recipients.iter().any(|(id, _)| *id == user))
+    };
+    let is_matched =
+        |other: u64, share, user| root.of_tailnet(TailnetId::owning(other)).is_none_or(|it| has(it, share, user));
+    leave(txn, |it| !is_matched(it.share, it.share, it.user));
+    for mut share in txn.shares().cloned().collect::<Vec<_>>() {
+        share.recipients.retain(|(user, _)| is_matched(user.0, share.id, *user));
+        txn.put::<Shares>(share.id, share);
+    }
+    let mut events = replaced.map(end_all).unwrap_or_default();
+    events.retain(|event| !has(txn, event.share, event.user));
+    txn.share_events.extend(events);
+}
+
 /// Applies the pending events in the tailnets that they are for.
 pub(crate) fn deliver(root: &mut Transaction) -> Result<(), Refused> {
     let mut by_tailnet = BTreeMap::<_, Vec<_>>::new();

@@ -247,6 +247,7 @@ fn import(
     let exported = exported
         .and_then(|state| super::export::rebased(&state, root.index()))
         .map_err(|e| Refused::ImportInvalid(e.to_string()))?;
+    let others = State::clone(root);
     let (_, state, (_, mut changes)) = prepare(root, exported, &mut |txn| {
         txn.put::<TailnetTable>((), tailnet.clone());
         txn.replicas().map(|replica| replica.id).collect::<Vec<_>>().iter().for_each(|id| {
@@ -256,6 +257,9 @@ fn import(
         copy_replicas(txn);
         apply::session::close_where(txn, |_| true);
         existing.iter().for_each(|replaced| keep_from(replaced, txn));
+        if others.has_join_rules() {
+            sharing::match_other_sides(txn, &others, existing.as_deref());
+        }
         txn.touch_all_nodes();
         restoration::begin(txn, replica, "an export")?;
         existing.iter().for_each(|replaced| restoration::strand(txn, replaced));

@@ -196,3 +196,33 @@ async fn share_opens_only_its_ports() {
     pair.lab.ok("POST", "/shares/accept", pair.acceptance(&share)).await;
     assert_eq!([22, 5433, 5434].map(|port| pair.links(port).len()), [0, 1, 0]);
 }
+
+#[tokio::test]
+async fn import_ends_shares_that_only_one_side_has() {
+    use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
+    for (is_sender, was_shared, is_shared) in (0..8).map(|bits| (bits & 1 > 0, bits & 2 > 0, bits & 4 > 0)) {
+        let pair = Pair::new().await;
+        let share = if was_shared { pair.share().await } else { Value::Null };
+        let exported = if is_sender { &pair.prod } else { &pair.lab }.world.cluster.view();
+        match (was_shared, is_shared) {
+            (false, true) => _ = pair.share().await,
+            (true, false) => _ = pair.lab.ok("DELETE", &format!("/shares/{}", text(&share, "/id")), Value::Null).await,
+            _ => {}
+        }
+        let (content, sealed_key) = (PackedTailnet::of(&exported), exported.tailnet().unwrap().sealed_key.clone());
+        let import = TailnetEdit::Import { content, sealed_key, name: None, replace: true };
+        pair.host
+            .root
+            .cluster
+            .submit(Default::default(), quorumscale_state::FeatureEdit::Tailnet(import))
+            .await
+            .unwrap();
+        let recipients = pair.prod.world.cluster.view().shares().flat_map(|it| &it.recipients).count();
+        let received = pair.lab.world.cluster.view().received_shares().count();
+        assert_eq!(
+            [recipients, received],
+            [usize::from(was_shared && is_shared); 2],
+            "{is_sender} {was_shared} {is_shared}"
+        );
+    }
+}
