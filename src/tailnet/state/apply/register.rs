@@ -235,6 +235,7 @@ pub(super) fn renew(
     if changes_owner {
         super::posture::clear(txn, id);
         super::service_hosts::revoke_approvals(txn, id);
+        crate::trash::decisions::follow_owner(txn, id);
     }
     session::merge_hostinfo(txn, id, machine.hostinfo)?;
     txn.edit_node(id, |node| {

@@ -14,7 +14,9 @@ pub(super) fn decide(
     node: NodeId,
     decision: HostDecision,
 ) -> Result<(), Refused> {
-    check_host(txn, node)?;
+    if decision != HostDecision::Reset || txn.host_approval(name, node).is_none() {
+        check_host(txn, node)?;
+    }
     let approval = match decision {
         HostDecision::Approve if !has_room_for(txn, name, node) => {
             return Err(ServiceConflict::TooManyHosts(name.clone()).into());
@@ -149,6 +151,10 @@ fn track_online_status(txn: &mut Transaction, node: NodeId) {
 /// Deletes the records of a node that was deleted or is no longer tagged.
 fn remove_host(txn: &mut Transaction, node: NodeId) {
     txn.delete::<Advertisements>(&node);
+    // Otherwise, a rejected node could get the policy's approval by losing its tag for a moment.
+    if txn.has_join_rules() && txn.node(node).is_some() {
+        return revoke_approvals(txn, node);
+    }
     for name in txn.services_deciding_on(node).cloned().collect::<Vec<_>>() {
         set_approval(txn, &name, node, None);
     }

@@ -79,6 +79,7 @@ fn put(
     if is_rename {
         let mut approvals = service_hosts::approvals_of(txn, name);
         approvals.retain(|_, approval| *approval != HostApproval::Auto);
+        trash::decisions::follow_service(txn, name, Some(new_name));
         remove(txn, name);
         service_hosts::store_approvals(txn, new_name, approvals);
     }
@@ -91,6 +92,7 @@ fn remove(txn: &mut Transaction, name: &ServiceName) {
     txn.delete::<Services>(name);
     txn.delete::<ServiceApprovals>(name);
     txn.delete::<ServiceRoutings>(name);
+    trash::decisions::follow_service(txn, name, None);
 }
 
 /// Checks that a name is available. Services share their DNS namespace with nodes and records.

@@ -226,6 +226,11 @@ impl<T: Table> Of<T> {
         }))]
     }
 
+    /// The feature has its own way to follow a node that gets another user or tag.
+    pub fn on_new_owner(follow: fn(&mut Transaction, NodeId)) -> Vec<Link> {
+        vec![Link::NewOwner(Box::new(follow))]
+    }
+
     /// A row records a decision about a node as it was then. `end` is called when the node gets another user or tag.
     pub fn decided_for(
         on_delete: OnDelete,

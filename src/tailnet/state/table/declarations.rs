@@ -34,7 +34,10 @@ declare! {
     Imports: Counted, Portable, unaudited(), [];
     RestorationTable: Counted, Adjusted, unaudited(), [];
     StrandedClients: Counted, Adjusted, unaudited(), [];
-    TrashItems: Exempt, Adjusted, unaudited(), [on_merge(trash::follow_merge)];
+    TrashItems: Exempt, Adjusted, unaudited(), [
+        on_merge(trash::follow_merge),
+        on_new_owner(trash::decisions::follow_owner),
+    ];
 
     // The cluster
     ServerKeysTable: Counted, Local, unaudited(), [];

@@ -504,3 +504,46 @@ fn audits_changes_by_admins() {
     ];
     assert_eq!(entries, expected);
 }
+
+/// Tries all orders of four steps, and then restores what is still deleted.
+#[test]
+fn decisions_follow_both_parties_through_the_trash() {
+    let restore = |target: &str| {
+        AnyCommand::from(FeatureEdit::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![target.into()])))
+    };
+    for decision in [HostDecision::Approve, HostDecision::Reject] {
+        for order in 0..6u32.pow(4) {
+            let mut world = World::with_web();
+            let (id, mut service) = (world.tagged_node(1), WEB);
+            world.ok(decide(id, decision));
+            let mut expected = world.state.host_approval(WEB, id);
+            let steps = [1, 6, 36, 216].map(|place| order / place % 6);
+            for step in steps.into_iter().chain([2, 3]) {
+                let command = match step {
+                    0 => Command::DeleteNode { id }.into(),
+                    1 => delete(service).into(),
+                    2 => restore("node:1"),
+                    3 => restore(service),
+                    4 if service == WEB => rename(WEB, "svc:old").into(),
+                    _ => Command::SetNodeOwner { id, user: UserId(1) }.into(),
+                };
+                if world.run_as(Caller::default(), command).is_err() || step < 4 {
+                    continue;
+                }
+                if step == 4 && service == WEB {
+                    service = "svc:old";
+                    world.ok(put(WEB));
+                } else {
+                    world.ok(Command::SetTags {
+                        id,
+                        tags: tags(&["tag:host"]),
+                        policy_version: world.state.policy_version(),
+                    });
+                    expected = expected.filter(|approval| !approval.is_approved());
+                }
+            }
+            assert_eq!(world.state.host_approval(service, id), expected, "{steps:?}");
+            assert!(service == WEB || world.state.host_approval(WEB, id).is_none(), "{steps:?}");
+        }
+    }
+}

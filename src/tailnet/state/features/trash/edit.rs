@@ -1,7 +1,7 @@
 //! Restores and purges items.
 
 use super::*;
-use crate::apply::{Edited, Transaction, dns, fixed_addresses, keys, service_hosts, services};
+use crate::apply::{Edited, Transaction, dns, fixed_addresses, keys, services};
 use crate::refusal::TrashConflict;
 use crate::table::*;
 #[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
@@ -124,10 +124,12 @@ fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, R
 
 fn restore(txn: &mut Transaction, items: &Items) -> Result<(), Refused> {
     // Undoing the latest deletion first brings back the users and services that earlier items refer to.
-    let mut ordered: Vec<_> = items.iter().collect();
-    ordered.sort_by_key(|((deletion, _), _)| std::cmp::Reverse(*deletion));
+    let mut ordered: Vec<_> = items.keys().collect();
+    ordered.sort_by_key(|(deletion, _)| std::cmp::Reverse(*deletion));
     let mut conflicts = Vec::new();
-    for (_, item) in ordered {
+    for key in ordered {
+        // Restoring a service can change the items of its hosts.
+        let Some(item) = &txn.tables.trash.get(key).cloned() else { continue };
         if let Err(reason) = restore_item(txn, item) {
             conflicts.push(format!("{}: {reason}", label(&item.content)));
             if matches!(item.content, Deleted::User(_)) || conflicts.len() == MAX_LISTED {
@@ -157,7 +159,7 @@ fn restore_item(txn: &mut Transaction, TrashItem { content, deleted: time, .. }:
             }
             services::check_name(txn, &service.name)?;
             txn.put::<Services>(service.name.clone(), Service { version: txn.serial(), ..service.clone() });
-            approvals.iter().for_each(|(node, approval)| restore_approval(txn, &service.name, *node, *approval));
+            decisions::restore_all(txn, &service.name, approvals);
             Ok(())
         }
     }
@@ -218,7 +220,7 @@ fn restore_node(txn: &mut Transaction, deleted: &DeletedNode) -> Result<(), Refu
     if let Some(signature) = signature.as_ref().filter(|signature| txn.trusts_signer_of(signature)) {
         txn.put::<NodeSignatures>(id, signature.clone());
     }
-    approvals.iter().for_each(|(name, approval)| restore_approval(txn, name, id, *approval));
+    approvals.iter().for_each(|(name, approval)| decisions::restore(txn, name, id, *approval));
     let checks = txn.tables.ssh_approvals.clone();
     checks.range((id, NodeId(0))..=(id, NodeId(u64::MAX))).for_each(|(key, _)| txn.delete::<SshApprovals>(key));
     Ok(())
@@ -243,12 +245,4 @@ fn check_node(txn: &Transaction, node: &Node) -> Result<(), Refused> {
         return dns::check_name(txn, &node.given_name, None);
     };
     Err(problem)
-}
-
-/// Restores an admin's decision about a host. The policy's approvals are evaluated again.
-fn restore_approval(txn: &mut Transaction, name: &ServiceName, node: NodeId, approval: HostApproval) {
-    let can_host = txn.node(node).is_some_and(|node| node.can_host_services()) && txn.service(name).is_some();
-    if can_host && approval != HostApproval::Auto && service_hosts::has_room_for(txn, name, node) {
-        service_hosts::set_approval(txn, name, node, Some(approval));
-    }
 }

@@ -11,6 +11,7 @@
 //! The settings `trash.retention` and `trash.max_size_mib` limit the trash. When it is full, the caller who has deleted
 //! the most loses their oldest items.
 
+pub(crate) mod decisions;
 mod edit;
 mod retention;
 

@@ -54,7 +54,10 @@ fn deleted_by(txn: &Transaction, command: Option<&Command>) -> Vec<Deleted> {
             txn.before().service(name).map(|service| {
                 Deleted::Service(
                     Service::clone(service),
-                    service_hosts::approvals_of(txn.before(), name).into_iter().collect(),
+                    service_hosts::approvals_of(txn.before(), name)
+                        .into_iter()
+                        .chain(decisions::about_deleted_hosts(txn.before(), name))
+                        .collect(),
                 )
             })
         }
