@@ -180,6 +180,9 @@ impl Page {
         browser.fill("[aria-label='Backup interval: unit']", "h").await;
         self.submit().await;
         browser.click("#field-saved").await;
+        browser.press("Turn on backups").await;
+        browser.shows("Copy or download this key first", PAGE_TIMEOUT).await;
+        browser.press("Download backup.key").await;
         cluster.cli(1, &format!("settings set cluster.backup.key {}", "ab".repeat(32)));
         browser.press("Turn on backups").await;
         browser.shows("A backup key was set while this dialog was open", PAGE_TIMEOUT).await;

@@ -5,6 +5,7 @@ import { button } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
 import { saveFile } from "../../ui/csv.js";
 import { confirm } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { moveUsers } from "./move-users.js";
@@ -18,6 +19,8 @@ export const BACKUP_DESTINATIONS = ["cluster.backup.directory", "cluster.backup.
 
 /** The generated key that is not stored yet. A canceled dialog offers it again, since the user may have saved it. */
 let pendingKey = "";
+/** The key that the user has copied or downloaded. After a reload, their copy is of a key that was never stored. */
+let takenKey = "";
 
 /**
  * Applies all values or none. Returns `undefined` if the user cancels.
@@ -81,14 +84,23 @@ function withNewKey(text, action, store) {
   ).join("");
   const key = pendingKey;
   const submit = async () => {
+    if (takenKey !== key)
+      throw new Error("Copy or download this key first. It differs from any that you saved before.");
     const result = await store(key);
     pendingKey = "";
     return result;
   };
+  const take = () => {
+    takenKey = key;
+  };
+  const download = () => {
+    take();
+    saveFile("backup.key", new Blob([`${key}\n`]));
+  };
   const description = [
     `${text} You cannot restore a backup without its key, and this key will not be shown again.`,
-    copyable(key),
-    button("Download backup.key", () => saveFile("backup.key", new Blob([`${key}\n`])), { icon: "download" }),
+    h("div", { onclick: take, oncopy: take }, copyable(key)),
+    button("Download backup.key", download, { icon: "download" }),
   ];
   const saved = {
     name: "saved",
