@@ -163,6 +163,14 @@ async fn uninvite(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
         .ok_or_else(missing)?;
     let response: Value =
         context.client()?.call("revoking the invitation", V1::revokeUserInvite.at([&invite.id])).await?;
+    if invite.role != "member" {
+        context.warn(&format!(
+            "{} keeps the role {}: to change it, run \"{} users set-role\"",
+            invite.user,
+            invite.role,
+            context.invocation()
+        ));
+    }
     context.show("Invitation revoked", &response)
 }
 

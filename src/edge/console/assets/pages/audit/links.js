@@ -1,5 +1,6 @@
 // Links the resources in audit log entries to their pages.
 
+import { isHosted } from "../../core/tailnet.js";
 import { href } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
 import { dateTime } from "../../ui/format.js";
@@ -22,7 +23,7 @@ const PAGES = {
   preauthkey: (q) => href("keys", { q }),
   replica: () => "#/cluster",
   svc: (id) => `#/services/svc:${id}`,
-  tailnet: (q) => href("tailnets", { q }),
+  tailnet: (q) => (isHosted() ? "" : href("tailnets", { q })),
   user: (id) => `#/users/${id}`,
   webhook: () => "#/webhooks",
 };

@@ -6,6 +6,7 @@ import { copyValue } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { number } from "../../ui/format.js";
 import { callout, card, definitions, pageHeader } from "../../ui/layout.js";
+import { loginServer } from "../add/command.js";
 import { followStatus, redraw } from "../cluster/follow.js";
 import { warningList } from "../cluster/status.js";
 import { strandedNotice } from "../cluster/stranded.js";
@@ -34,14 +35,13 @@ export async function hostedOverview(app) {
   );
   const columns = h("div", { class: "overview-columns" }, h("div", {}, recent.element), side);
   const body = h("div", {}, alerts.element, relayed.element, columns);
-  /** @type {() => Promise<import("../../types").Dns>} */
-  const load = () => get("/dns");
+  const load = () => Promise.all([get("/dns"), loginServer(app)]);
   /** @type {() => Promise<void>} */
   const reload = () => refresh();
   const refresh = await followStatus(app, load, (data) => {
     body.hidden = actions.hidden = !data;
     if (!data) return redraw(headline, unknownStatus());
-    const [status, { baseDomain }] = data;
+    const [status, [{ baseDomain }, loginUrl]] = data;
     redraw(actions, shortcuts(app, status));
     redraw(
       headline,
@@ -51,7 +51,7 @@ export async function hostedOverview(app) {
       hostedChecklist(app, status, reload),
     );
     redraw(quotas, usage(status));
-    redraw(facts, details(status, baseDomain));
+    redraw(facts, details(status, baseDomain, loginUrl));
     void alerts.refresh();
     void relayed.refresh();
     void recent.refresh({ faults: [], events: [] });
@@ -86,13 +86,14 @@ function usage({ nodes, tailnet }) {
 /**
  * @param {ClusterStatus} status
  * @param {string} domain
+ * @param {string} loginUrl
  */
-function details({ tailnet, nodes, nodes_online: online, server_url: url }, domain) {
+function details({ tailnet, nodes, nodes_online: online, server_url: url }, domain, loginUrl) {
   return definitions([
     tailnet && ["Tailnet", copyValue(tailnet.name)],
     domain && ["DNS name", copyValue(domain)],
     ["Online", `${number(online)} of ${number(nodes)}`],
-    ["Server URL", copyValue(url)],
+    ["Server URL", copyValue(loginUrl)],
     ["Console", copyValue(withTailnet(`${url.replace(/\/$/, "")}/console/`))],
   ]);
 }

@@ -25,7 +25,7 @@ const NAME = {
 const EMAIL = { name: "email", label: "Email address", type: "email", placeholder: "Optional" };
 
 /** @param {Invite} invite */
-function showLink({ user, email, url, expiresAt, emailError, emailState, isExistingUser }) {
+function showLink({ user, role, email, url, expiresAt, emailError, emailState, isExistingUser }) {
   resync();
   return dialog(`Invitation for ${user}`, (close) => [
     emailError &&
@@ -46,6 +46,7 @@ function showLink({ user, email, url, expiresAt, emailError, emailState, isExist
       date(expiresAt),
       ".",
       isExistingUser && ` Anyone who opens it can sign in as the existing user ${user}.`,
+      ` Their role is ${ROLES.find(({ value }) => value === role)?.label ?? role}.`,
     ),
     copyable(url),
     h("div", { class: "actions" }, button("Done", close, { class: "main" })),
@@ -59,7 +60,7 @@ export async function inviteUser() {
     {
       name: "role",
       label: "Role",
-      options: [{ value: "", label: "Member, or their current role" }, ...ROLES.slice(1)],
+      options: [{ value: "", label: "Unchanged (Member for a new user)" }, ...ROLES],
     },
   ];
   const invite = await form("Invite a user", fields, "Create link", (values) => request("POST", "/invites", values));
