@@ -78,6 +78,11 @@ impl Context<'_> {
         shlex::try_join(words).unwrap_or_else(|_| self.program.clone())
     }
 
+    /// Makes the commands that the server suggests apply to this command's tailnet.
+    pub(super) fn scoped(&self, message: &str) -> String {
+        super::hints::in_tailnet(message, self.globals.tailnet.as_deref())
+    }
+
     /// Prints a result: a line of text, or the payload in the requested format.
     pub(super) fn show<T: Serialize>(&mut self, line: impl Into<String>, payload: &T) -> Result<(), Error> {
         let text = match self.format {
@@ -100,7 +105,7 @@ impl Context<'_> {
 
     /// Prints a warning to standard error, without any secrets that it quotes.
     pub(super) fn warn(&mut self, warning: &str) {
-        self.eprintln(&format!("Warning: {}", scrub(warning)));
+        self.eprintln(&format!("Warning: {}", self.scoped(&scrub(warning))));
     }
 
     /// Asks for confirmation, unless `--force` is set.

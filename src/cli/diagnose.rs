@@ -35,7 +35,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: Diagnose) -> Result<(),
     let client = context.client()?.with_min_timeout(TIME_LIMIT);
     let response = client.send("diagnosing the connection", V1::diagnose, &body).await;
     let diagnosis: Diagnosis = response.map_err(|error| suggest_upgrade(error, "diagnose"))?;
-    context.show(render(&diagnosis, context.terminal.style()), &diagnosis)?;
+    context.show(context.scoped(&render(&diagnosis, context.terminal.style())), &diagnosis)?;
     if args.exit_code && diagnosis.verdict != Reachability::Reachable { Err(Error::Shown) } else { Ok(()) }
 }
 

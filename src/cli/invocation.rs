@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::error::Error;
 use super::terminal::Terminal;
-use super::{dispatch, output, parse};
+use super::{dispatch, hints, output, parse};
 use futures::future::LocalBoxFuture;
 use quorumscale_config::{Config, Environment};
 use quorumscale_util::Built;
@@ -32,12 +32,14 @@ pub fn run(args: impl IntoIterator<Item = OsString>, built: Built, serve: Serve)
 pub(super) fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment: Environment, serve: Serve) -> u8 {
     let program = parse::program(&args);
     let mut format = output::Format::in_args(&args);
+    let mut tailnet = None;
     let result = match parse::parse(&program, args) {
         Err(error) => Err(error),
         Ok(parse::Parsed::Help(text)) => terminal.print(&text),
         Ok(parse::Parsed::Command { cli, ignored }) => {
             let globals = cli.globals.clone();
             format = globals.output.unwrap_or(output::Format::Human);
+            tailnet = globals.tailnet.clone().filter(|_| format == output::Format::Human);
             let mut context = Context { program, globals, format, older_json: false, terminal, environment };
             for argument in ignored {
                 context.warn(&format!("the argument {argument:?} has no effect"));
@@ -49,7 +51,7 @@ pub(super) fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment:
         Ok(()) => 0,
         Err(Error::Shown) => 1,
         Err(error) => {
-            terminal.eprintln(&output::error(format, &error));
+            terminal.eprintln(&hints::in_tailnet(&output::error(format, &error), tailnet.as_deref()));
             1
         }
     }

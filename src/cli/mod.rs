@@ -40,6 +40,7 @@ mod generate;
 mod go_format;
 mod groups;
 mod help;
+mod hints;
 mod https;
 mod id_tokens;
 mod identifier;

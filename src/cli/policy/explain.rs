@@ -104,7 +104,7 @@ pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Res
         Explanation::Service(report) => service(report, context.terminal.style()),
         Explanation::Tag(report) => tag(report),
     };
-    context.show(text.trim_end(), &explanation)
+    context.show(context.scoped(text.trim_end()), &explanation)
 }
 
 fn with_policy(mut body: Value, file: Option<PathBuf>) -> Result<Value, Error> {

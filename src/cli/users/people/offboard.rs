@@ -53,7 +53,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
         context.warn(&format!("user {user} may still know the transferred keys and links: replace them soon"));
     }
     let lines: String = done.results.iter().map(|line| sanitize(line) + "\n").collect();
-    context.show(format!("{lines}User {user} is disabled and can no longer sign in."), &done)
+    context.show(context.scoped(&format!("{lines}User {user} is disabled and can no longer sign in.")), &done)
 }
 
 impl Offboard {
