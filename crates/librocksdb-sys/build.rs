@@ -52,15 +52,33 @@ const HOT_FILES: [&str; 12] = [
 ];
 
 /// Optional features that only unused functions of the C API refer to. The linker discards those.
-const UNUSED_FEATURES: [&str; 9] = [
+const UNUSED_FEATURES: [&str; 27] = [
+    "db/db_impl/db_impl_follower.cc",
+    "db/experimental.cc",
+    "db/repair.cc",
+    "env/fs_on_demand.cc",
+    "table/sst_file_dumper.cc",
+    "table/sst_file_reader.cc",
+    "test_util/transaction_",
+    "tools/",
+    "utilities/agg_merge/",
     "utilities/backup/",
     "utilities/blob_db/",
+    "utilities/cache_dump_",
+    "utilities/cassandra/",
+    "utilities/checkpoint/",
+    "utilities/copy_engine/",
+    "utilities/env_mirror.cc",
     "utilities/fault_injection_",
+    "utilities/option_change_migration/",
     "utilities/persistent_cache/",
+    "utilities/secondary_index/",
     "utilities/simulator_cache/",
+    "utilities/sorted_run_builder/",
     "utilities/transactions/lock/",
     "utilities/transactions/optimistic_",
     "utilities/transactions/pessimistic_",
+    "utilities/transactions/transaction_",
     "utilities/transactions/write_",
 ];
 
