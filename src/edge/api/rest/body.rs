@@ -11,6 +11,7 @@ use crate::Options;
 use crate::auth::request_limits;
 use crate::rest::problem::ApiError;
 use axum::extract::{FromRequest, Request};
+use futures::future::BoxFuture;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_admin::error_text::{MAX_EXAMPLES, scrub_value};
@@ -39,10 +40,7 @@ impl<T: DeserializeOwned + JsonSchema, const LIMIT: usize, S: Send + Sync> FromR
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        match &*read(&schema::of::<T>(), LIMIT, request).await? {
-            [] => Err(OperationError::bad_request("request body is required").into()),
-            bytes => Ok(Self(parse(bytes)?)),
-        }
+        Ok(Self(typed(read_object(schema::of::<T>, LIMIT, None, request).await?)?))
     }
 }
 
@@ -53,9 +51,24 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        let bytes = read(&schema::of::<T>(), MAX_BODY, request).await?;
-        Ok(Self(parse(if bytes.is_empty() { b"{}" } else { &bytes[..] })?))
+        Ok(Self(typed(read_object(schema::of::<T>, MAX_BODY, Some(b"{}"), request).await?)?))
     }
+}
+
+/// Reads and validates a body. The result is boxed, so that each type of body adds little code.
+fn read_object(
+    schema: fn() -> Value,
+    limit: usize,
+    default: Option<&'static [u8]>,
+    request: Request,
+) -> BoxFuture<'static, Result<Value, OperationError>> {
+    Box::pin(async move {
+        let schema = schema();
+        match &*read(&schema, limit, request).await? {
+            [] => validate(&schema, default.ok_or_else(|| OperationError::bad_request("request body is required"))?),
+            bytes => validate(&schema, bytes),
+        }
+    })
 }
 
 /// Reads a raw body of at most `limit` bytes.
@@ -121,9 +134,12 @@ async fn discard(mut body: axum::body::Body) {
     }
 }
 
-fn parse<T: DeserializeOwned + JsonSchema>(bytes: &[u8]) -> Result<T, OperationError> {
-    serde_json::from_value(validate(&schema::of::<T>(), bytes)?)
-        .map_err(|error| OperationError::invalid().because(error))
+pub(super) fn typed<T: DeserializeOwned>(value: Value) -> Result<T, OperationError> {
+    serde_json::from_value(value).map_err(unreadable)
+}
+
+fn unreadable(error: serde_json::Error) -> OperationError {
+    OperationError::invalid().because(error)
 }
 
 /// Returns the body in the form that serde reads. It is not generic, so that it is compiled only once.
@@ -296,6 +312,10 @@ fn shorten(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse<T: DeserializeOwned + JsonSchema>(bytes: &[u8]) -> Result<T, OperationError> {
+        typed(validate(&schema::of::<T>(), bytes)?)
+    }
 
     #[test]
     fn integer_fields_accept_whole_floats() {

@@ -92,9 +92,15 @@ impl std::ops::Deref for Permitted {
 }
 
 /// A step of a request, which may end it with an error response.
-type Fallible<'a, T> = BoxFuture<'a, Result<T, Response>>;
+type Fallible<'a, T> = BoxFuture<'a, Result<T, Box<Response>>>;
+type ErasedHandler = Arc<dyn Fn(Box<Call>) -> Fallible<'static, Response> + Send + Sync>;
 
-type ErasedHandler = Arc<dyn Fn(Request, Tailnet) -> Fallible<'static, Response> + Send + Sync>;
+/// A request on its way to a handler. Each handler's code moves only a pointer to it.
+pub struct Call {
+    parts: Parts,
+    body: axum::body::Body,
+    tailnet: Tailnet,
+}
 
 /// The tailnets in which an operation is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,7 +137,7 @@ macro_rules! methods {
             #[doc = concat!("Creates a `", stringify!($method), "` operation.")]
             pub fn $name<H: Endpoint<P>, P>(path: &'static str, id: &'static str, summary: &'static str, handler: H) -> $declared
             {
-                let handler = Arc::new(move |request, options| handler.clone().call(request, options));
+                let handler = Arc::new(move |call| handler.clone().call(call));
                 $wrap(Self::new((Method::$method, MethodFilter::$method), [path, id, summary], H::describe, handler))
             }
         )*
@@ -199,11 +205,11 @@ impl Operation {
     /// Returns the route. Erasing the handler's type keeps axum's services from being compiled for each one.
     pub fn into_route(self) -> MethodRouter {
         let Self { reach, method_filter, handler, .. } = self;
-        on(method_filter, move |Extension(options): Extension<Arc<Options>>, request: Request| {
-            match reach.check(&options) {
-                Ok(()) => handler(request, Tailnet(options)),
-                Err(error) => Box::pin(std::future::ready(Err(ApiError(error).into_response()))),
-            }
+        on(method_filter, move |Extension(options): Extension<Arc<Options>>, request: Request| async move {
+            reach.check(&options).map_err(ApiError)?;
+            let (parts, body) = request.into_parts();
+            let response = handler(Box::new(Call { parts, body, tailnet: Tailnet(options) })).await;
+            Ok::<_, ApiError>(response.unwrap_or_else(|rejection| *rejection))
         })
     }
 
@@ -265,15 +271,21 @@ pub trait Endpoint<Arguments>: Clone + Send + Sync + 'static {
     /// Adds the handler's request and response types to the draft.
     fn describe(draft: &mut Draft);
     /// Extracts the arguments and runs the handler. axum's `Handler` would compile the extractors into each handler.
-    fn call(self, request: Request, options: Tailnet) -> Fallible<'static, Response>;
+    fn call(self, call: Box<Call>) -> Fallible<'static, Response>;
 }
 
-fn extract<'a, T: FromRequestParts<Tailnet>>(parts: &'a mut Parts, options: &'a Tailnet) -> Fallible<'a, T> {
-    Box::pin(async move { T::from_request_parts(parts, options).await.map_err(IntoResponse::into_response) })
+fn extract<T: FromRequestParts<Tailnet>>(Call { parts, tailnet, .. }: &mut Call) -> Fallible<'_, T> {
+    Box::pin(async move { T::from_request_parts(parts, tailnet).await.map_err(reject) })
 }
 
-fn extract_last<T: FromRequest<Tailnet, M>, M>(request: Request, options: Tailnet) -> Fallible<'static, T> {
-    Box::pin(async move { T::from_request(request, &options).await.map_err(IntoResponse::into_response) })
+fn extract_last<T: FromRequest<Tailnet, M>, M>(call: Box<Call>) -> Fallible<'static, T> {
+    Box::pin(
+        async move { T::from_request(Request::from_parts(call.parts, call.body), &call.tailnet).await.map_err(reject) },
+    )
+}
+
+fn reject(rejection: impl IntoResponse) -> Box<Response> {
+    Box::new(rejection.into_response())
 }
 
 macro_rules! endpoints {
@@ -294,11 +306,10 @@ macro_rules! endpoints {
                 }
 
                 #[allow(non_snake_case, unused_mut)]
-                fn call(self, request: Request, options: Tailnet) -> Fallible<'static, Response> {
+                fn call(self, mut call: Box<Call>) -> Fallible<'static, Response> {
                     Box::pin(async move {
-                        let (mut parts, body) = request.into_parts();
-                        $(let $part = extract(&mut parts, &options).await?;)*
-                        let last = extract_last(Request::from_parts(parts, body), options).await?;
+                        $(let $part = extract(&mut call).await?;)*
+                        let last = extract_last(call).await?;
                         Ok(self($($part,)* last).await.into_response())
                     })
                 }

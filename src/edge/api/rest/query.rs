@@ -39,26 +39,28 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequestParts<S> for Q
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
-        let params = Params::of(parts)?;
-        let mut known = Map::new();
-        for (name, schema) in schema::parameters::<T>() {
-            let value = match (params.text(&name), schema["examples"][0].as_str()) {
-                (None, _) => continue,
-                _ if schema::type_of(&schema) == "boolean" => params.flag(&name)?.into(),
-                (Some(""), _) if schema["format"] == "date-time" => {
-                    return Err(invalid_param(&name, RFC_3339, "").into());
-                }
-                (Some(""), Some(example)) => {
-                    return Err(invalid_param(&name, &format!("a string such as {example}"), "").into());
-                }
-                (Some(text), _) => text.into(),
-            };
-            known.insert(name, super::body::clamped_time(&schema, &value).unwrap_or(value));
-        }
-        serde_json::from_value(Value::Object(known))
-            .map(Self)
-            .map_err(|error| OperationError::invalid().because(error).into())
+        Ok(Self(super::body::typed(declared(parts, schema::parameters::<T>())?)?))
     }
+}
+
+fn declared(parts: &Parts, parameters: Vec<(String, Value)>) -> Result<Value, OperationError> {
+    let params = Params::of(parts)?;
+    let mut known = Map::new();
+    for (name, schema) in parameters {
+        let value = match (params.text(&name), schema["examples"][0].as_str()) {
+            (None, _) => continue,
+            _ if schema::type_of(&schema) == "boolean" => params.flag(&name)?.into(),
+            (Some(""), _) if schema["format"] == "date-time" => {
+                return Err(invalid_param(&name, RFC_3339, ""));
+            }
+            (Some(""), Some(example)) => {
+                return Err(invalid_param(&name, &format!("a string such as {example}"), ""));
+            }
+            (Some(text), _) => text.into(),
+        };
+        known.insert(name, super::body::clamped_time(&schema, &value).unwrap_or(value));
+    }
+    Ok(known.into())
 }
 
 /// The maximum length of the `q` parameter, which is that of a user name.
