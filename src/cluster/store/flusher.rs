@@ -5,7 +5,6 @@ use crate::health::disk_latency::SyncLatency;
 use crate::meters::METERS;
 use crate::raft::types::TypeConfig;
 use openraft::storage::IOFlushed;
-use quorumscale_util::boxed;
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -39,7 +38,7 @@ impl Flusher {
         #[cfg(any(test, feature = "testing"))]
         if let Some(simulated) = disk.as_simulated() {
             let (queue, jobs) = tokio::sync::mpsc::unbounded_channel();
-            boxed::spawn(run_simulated(simulated.clone(), jobs));
+            tokio::spawn(run_simulated(simulated.clone(), jobs));
             return Ok(Self { queue: SyncQueue::Task(queue), thread: None });
         }
         // The limit on writes in flight bounds the queue. A bounded channel would allocate its capacity up front.
