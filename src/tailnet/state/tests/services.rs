@@ -505,7 +505,7 @@ fn audits_changes_by_admins() {
     assert_eq!(entries, expected);
 }
 
-/// Tries all orders of four steps, and then restores what is still deleted.
+/// Runs every sequence of four steps, and then restores the node and the service.
 #[test]
 fn decisions_follow_both_parties_through_the_trash() {
     let restore = |target: &str| {

@@ -234,7 +234,7 @@ fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
     revoke_known(txn, &before, &person).map(|()| true)
 }
 
-/// Applies the consequences of a lower role to a user who is about to be merged into another.
+/// Restricts a user's credentials before a merge lowers their role.
 pub(super) fn demote(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
     mark_demoted(txn, user.id);
     if user.access.role == Role::Admin {
