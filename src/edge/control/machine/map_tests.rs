@@ -204,6 +204,22 @@ async fn stream_request_keeps_omitted_fields() {
     assert_eq!(node.hostinfo.preferred_derp, Some(901));
 }
 
+#[tokio::test]
+async fn deleted_node_keeps_its_id_in_every_map() {
+    let world = World::new().await;
+    let (id, mut open) = (world.node().id, world.stream(json!({})).await);
+    open.next().await.unwrap();
+    world.cluster.write(Command::DeleteNode { id }).await.unwrap();
+    let mut last = None;
+    while let Some(frame) = open.next().await {
+        last = Some(frame);
+    }
+    for frame in [last, world.stream(json!({})).await.next().await] {
+        let map: Value = serde_json::from_slice(&frame.unwrap()).unwrap();
+        assert_eq!(map["Node"]["StableID"], id.to_string());
+    }
+}
+
 /// A client builds its stream request before it connects, so newer updates can arrive first.
 #[tokio::test]
 async fn stale_stream_request_keeps_newer_update() {

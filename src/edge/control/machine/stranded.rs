@@ -40,7 +40,13 @@ pub(super) async fn respond(
         None => super::operations::stranded::report(cluster, describe(peer, &request, cluster.now())).await,
     }
     let warning = if former_node.is_some() { ENDED } else { RESTORED };
-    let node = json!({"Key": request.node_key.to_string(), "KeyExpiry": "2000-01-01T00:00:00Z", "Expired": true});
+    let node = json!({
+        // The client saves this ID, and Tailscale's Kubernetes operator cannot clean up after a proxy that has lost it.
+        "StableID": former_node.map(|id| id.to_string()).unwrap_or_default(),
+        "Key": request.node_key.to_string(),
+        "KeyExpiry": "2000-01-01T00:00:00Z",
+        "Expired": true,
+    });
     // A client whose home relay disappears from its map may not reconnect to it after the login.
     let message = json!({"Node": node, "DERPMap": *hub.relay_map(), "Health": [warning]}).to_string();
     let cluster = cluster.clone();
