@@ -12,6 +12,9 @@ use std::time::{Duration, Instant};
 /// A tailnet is busy once it has used a tenth of a core for this long.
 const BUSY_AFTER: Duration = Duration::from_secs(3);
 const BUSY_FACTOR: u32 = 10;
+/// The part of a minute's quota for expensive work that can be used without pauses.
+const UNPACED: Duration = Duration::from_secs(10);
+const MAX_PAUSE: Duration = Duration::from_millis(500);
 const MINUTE: Duration = Duration::from_secs(60);
 
 thread_local!(static CURRENT: RefCell<Option<Arc<Account>>> = const { RefCell::new(None) });
@@ -108,6 +111,11 @@ impl Account {
             *lock(&self.expensive.0) = None;
         }
         self.expensive.remaining().checked_sub(MINUTE).map_or(Ok(()), Err)
+    }
+
+    /// Returns how long work that is not urgent should wait, so that a loop doesn't spend a minute's quota at once.
+    pub fn pause_before_expensive(&self) -> Duration {
+        self.expensive.remaining().saturating_sub(UNPACED).min(MAX_PAUSE)
     }
 
     pub(super) fn charge_expensive(&self, time: Duration) {

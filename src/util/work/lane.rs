@@ -3,7 +3,8 @@
 //! A slow step therefore delays only its own tailnet, whichever feature it comes from. Tailnets take turns on the
 //! threads, and a busy one moves to threads with a low priority.
 
-use super::{Account, lock, lower_priority};
+use super::priority::lower_priority;
+use super::{Account, lock};
 use crate::request_id::TraceId;
 use async_task::{Runnable, Task};
 use futures::FutureExt;

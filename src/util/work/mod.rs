@@ -4,11 +4,13 @@
 //! |---|---|
 //! | `account` | what a tailnet has used |
 //! | `lane` | runs each hosted tailnet's tasks apart from the workers that serve everyone |
+//! | `priority` | makes a thread give way to all others |
 //! | `slow` | runs a computation that the caller cannot await |
 //! | [`steps`] | measures how long a task keeps its thread |
 
 mod account;
 mod lane;
+mod priority;
 mod slow;
 pub mod steps;
 
@@ -23,19 +25,6 @@ use std::time::Duration;
 /// Returns the CPU time of this thread. Unlike the elapsed time, it doesn't depend on the machine's load.
 pub fn cpu_time() -> Duration {
     rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).try_into().unwrap_or_default()
-}
-
-/// Leaves this thread the CPU time that nothing else needs. This cannot be undone, and new threads inherit it.
-#[allow(unsafe_code, reason = "rustix cannot set the scheduling policy")]
-fn lower_priority() {
-    // Other systems would lower the priority of the whole process.
-    #[cfg(target_os = "linux")]
-    {
-        let _ = rustix::process::setpriority_process(None, 19);
-        // Even at that priority, the thread would finish its time slice before one that has just woken up.
-        // SAFETY: the parameters are plain integers, and zero is the only priority that this policy accepts.
-        unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &std::mem::zeroed()) };
-    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -1,6 +1,7 @@
 //! Runs long computations for callers that cannot await them.
 
-use super::{Account, cpu_time, lock, lower_priority, steps};
+use super::priority::{lower_priority, yielding};
+use super::{Account, cpu_time, lock, steps};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -34,7 +35,7 @@ fn lower(work: &mut (dyn FnMut() + Send)) {
     let Some(account) = Account::current() else { return hand_over(work) };
     let lowered = || {
         lower_priority();
-        account.charging(work);
+        account.charging(|| if account.is_busy() { yielding(work) } else { work() });
         account.charge_expensive(cpu_time());
     };
     std::thread::scope(|scope| scope.spawn(lowered).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic));

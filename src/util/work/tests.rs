@@ -35,6 +35,16 @@ async fn expensive_work_lowers_the_priority_and_uses_up_the_quota() {
     assert!(account.check_expensive(1).is_err() && account.check_expensive(10).is_ok());
 }
 
+#[test]
+fn expensive_work_is_paced_before_it_is_refused() {
+    let account = Account::hosted(1);
+    account.check_expensive(10).unwrap();
+    for (seconds, pause) in [(1, 0), (5, 500)] {
+        account.charge_expensive(Duration::from_secs(seconds));
+        assert_eq!((account.check_expensive(10), account.pause_before_expensive().as_millis()), (Ok(()), pause));
+    }
+}
+
 #[tokio::test]
 async fn lane_survives_a_panic() {
     let account = Account::hosted(1);

@@ -35,6 +35,10 @@ impl Workers {
         work: impl FnOnce(&View, &Budget) -> T + Send + 'static,
     ) -> Result<T, OperationError> {
         check_quota(options, self.reserve)?;
+        let paced = options.cluster.account().filter(|_| self.reserve.is_none() && !options.cluster.is_operator());
+        if let Some(pause) = paced.map(|account| account.pause_before_expensive()).filter(|pause| !pause.is_zero()) {
+            tokio::time::sleep(pause).await;
+        }
         let guard = CancelOnDrop(Cancellation::default());
         let cancellation = guard.0.clone();
         Ok(self.queue.run(move || at_low_priority(|| work(&view, &Budget::new(&view, cancellation)))).await?)
