@@ -309,7 +309,7 @@ impl ApplyBatch {
                 applied.removed.extend(removed);
                 let time = step.finish(Kind::Apply, name);
                 if let Some((feed, source)) = feed.zip(source) {
-                    feed.hosted().charge(state, tailnet, source, name, &result.rows, time);
+                    feed.hosted().charge(state, tailnet, source, name, (&logged.0, &result.rows), time);
                 }
                 hosted.into_iter().for_each(|(id, changes)| self.hosted_changes.entry(id).or_default().extend(changes));
                 Ok(self.add(result))

@@ -96,11 +96,11 @@ impl HostedFeeds {
         id: TailnetId,
         source: Source,
         kind: &'static str,
-        rows: &[Row],
+        (entry, rows): (&[u8], &[Row]),
         time: Duration,
     ) {
         let Some(state) = root.hosted(id) else { return };
-        self.quotas.charge(state, source, kind, rows, time);
+        self.quotas.charge(state, source, kind, rows, super::quota::delay_by(entry, time));
         self.ledger.account(id).count(|usage| usage.apply_micros += time.as_micros() as u64);
     }
 

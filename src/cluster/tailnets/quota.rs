@@ -4,7 +4,8 @@
 
 use crate::{Cluster, Unavailable, WriteError};
 use quorumscale_limits::Pacer;
-use quorumscale_state::{Envelope, Removal, Row, State, TailnetId};
+use quorumscale_state::{AnyCommand, Envelope, Removal, Row, State, TailnetId};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 
@@ -24,7 +25,13 @@ const BYTES_PER_WRITE: usize = 8 << 10;
 const LONG_STEP: Duration = Duration::from_millis(10);
 /// The writes that each further millisecond counts as, which allows 0.1% of the time at the default quota.
 const WRITES_PER_LONG_MILLI: f64 = 20.0;
+/// They also wait while a large entry is replicated and synced, which the time in `apply` leaves out.
+const BYTES_PER_LONG_MILLI: usize = 10 << 10;
 const LONG_STEP_BURST: Duration = Duration::from_secs(300);
+/// Allows a refused large request every one to three seconds at the default quota.
+const WRITES_PER_REFUSAL: RangeInclusive<usize> = 20..=60;
+/// Less than the CLI's timeout.
+const MAX_REFUSAL_DELAY: Duration = Duration::from_secs(3);
 /// A reserve has room for two requests, and then for one at this interval.
 const RESERVE_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -46,10 +53,16 @@ impl Source {
 pub(crate) struct WriteQuotas {
     writes: Pacer<TailnetId>,
     removals: Pacer<TailnetId>,
+    refusals: Pacer<(TailnetId, String)>,
     work: Pacer<(TailnetId, Source)>,
     /// For each kind of command, so that a large change blocks only others like it.
     long_steps: Pacer<(TailnetId, &'static str)>,
     reserves: Pacer<(TailnetId, &'static str)>,
+}
+
+/// Returns how long an entry keeps the other tailnets waiting, even if it changes nothing.
+pub(crate) fn delay_by(entry: &[u8], apply_time: Duration) -> Duration {
+    apply_time.max(Duration::from_millis((entry.len() / BYTES_PER_LONG_MILLI) as u64))
 }
 
 fn rate(state: &State) -> f64 {
@@ -61,6 +74,7 @@ impl WriteQuotas {
         Self {
             writes: Pacer::new(WRITE_BURST),
             removals: Pacer::new(WRITE_BURST),
+            refusals: Pacer::new(WRITE_BURST),
             work: Pacer::new(WORK_BURST),
             long_steps: Pacer::new(LONG_STEP_BURST),
             reserves: Pacer::new(RESERVE_INTERVAL),
@@ -167,20 +181,60 @@ impl Cluster {
             Removal::Possible => self.use_reserve(kind).map(|()| Duration::ZERO),
             Removal::Never | Removal::Only => Err(wait),
         };
-        wait.or_else(from_reserve).map_err(|wait| {
-            self.account_of(id).count_refusal("tailnet writes");
-            Unavailable::Refused(format!(
-                "this tailnet is limited to {rate} writes per second, and a large change counts as many: try again in \
-                 {} s, or ask a cluster operator to raise its quota",
-                wait.as_secs() + 1
-            ))
-        })
+        wait.or_else(from_reserve).map_err(|wait| self.refuse_write(wait))
+    }
+
+    /// Refuses a large command that the quota would not admit, so that its caller can skip validating it. Charges nothing.
+    pub fn check_large(&self, command: AnyCommand) -> Result<(), Unavailable> {
+        let envelope = self.envelope(&Default::default(), command);
+        if Source::of(&envelope).is_none() || !envelope.rules(&self.root_view()).is_large {
+            return Ok(());
+        }
+        let wait =
+            self.quotas().long_steps.reserve((self.tailnet(), envelope.command.kind()), 0.0, 1.0, Duration::ZERO);
+        wait.map(drop).map_err(|wait| self.refuse_write(wait))
+    }
+
+    /// Charges a large request that has failed, and returns how long its response has to wait. This slows down a client
+    /// that retries in a loop.
+    pub fn charge_refusal(&self, principal: &str, bytes: usize) -> Duration {
+        if self.scope.is_none() || self.is_operator() {
+            return Duration::ZERO;
+        }
+        let writes = (bytes / BYTES_PER_WRITE).clamp(*WRITES_PER_REFUSAL.start(), *WRITES_PER_REFUSAL.end()) as f64;
+        let wait = self.quotas().refusals.reserve(
+            (self.tailnet(), principal.into()),
+            writes,
+            rate(&self.view()),
+            MAX_REFUSAL_DELAY,
+        );
+        wait.unwrap_or(MAX_REFUSAL_DELAY)
+    }
+
+    fn refuse_write(&self, wait: Duration) -> Unavailable {
+        self.account_of(self.tailnet()).count_refusal("tailnet writes");
+        Unavailable::Refused(format!(
+            "this tailnet is limited to {} writes per second, and a large change counts as many: try again in {} s, or \
+             ask a cluster operator to raise its quota",
+            rate(&self.view()),
+            wait.as_secs() + 1
+        ))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn large_entries_are_long_steps_however_fast_they_are_applied() {
+        let (quotas, state) = (WriteQuotas::new(), State::default());
+        for admits_another in [true, true, false] {
+            quotas.charge(&state, Source::Admins, "large", &[], delay_by(&vec![0; 2 << 20], Duration::ZERO));
+            let next = quotas.long_steps.reserve((state.tailnet_id(), "large"), 0.0, 1.0, Duration::ZERO);
+            assert_eq!(next.is_ok(), admits_another);
+        }
+    }
 
     #[test]
     fn long_steps_block_only_their_own_kind() {

@@ -112,7 +112,7 @@ pub(crate) async fn select_on_socket(
     if !id.is_default() {
         parts.extensions.insert(api.options.acting_as(quorumscale_state::Caller::operator(None)));
     }
-    Ok(scheduling::run("socket", Request::from_parts(parts, body), next).await)
+    Ok(scheduling::run("socket", Vec::new(), Request::from_parts(parts, body), next).await)
 }
 
 /// Middleware for requests that carry a credential in their headers. [`crate::auth::authorize`] verifies it.
@@ -176,7 +176,7 @@ pub(crate) async fn select_for_sign_in(
     }
     api.enter(&mut parts.extensions);
     let source = parts.extensions.get().map(|quorumscale_web::ClientIp(ip)| quorumscale_limits::SourceNetwork::of(*ip));
-    Ok(scheduling::run(&format!("{source:?}"), Request::from_parts(parts, body), next).await)
+    Ok(scheduling::run(&format!("{source:?}"), Vec::new(), Request::from_parts(parts, body), next).await)
 }
 
 /// Returns the tailnet of a credential. The default tailnet rejects the unknown ones.

@@ -7,6 +7,7 @@ use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::Response;
 use futures::FutureExt;
+use quorumscale_limits::RequestPermit;
 use quorumscale_limits::workers::on_behalf_of;
 use quorumscale_util::work::{Account, steps};
 use std::sync::{Arc, LazyLock};
@@ -24,8 +25,8 @@ pub fn is_large(body: &axum::body::Body) -> bool {
     body.size_hint().upper().is_none_or(|size| size > LARGE_BODY)
 }
 
-/// Handles a request whose tailnet has been selected.
-pub(crate) async fn run(principal: &str, request: Request, next: Next) -> Response {
+/// Handles a request whose tailnet has been selected. A delayed refusal holds none of its `permits`.
+pub(crate) async fn run(principal: &str, permits: Vec<RequestPermit>, request: Request, next: Next) -> Response {
     let Some(options) = request.extensions().get::<Arc<Options>>().cloned() else { return next.run(request).await };
     let matched = request.extensions().get::<MatchedPath>().cloned();
     let path = matched.as_ref().map_or("", MatchedPath::as_str);
@@ -41,9 +42,15 @@ pub(crate) async fn run(principal: &str, request: Request, next: Next) -> Respon
         }
         None => is_large(request.body()).then_some(&*WRITES),
     };
+    let large_size = request.body().size_hint().upper().filter(|size| *size > LARGE_BODY);
     let response = on_behalf_of(&principal.to_owned(), next.run(request)).boxed();
-    match lane {
+    let response = match lane {
         Some(lane) => lane.serve(response).await,
         None => steps::measured(path, response).await,
+    };
+    drop(permits);
+    if let Some(size) = large_size.filter(|_| !response.status().is_success()) {
+        tokio::time::sleep(options.cluster.charge_refusal(principal, size as usize)).await;
     }
+    response
 }

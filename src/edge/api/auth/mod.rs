@@ -116,7 +116,7 @@ pub(crate) async fn authorize(
     let path = parts.extensions.get::<MatchedPath>().cloned();
     let needed = path.as_ref().map(|path| permissions(&parts.method, path.as_str())).unwrap_or_default();
     let (route, requester) = (path.as_ref().map_or("", MatchedPath::as_str), actor.to_string());
-    let _permits = authorizer.limiter.admit(&actor, &parts.method, route, crate::scheduling::is_large(&body)).await?;
+    let permits = authorizer.limiter.admit(&actor, &parts.method, route, crate::scheduling::is_large(&body)).await?;
     let lease = Lease::new(authorizer.authenticator.cluster().clone(), credential);
     // The request may have waited for its turn.
     if !lease.is_valid() {
@@ -138,8 +138,13 @@ pub(crate) async fn authorize(
 
     let tailnet = home.as_ref().filter(|_| !is_visit).unwrap_or(&api);
     parts.extensions.insert(tailnet.options.acting_as(quorumscale_state::Caller { values, ..lease.caller(is_visit) }));
-    let mut response =
-        crate::scheduling::run(&requester, Request::from_parts(parts, lease.guard(body, EndMode::Abort)), next).await;
+    let mut response = crate::scheduling::run(
+        &requester,
+        permits,
+        Request::from_parts(parts, lease.guard(body, EndMode::Abort)),
+        next,
+    )
+    .await;
     if let Some(age) = stale_age {
         response.headers_mut().insert(STALE_AGE_HEADER, age.as_secs().into());
     }

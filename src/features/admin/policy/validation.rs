@@ -5,7 +5,7 @@ use crate::error::OperationError;
 use crate::policy::workers::{READS, WRITES};
 use quorumscale_policy::explain::{self, ExplainError, PreviewMatch, PreviewSubject};
 use quorumscale_policy::{Budget, Diagnosis, Diagnostic, Policy, PolicyError};
-use quorumscale_state::State as View;
+use quorumscale_state::{Command, State as View};
 use std::sync::Arc;
 
 /// Returns the error for a rejected policy. The request itself is well-formed, so the status is 409. Headscale returns
@@ -41,6 +41,12 @@ pub async fn validate_for_write(
     view: Arc<View>,
     text: String,
 ) -> Result<Result<Vec<Diagnostic>, PolicyError>, OperationError> {
+    let command =
+        Command::PutPolicy { text: text.clone(), author: String::new(), expected_version: None, restores: None };
+    options
+        .cluster
+        .check_large(command.into())
+        .map_err(|error| OperationError::write("setting policy", error.into()))?;
     WRITES.run(options, view, move |view, budget| validate(view, &text, budget)).await
 }
 

@@ -30,7 +30,7 @@ pub struct Rules {
     pub reserve: Option<&'static str>,
     /// The number of writes that the tailnet's quota is charged.
     pub cost: usize,
-    /// Whether the command is so large that writing it delays other tailnets.
+    /// Whether the command is so large that writing it delays other tailnets, and is denied the reserve for that reason.
     pub is_large: bool,
 }
 
@@ -231,7 +231,9 @@ fn of_core(command: &Command, state: &State) -> Rules {
         | EditFederatedIdentity { edit: FederationEdit::Delete, .. } => tailnet(Revocation).removing(true),
 
         SetPolicy { text, .. } | PutPolicy { text, .. } => {
-            Rules { is_large: text.len() > LARGE_POLICY, ..tailnet(Revocation) }
+            // Removing a rule or a member has to stay possible.
+            let is_shorter = state.policy().is_some_and(|policy| text.len() < policy.text.len());
+            Rules { is_large: text.len() > LARGE_POLICY && !is_shorter, ..tailnet(Revocation) }
         }
         SetUserAccess { .. }
         | UpdateOauthClient { .. }

@@ -90,3 +90,27 @@ async fn unknown_login_causes_no_write() {
     assert!(quorumscale_operations::login::adopt(&acme.world.cluster, &id).await.is_err());
     assert_eq!(host.root.cluster.view().index(), index);
 }
+
+#[tokio::test]
+async fn rationed_policy_can_still_get_shorter() {
+    let host = Host::new();
+    let acme = host.create("acme").await;
+    host.root.ok("PATCH", "/tailnets/acme", json!({"quotas": {"writesPerSecond": 3}})).await;
+    let policy = |kib: usize, rules: &str| json!({"policy": format!("// {}\n{rules}", "x".repeat(kib << 10))});
+    // An unchanged policy is replicated too.
+    for _ in 0..3 {
+        acme.ok("PUT", "/policy", policy(300, "{}")).await;
+    }
+    acme.refuses("PUT", "/policy", policy(301, "never parsed"), "writes per second").await;
+    acme.ok("PUT", "/policy", policy(299, "{}")).await;
+}
+
+#[tokio::test]
+async fn failed_requests_delay_only_their_sender() {
+    let host = Host::new();
+    let cluster = host.create("acme").await.world.cluster;
+    host.root.ok("PATCH", "/tailnets/acme", json!({"quotas": {"writesPerSecond": 1}})).await;
+    let delays = ["script", "script", "admin"].map(|sender| cluster.charge_refusal(sender, 1 << 20).as_secs());
+    assert_eq!(delays, [0, 3, 0]);
+    assert!((0..100).all(|_| host.root.cluster.charge_refusal("script", 1 << 20).is_zero()));
+}
