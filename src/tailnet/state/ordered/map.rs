@@ -1,6 +1,6 @@
 //! A map with the interface of `BTreeMap`.
 
-use super::node::{IsBefore, Node};
+use super::node::{Child, IsBefore, Node};
 use std::borrow::Borrow;
 use std::fmt;
 use std::ops::{Bound, Index, RangeBounds};
@@ -47,7 +47,7 @@ impl<K: Ord, V> OrdMap<K, V> {
     }
 
     pub fn get_min(&self) -> Option<&(K, V)> {
-        self.root.as_ref()?.after(&|_| false).first()
+        self.root.as_ref()?.after(&|_| false, &mut &[][..]).first()
     }
 
     pub fn get_max(&self) -> Option<&(K, V)> {
@@ -77,13 +77,14 @@ impl<K: Ord, V> OrdMap<K, V> {
     }
 
     fn between(&self, start: IsBefore<K>, end: IsBefore<K>) -> Range<'_, K, V> {
+        let mut siblings = &[][..];
         if let Some(root) = self.root.as_deref()
-            && let front @ [(first, _), ..] = root.after(start)
+            && let front @ [(first, _), ..] = root.after(start, &mut siblings)
             && end(first)
         {
-            return Range { root: Some(root), front, back: root.before(end) };
+            return Range { root: Some(root), front, siblings, back: root.before(end) };
         }
-        Range { root: None, front: &[], back: &[] }
+        Range { root: None, front: &[], siblings, back: &[] }
     }
 
     /// Visits the entries that are missing or different in `other`, and some of their neighbors.
@@ -171,6 +172,8 @@ pub struct Range<'a, K, V> {
     /// `None` once the two ends have met.
     root: Option<&'a Node<K, V>>,
     front: &'a [(K, V)],
+    /// Saves a search from the root for most leaves.
+    siblings: &'a [Child<K, V>],
     back: &'a [(K, V)],
 }
 
@@ -182,7 +185,10 @@ impl<'a, K: Ord, V> Iterator for Range<'a, K, V> {
         if std::ptr::eq(entry, self.back.last()?) {
             self.root = None;
         } else if self.front.is_empty() {
-            self.front = root.after(&|key| *key <= entry.0);
+            self.front = match self.siblings.split_off_first().map(|(_, node)| &**node) {
+                Some(Node::Leaf(entries)) => entries,
+                _ => root.after(&|key| *key <= entry.0, &mut self.siblings),
+            };
         }
         Some((&entry.0, &entry.1))
     }

@@ -8,7 +8,7 @@ const MAX_LEN: usize = 16;
 const MIN_LEN: usize = 4;
 
 /// A subtree and the lower bound of its keys. The bound of the leftmost subtree on each level has no meaning.
-type Child<K, V> = (K, Arc<Node<K, V>>);
+pub type Child<K, V> = (K, Arc<Node<K, V>>);
 
 /// True for all keys before some position, and false for the others.
 pub type IsBefore<'a, K> = &'a dyn Fn(&K) -> bool;
@@ -57,16 +57,20 @@ impl<K: Ord, V> Node<K, V> {
         }
     }
 
-    /// Returns the first entry after a position, with the rest of its leaf.
-    pub fn after(&self, is_before: IsBefore<K>) -> &[(K, V)] {
+    /// Returns the first entry after a position, with the rest of its leaf. Sets `siblings` to the leaves that follow in the
+    /// same branch.
+    pub fn after<'a>(&'a self, is_before: IsBefore<K>, siblings: &mut &'a [Child<K, V>]) -> &'a [(K, V)] {
         match self {
             Self::Leaf(entries) => &entries[count_before(entries, is_before)..],
             Self::Branch(children) => {
-                let index = count_before(&children[1..], is_before);
-                match children[index].1.after(is_before) {
-                    [] if index + 1 < children.len() => children[index + 1].1.after(is_before),
-                    entries => entries,
+                let mut rest = &children[count_before(&children[1..], is_before)..];
+                while let Some((_, child)) = rest.split_off_first() {
+                    *siblings = rest;
+                    if let entries @ [_, ..] = child.after(is_before, siblings) {
+                        return entries;
+                    }
                 }
+                &[]
             }
         }
     }
