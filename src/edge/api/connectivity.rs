@@ -2,12 +2,13 @@
 
 use crate::Options;
 use crate::nodes::listing::scan;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::{Query, page_size};
 use crate::rest::request::{self, ReadState};
 use crate::route::operation;
+use axum::Extension;
 use axum::extract::{Path, State};
-use axum::{Extension, Json};
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::diagnose::{PEER_RELAY_FIX, UDP_FIX};
 use quorumscale_admin::error::OperationError;

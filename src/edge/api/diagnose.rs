@@ -2,11 +2,12 @@
 
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
+use axum::Extension;
 use axum::extract::State;
-use axum::{Extension, Json};
 use quorumscale_admin::LocalSettings;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::diagnose::{Diagnosis, DiagnosisRequest};

@@ -2,10 +2,10 @@
 
 use crate::nodes::listing::scan;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
-use axum::Json;
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::impact::Impact;

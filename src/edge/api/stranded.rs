@@ -1,9 +1,9 @@
 //! Lists the clients that have to log in again after a restore.
 
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
-use axum::Json;
 use quorumscale_state::restoration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -3,11 +3,11 @@
 use crate::Options;
 use crate::import::MAX_IMPORT;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::Empty;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;

@@ -3,10 +3,10 @@
 use crate::Options;
 use crate::nodes::listing::scan;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::error::OperationError;

@@ -1,9 +1,9 @@
 //! Reports what hosted tailnets have used.
 
+use crate::rest::json::Json;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, invalid_param};
 use crate::{Options, tailnets};
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::tailnets::unwritten_usage;

@@ -2,12 +2,12 @@
 
 mod entry;
 
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::request::{RFC_3339, ReadState, id, invalid_param, parse_timestamp};
 use crate::route::operation;
 use crate::types;
-use axum::Json;
 use entry::AuditEntry;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;

@@ -1,9 +1,9 @@
 //! Shows the cluster's recent activity.
 
 use crate::Options;
+use crate::rest::json::Json;
 use crate::rest::query::Query;
 use crate::rest::request::invalid_param;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_cluster::activity::{Activity, ActivityRange};

@@ -2,8 +2,8 @@
 
 use super::history;
 use crate::Options;
+use crate::rest::json::Json;
 use crate::types::ClusterEventList;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_cluster::ClusterStatus;
 use quorumscale_config::settings::ValueSource;

@@ -1,9 +1,9 @@
 //! The health check.
 
 use crate::Options;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::route::operation;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use schemars::JsonSchema;

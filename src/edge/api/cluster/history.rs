@@ -1,10 +1,10 @@
 //! Lists cluster events.
 
 use crate::Options;
+use crate::rest::json::Json;
 use crate::rest::query::Query;
 use crate::rest::request::invalid_param;
 use crate::types::{ClusterEvent as Listed, ClusterEventList};
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;

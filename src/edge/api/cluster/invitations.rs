@@ -1,11 +1,11 @@
 //! Invitations that let new replicas join the cluster.
 
 use crate::rest::body::OptionalBody;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::{ReadState, id};
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{WriteContext, cluster, formats};

@@ -9,16 +9,17 @@ pub mod invitations;
 mod network;
 
 use crate::rest::body::{Body, OptionalBody};
+use crate::rest::json::Json;
 use crate::rest::operation::{Operation, Reach, within};
 use crate::rest::request::{AllowStale, ReadState, id};
 use crate::route::operation;
 use crate::tailnets::CurrentTailnet;
 use crate::{Options, types};
+use axum::Extension;
 use axum::body::Body as Bytes;
 use axum::extract::{Path, State};
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{WriteContext, cluster, formats};

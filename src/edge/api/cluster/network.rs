@@ -2,10 +2,11 @@
 
 use crate::Options;
 use crate::openapi::{Describe, Draft};
+use crate::rest::json::Json;
 use crate::rest::request::ReadState;
 use crate::types::{NetworkSetting, NetworkSettings, RelayRegion, SettingDifference};
+use axum::Extension;
 use axum::extract::State;
-use axum::{Extension, Json};
 use quorumscale_admin::LocalSettings;
 use quorumscale_dns::DnsSettings;
 use quorumscale_state::{Relay, Settings, State as View};

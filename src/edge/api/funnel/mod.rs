@@ -16,12 +16,13 @@ pub mod types;
 
 use crate::Options;
 use crate::rest::body::OptionalBody;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::Empty;
+use axum::Extension;
 use axum::extract::State;
-use axum::{Extension, Json};
 use checks::LocalDns;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::funnel::{self, Setup};

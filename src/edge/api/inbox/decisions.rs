@@ -11,10 +11,10 @@
 
 use crate::nodes::{NodeAnswer, node_id};
 use crate::rest::body::{Body, OptionalBody};
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use ipnet::IpNet;
 use quorumscale_admin::auth::Permission;

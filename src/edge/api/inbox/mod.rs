@@ -4,11 +4,11 @@ mod decisions;
 mod requests;
 pub mod types;
 
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::{Query, page_size};
 use crate::rest::request::{ReadState, id, invalid_param};
 use crate::route::operation;
-use axum::Json;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;

@@ -2,13 +2,13 @@
 
 use crate::people::lifecycle::Offboarded;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::{ReadState, id};
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 pub use quorumscale_admin::api_keys::{DEFAULT_LIFETIME, KEY_START};
 use quorumscale_admin::auth::Principal;

@@ -1,10 +1,10 @@
 //! The issuer and signing key of nodes' ID tokens.
 
 use crate::Options;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{WriteContext, id_tokens};

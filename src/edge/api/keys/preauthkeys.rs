@@ -1,13 +1,13 @@
 //! Auth keys, which register nodes without an interactive login.
 
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::{Query, UserParam};
 use crate::rest::render;
 use crate::rest::request::{ReadState, id};
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::auth::{Permission, Principal, members};
 use quorumscale_admin::auth_keys::{self, KeyExpiry, KeyUser, NewAuthKey};

@@ -2,11 +2,11 @@
 
 use super::preauthkeys::KEY_START;
 use crate::nodes::listing::sort;
+use crate::rest::json::Json;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::render;
 use crate::rest::request::{ReadState, id, invalid_param};
 use crate::types;
-use axum::Json;
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;

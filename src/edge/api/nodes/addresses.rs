@@ -2,12 +2,12 @@
 
 use crate::nodes::{self, NodeAnswer};
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use ipnet::IpNet;
 use quorumscale_admin::error::OperationError;

@@ -2,12 +2,12 @@
 
 use crate::nodes::node_id;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::rest::shared::SetAttribute;
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::attributes::{self, NodeAttributes, name, setting};

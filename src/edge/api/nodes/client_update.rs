@@ -4,10 +4,10 @@
 
 use super::node_id;
 use crate::rest::body::OptionalBody;
+use crate::rest::json::Json;
 use crate::rest::request::ReadState;
 use crate::rest::shared::StartUpdate;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::client_update::{

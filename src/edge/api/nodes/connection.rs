@@ -1,9 +1,10 @@
 //! Reports a node's connection details.
 
 use crate::Options;
+use crate::rest::json::Json;
 use crate::rest::request::{self, ReadState};
+use axum::Extension;
 use axum::extract::Path;
-use axum::{Extension, Json};
 use quorumscale_admin::LocalSettings;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::relays::region_name;

@@ -2,10 +2,10 @@
 
 use super::{NodeAnswer, node_id};
 use crate::rest::body::OptionalBody;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;

@@ -2,13 +2,13 @@
 
 use super::NodeAnswer;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::id;
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;

@@ -15,6 +15,7 @@ pub mod pending;
 pub mod wireguard;
 
 use crate::rest::body::{Body, OptionalBody};
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::{LegacyParams, Query, UserParam};
 use crate::rest::render;
@@ -22,7 +23,6 @@ use crate::rest::request::ReadState;
 use crate::rest::shared::SetRoutes;
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
@@ -163,7 +163,23 @@ impl NodeAnswer {
 
 #[derive(JsonSchema, Serialize)]
 pub struct NodesAnswer {
-    pub nodes: Vec<NodeJson>,
+    #[schemars(with = "Vec<NodeJson>")]
+    nodes: NodeList,
+}
+
+impl NodesAnswer {
+    pub fn of<'v>(view: &Arc<View>, nodes: impl Iterator<Item = &'v Arc<quorumscale_state::Node>>) -> Json<Self> {
+        Json(Self { nodes: NodeList(view.clone(), nodes.cloned().collect()) })
+    }
+}
+
+/// Converts each node as it is written, which saves the memory for a converted fleet.
+struct NodeList(Arc<View>, Vec<Arc<quorumscale_state::Node>>);
+
+impl Serialize for NodeList {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.1.iter().map(|node| NodeJson::from(render::node(&self.0, node))))
+    }
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -209,8 +225,7 @@ async fn list(
 ) -> Result<Json<NodesAnswer>, OperationError> {
     if let Some(member) = principal.member() {
         let member = quorumscale_admin::auth::members::require_self(&view, member, &filter.user)?;
-        let nodes = view.nodes_of_user(member).map(|node| render::node(&view, node).into()).collect();
-        return Ok(Json(NodesAnswer { nodes }));
+        return Ok(NodesAnswer::of(&view, view.nodes_of_user(member)));
     }
     let owner = match filter.user.as_str() {
         "" => None,
@@ -225,13 +240,11 @@ async fn list(
         (Some(Some(wanted)), Owner::User(user)) => wanted == user,
         _ => false,
     };
-    let nodes = view.nodes().filter(|node| wanted(node)).map(|node| render::node(&view, node).into()).collect();
-    Ok(Json(NodesAnswer { nodes }))
+    Ok(NodesAnswer::of(&view, view.nodes().filter(|node| wanted(node))))
 }
 
 async fn list_unapproved(ReadState(view): ReadState) -> Json<NodesAnswer> {
-    let waiting = view.nodes_awaiting_approval();
-    Json(NodesAnswer { nodes: waiting.map(|node| render::node(&view, node).into()).collect() })
+    NodesAnswer::of(&view, view.nodes_awaiting_approval())
 }
 
 async fn show(Path(node): Path<String>, ReadState(view): ReadState) -> Result<Json<NodeAnswer>, OperationError> {

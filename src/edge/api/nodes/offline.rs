@@ -2,11 +2,11 @@
 
 use crate::Options;
 use crate::rest::body::OptionalBody;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::{self, ReadState};
 use crate::route::operation;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::absence::cleanup::{self, CleanupPreview, CleanupQuery};

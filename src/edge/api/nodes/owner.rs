@@ -3,8 +3,8 @@
 use super::{NodeAnswer, node_id};
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::request;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{WriteContext, formats, nodes};

@@ -3,9 +3,9 @@
 use super::listing::{MAX_TEXT, Page, scan, search};
 use super::node_id;
 use crate::Options;
+use crate::rest::json::Json;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;

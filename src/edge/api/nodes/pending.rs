@@ -1,13 +1,13 @@
 //! Lists the logins and SSH sessions that are awaiting approval, and reports the decision about one.
 
 use super::NodeJson;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;

@@ -3,10 +3,10 @@
 use crate::Options;
 use crate::auth::headers::CurrentSession;
 use crate::rest::body::{Body, OptionalBody};
+use crate::rest::json::Json;
 use crate::rest::query::{LegacyParams, Query};
 use crate::rest::request::{AllowStale, MAX_IDEMPOTENCY_KEY, ReadState};
 use crate::rest::schema;
-use axum::Json;
 use axum::extract::{Extension, Path, Request, State};
 use axum::response::Response;
 use quorumscale_admin::auth::Principal;

@@ -1,11 +1,11 @@
 //! The signed-in user's own sign-in methods and sessions.
 
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::types::{self, Empty};
 use crate::{Options, console};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::accounts::methods::{MAX_BODY, NewMethods};

@@ -1,7 +1,7 @@
 //! The state of outgoing email.
 
+use crate::rest::json::Json;
 use crate::rest::request::ReadState;
-use axum::Json;
 use quorumscale_state::outbox;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

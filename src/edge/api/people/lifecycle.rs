@@ -2,11 +2,11 @@
 
 use crate::Options;
 use crate::rest::body::{Body, OptionalBody};
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::{ReadState, id};
 use crate::route::operation;
 use crate::types::Empty;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;

@@ -2,10 +2,10 @@
 
 use crate::Options;
 use crate::nodes::pending;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::types::Empty;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Myself;
 use quorumscale_admin::error::OperationError;

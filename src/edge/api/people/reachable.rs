@@ -3,9 +3,9 @@
 use crate::Options;
 use crate::nodes::listing::scan;
 use crate::nodes::peers::OpenPorts;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::auth::Myself;
 use quorumscale_admin::error::OperationError;

@@ -3,11 +3,11 @@
 //! These operations are read-only, but use `POST` because the request may include a policy to evaluate.
 
 use crate::rest::body::{Body, OptionalBody};
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;

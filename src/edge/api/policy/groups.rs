@@ -2,11 +2,11 @@
 
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::Empty;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;

@@ -1,12 +1,12 @@
 //! Lists, compares and restores policy versions.
 
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, id};
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::policy::workers::{HISTORY, READS};

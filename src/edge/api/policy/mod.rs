@@ -7,10 +7,10 @@ pub mod recording;
 
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;

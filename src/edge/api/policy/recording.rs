@@ -5,11 +5,11 @@ mod storage;
 
 use crate::Options;
 use crate::audit::render_record;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::AuditRecord;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::policy::workers::READS;

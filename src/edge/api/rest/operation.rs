@@ -7,6 +7,7 @@
 use crate::Options;
 use crate::auth::request_limits;
 use crate::openapi::{Describe, Draft};
+use crate::rest::json::Json;
 use crate::rest::problem::ApiError;
 use axum::extract::{Extension, FromRequest, FromRequestParts, Request};
 use axum::http::Method;
@@ -260,7 +261,7 @@ impl<T: Describe + IntoResponse> Reply for Result<T, OperationError> {
     }
 }
 
-impl<T: schemars::JsonSchema + serde::Serialize> Reply for axum::Json<T> {
+impl<T: schemars::JsonSchema + serde::Serialize> Reply for Json<T> {
     fn into_response(self) -> Response {
         IntoResponse::into_response(self)
     }

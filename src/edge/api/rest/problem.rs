@@ -1,5 +1,6 @@
 //! Turns the errors of operations into HTTP responses.
 
+use crate::rest::json::Json;
 use crate::types::Problem;
 use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -99,7 +100,7 @@ impl IntoResponse for ApiError {
         let problem =
             Problem { title, status: status.as_u16(), detail, errors: causes, code: grpc_code(status), message };
         let body = ProblemResponse { problem, reason, request_id: TraceId::current().map(|id| id.to_string()) };
-        let mut response = (status, axum::Json(body)).into_response();
+        let mut response = (status, Json(body)).into_response();
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM));
         if let Some(seconds) = retry_after {

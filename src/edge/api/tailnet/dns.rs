@@ -1,13 +1,14 @@
 //! DNS records, name servers and the base domain.
 
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::{Options, types};
+use axum::Extension;
 use axum::extract::State;
-use axum::{Extension, Json};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{LocalSettings, WriteContext, dns};

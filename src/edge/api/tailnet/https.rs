@@ -2,12 +2,13 @@
 
 use crate::Options;
 use crate::rest::body::OptionalBody;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::Empty;
+use axum::Extension;
 use axum::extract::State;
-use axum::{Extension, Json};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::dns::https::{self, HttpsSetup, HttpsStatus};
 use quorumscale_admin::error::OperationError;

@@ -2,9 +2,9 @@
 
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::route::operation;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::import::{self, ImportAnswer, ImportRequest};

@@ -2,10 +2,10 @@
 
 use crate::Options;
 use crate::rest::body::{Body, OptionalBody};
+use crate::rest::json::Json;
 use crate::rest::operation::{Operation, Reach};
 use crate::rest::request::ReadState;
 use crate::route::operation;
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::auth::{Permission, Principal};

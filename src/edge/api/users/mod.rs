@@ -4,13 +4,13 @@ pub mod roles;
 mod search;
 
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::{ReadState, id};
 use crate::route::operation;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::RequestAuthor;
 use quorumscale_admin::auth::{Permission, Principal};

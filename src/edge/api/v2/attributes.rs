@@ -1,12 +1,12 @@
 //! The operations on posture attributes.
 
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::rest::schema;
 use crate::rest::shared::SetAttribute;
 use crate::{Options, types};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::attributes::{self, NodeAttributes, change};

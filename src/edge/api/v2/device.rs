@@ -2,10 +2,9 @@
 
 use super::timestamp;
 use crate::Options;
-use crate::rest::render;
 use quorumscale_admin::LocalSettings;
 use quorumscale_config::key;
-use quorumscale_state::{Node, State as View};
+use quorumscale_state::{Node, Owner, State as View, User, tagged_devices};
 use quorumscale_tailcfg::{ClientRelease, DerpMap};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -140,32 +139,38 @@ impl<'v> Renderer<'v> {
     }
 
     pub fn device(&self, node: &Node, with_details: bool) -> Device {
-        let rendered = render::node(self.view, node);
-        let host: Value = serde_json::from_str(&node.hostinfo.json).unwrap_or_default();
+        let login = |user: &User| if user.email.is_empty() { user.name.clone() } else { user.email.clone() };
+        let (user, tags) = match &node.owner {
+            Owner::User(id) => (self.view.user(*id).map(|user| login(user)).unwrap_or_default(), Vec::new()),
+            Owner::Tags(tags) => (login(&tagged_devices()), tags.iter().map(ToString::to_string).collect()),
+        };
+        let is_online = self.view.is_shown_online(node);
+        // Parsing is slow, and few nodes need it.
+        let host: Value = match with_details || node.hostinfo.json.contains("ShieldsUp") {
+            true => serde_json::from_str(&node.hostinfo.json).unwrap_or_default(),
+            false => Value::Null,
+        };
         let version = node.hostinfo.ipn_version.parse::<ClientRelease>().ok();
         Device {
-            addresses: rendered.ip_addresses,
-            name: self.view.domain_name(node).unwrap_or(rendered.given_name),
-            node_id: rendered.id.clone(),
-            id: rendered.id,
+            addresses: node.addresses().map(|address| address.to_string()).collect(),
+            name: self.view.domain_name(node).unwrap_or_else(|| node.given_name.clone()),
+            node_id: node.id.to_string(),
+            id: node.id.to_string(),
             authorized: !node.awaits_approval,
-            user: rendered
-                .user
-                .map(|user| if user.email.is_empty() { user.name } else { user.email })
-                .unwrap_or_default(),
-            tags: rendered.tags,
+            user,
+            tags,
             key_expiry_disabled: self.view.is_expiry_disabled(node),
             created: timestamp(node.created),
             expires: node.nominal_expiry().map(timestamp),
-            hostname: rendered.name,
+            hostname: node.hostinfo.hostname.clone(),
             is_ephemeral: node.ephemeral,
             is_external: false,
-            connected_to_control: rendered.online,
+            connected_to_control: is_online,
             multiple_connections: self.view.has_multiple_connections(node.id),
-            last_seen: node.last_seen.filter(|_| !rendered.online).map(timestamp),
+            last_seen: node.last_seen.filter(|_| !is_online).map(timestamp),
             blocks_incoming_connections: host["ShieldsUp"] == true,
-            machine_key: rendered.machine_key,
-            node_key: rendered.node_key,
+            machine_key: node.machine_key.to_string(),
+            node_key: node.node_key.to_string(),
             os: node.hostinfo.os.clone(),
             client_version: node.hostinfo.ipn_version.clone(),
             update_available: version.zip(self.latest_version).is_some_and(|(own, latest)| own < latest),

@@ -5,12 +5,12 @@ use super::key_request::{KeyRequest, NewDevices};
 use super::{federated, oauth_settings, tags};
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::{Empty, TailnetKey};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Permission::{
     Administer, ManageAuthKeys, ManageFederation, ManageOauthClients, ReadAuthKeys, ReadFederation, ReadOauthClients,

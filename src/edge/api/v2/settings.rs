@@ -1,11 +1,12 @@
 //! The tailnet's settings in Tailscale's format.
 
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::{Options, PolicyMode};
+use axum::Extension;
 use axum::extract::State;
-use axum::{Extension, Json};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{LocalSettings, WriteContext, settings};

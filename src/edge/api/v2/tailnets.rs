@@ -3,11 +3,11 @@
 use super::timestamp;
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::{Operation, Reach};
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, invalid_param};
 use crate::types::Empty;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::{ErrorKind, OperationError};

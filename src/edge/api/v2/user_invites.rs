@@ -2,11 +2,11 @@
 
 use super::list_body::ListBody;
 use crate::Options;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use crate::types::Empty;
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::auth::Principal;

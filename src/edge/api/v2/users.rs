@@ -3,12 +3,12 @@
 use super::timestamp;
 use crate::Options;
 use crate::rest::body::{Body, OptionalBody};
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, invalid_param};
 use crate::route::operation;
 use crate::types::{Empty, ZERO_TIME};
-use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;

@@ -5,13 +5,14 @@ pub(super) mod warnings;
 
 use super::{NodeJson, node_id};
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::render;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::{Options, types};
+use axum::Extension;
 use axum::extract::{Path, State};
-use axum::{Extension, Json};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ipnet::IpNet;

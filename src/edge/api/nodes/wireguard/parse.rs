@@ -1,7 +1,7 @@
 //! Converts a file to peers for callers other than the CLI.
 
 use crate::rest::body::Body;
-use axum::Json;
+use crate::rest::json::Json;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::error_text::has_private_key;
 use quorumscale_admin::wireguard::MAX_PEERS;

@@ -1,7 +1,8 @@
 //! Lists the settings of WireGuard peers that clients will not use.
 
+use crate::rest::json::Json;
 use crate::rest::request::ReadState;
-use axum::{Extension, Json};
+use axum::Extension;
 use quorumscale_admin::LocalSettings;
 use quorumscale_admin::wireguard::warnings;
 use quorumscale_state::Node;

@@ -2,10 +2,10 @@
 
 use super::storage;
 use crate::Options;
+use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::request::{ReadState, invalid_param};
-use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::header;

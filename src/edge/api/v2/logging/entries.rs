@@ -2,8 +2,8 @@
 
 use super::entry_filter::EntryFilter;
 use crate::openapi::{Describe, Draft};
+use crate::rest::json::Json;
 use crate::rest::request::ReadState;
-use axum::Json;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};

@@ -3,9 +3,9 @@
 use super::stream_request::{self, StreamRequest};
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::json::Json;
 use crate::rest::request::ReadState;
 use crate::types::{Empty, ZERO_TIME};
-use axum::Json;
 use axum::extract::State;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
