@@ -31,7 +31,8 @@ SITE_NODES, SITE_USERS = 1000, 50
 TEAMS = [range(0, 2), range(2, 18), range(18, 34), range(34, SITE_USERS)]
 SITES = range(math.ceil(NODES / SITE_NODES))
 # How often each task runs during the day.
-POLLS, POLICY_CHANGES, BACKUPS, SAMPLES = 120, 12, 4, 120
+POLLS, POLICY_CHANGES, BACKUPS = (math.ceil(count * DURATION / int(os.environ.get("DAY", DURATION))) for count in (120, 12, 4))
+SAMPLES = 120
 POLLED = ["devices", "acl", "keys", "users", "dns/configuration", "settings", "webhooks"]
 TIMEOUT = 60
 # The growth from the third quarter of the day to the fourth that still counts as level: a factor and a margin for

@@ -3,10 +3,12 @@
 # shellcheck shell=bash disable=SC2154,SC2034
 
 nodes=${NODES:-10000} duration=${DURATION:-3600}
+export DAY=${DAY:-$duration}
 helper=$root/benches/workday.py
 
 prepare() {
-  check_numbers NODES DURATION
+  check_numbers NODES DURATION DAY
+  ((DAY >= duration)) || die "DAY=$DAY: must be at least DURATION ($duration)"
   ((duration >= 10)) || die "DURATION=$duration: must be at least 10 seconds"
   ((nodes / (replicas - 1) + 1000 <= $(ulimit -Hn))) ||
     die "with $(ulimit -Hn) open files each, the other replicas cannot accept a restarting one's clients. Raise REPLICAS."
@@ -26,7 +28,7 @@ measure() {
   say "registering and connecting the nodes"
   timeout "$helper_lifetime" "$driver" debug swarm --servers "$bench_servers" --nodes "$nodes" --concurrency 64 \
     --auth-key "@$cluster/keys" --assume-fleet --until connect --wait 10m --keep -o json \
-    --workday "${duration}s" --workday-command "touch '$cluster/started'" >"$cluster/swarm.json" &
+    --workday "${duration}s" --workday-pace "${DAY}s" --workday-command "touch '$cluster/started'" >"$cluster/swarm.json" &
   swarm_pid=$!
   until [ -e "$cluster/started" ]; do
     kill -0 "$swarm_pid" 2>/dev/null || die "the load generator failed: $(cat "$cluster/swarm.json")"
@@ -57,7 +59,7 @@ enable_operations() {
   read -ra settings <<<"${SETTINGS:-}"
   "$binary" generate secret >"$cluster/backup.key"
   server "$cluster" 1 settings set "cluster.backup.directory=$cluster/backups" cluster.backup.keep=3 \
-    "cluster.backup.interval=$((duration / 6 > 60 ? duration / 6 : 60))s" metrics.per_node=true "${settings[@]}" \
+    "cluster.backup.interval=$((DAY / 6 > 60 ? DAY / 6 : 60))s" metrics.per_node=true "${settings[@]}" \
     "cluster.backup.key=$(cat "$cluster/backup.key")"
   echo bench >"$cluster/token"
   server "$cluster" 1 audit stream set-splunk --url http://127.0.77.1:8099/ --token-file "$cluster/token"

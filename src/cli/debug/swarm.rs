@@ -68,6 +68,9 @@ pub(super) struct Swarm {
     /// reusable keys in --auth-key that are not ephemeral
     #[arg(long, value_name = "duration", requires = "auth_key")]
     workday: Option<String>,
+    /// Make --workday the start of a day of this length, instead of compressing a whole day into it
+    #[arg(long, value_name = "duration", requires = "workday")]
+    workday_pace: Option<String>,
     /// Shell command to start together with --workday
     #[arg(long, value_name = "command", requires = "workday")]
     workday_command: Option<String>,
@@ -183,12 +186,18 @@ fn extra_phases(args: &Swarm) -> Result<ExtraPhases, Error> {
         let text = args.workday.as_deref().unwrap_or_default();
         return Err(Error::message(format!("--workday {text}: must be between 1s and 7d")));
     }
+    let workday_pace = args.workday_pace.as_deref().map(|text| time("--workday-pace", text)).transpose()?;
+    if workday_pace.zip(workday).is_some_and(|(pace, length)| !(length..=MAX_WORKDAY).contains(&pace)) {
+        let text = args.workday_pace.as_deref().unwrap_or_default();
+        return Err(Error::message(format!("--workday-pace {text}: must be between --workday and 7d")));
+    }
     if (reconnects.is_some() || workday.is_some()) && until(&args.until)? == LastPhase::Join {
         return Err(Error::message("--reconnects and --workday need connected nodes: use --until connect"));
     }
     Ok(ExtraPhases {
         reconnects: reconnects.unwrap_or(0),
         workday: workday.unwrap_or_default(),
+        workday_pace,
         workday_command: args.workday_command.clone(),
     })
 }

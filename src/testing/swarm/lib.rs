@@ -122,6 +122,8 @@ pub struct ExtraPhases {
     pub reconnects: usize,
     /// The duration of the workday phase, or zero to skip it. Its CI nodes need reusable keys.
     pub workday: Duration,
+    /// The length of the day whose start that phase simulates. Defaults to its duration.
+    pub workday_pace: Option<Duration>,
     /// A shell command that starts together with the workday phase.
     pub workday_command: Option<String>,
 }
@@ -245,7 +247,7 @@ async fn run_phases(
         }
     }
     if until >= LastPhase::Connect && !extra.workday.is_zero() {
-        let day = workday::run(swarm, extra.workday, extra.workday_command.as_deref(), progress);
+        let day = workday::run(swarm, extra, progress);
         full.workday = Some(swarm.phase(day).await);
     }
     swarm.stop();

@@ -1,8 +1,8 @@
 //! The workday phase, in which the tailnet changes constantly.
 //!
 //! Every other node is a laptop, which sleeps about twice and changes networks once in each period that it is awake.
-//! The other nodes stay connected. Ephemeral CI nodes come and go. All periods are fractions of the phase's duration,
-//! so a shorter phase has the same events at a higher rate.
+//! The other nodes stay connected. Ephemeral CI nodes come and go. All periods are fractions of the day's length,
+//! so a shorter day has the same events at a higher rate.
 //!
 //! Like real clients, the nodes retry when a server is unavailable, and the latencies include the retries.
 
@@ -11,7 +11,7 @@ use super::node::Node;
 use super::phases::Times;
 use super::report::{Operations, Traffic, Workday};
 use super::token_watch::TokenWatch;
-use super::{Progress, SPARES, Swarm, storm};
+use super::{ExtraPhases, Progress, SPARES, Swarm, storm};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -31,9 +31,10 @@ const PROBES: f64 = 600.0;
 const TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(150);
 
-/// Simulates a day of the given length, and runs `command` alongside it.
-pub(super) async fn run(swarm: &Arc<Swarm>, length: Duration, command: Option<&str>, progress: &Progress) -> Workday {
-    let day = Arc::new(Day::new(swarm.clone(), length));
+/// Simulates a day, and runs its command alongside it.
+pub(super) async fn run(swarm: &Arc<Swarm>, extra: &ExtraPhases, progress: &Progress) -> Workday {
+    let (length, command) = (extra.workday, extra.workday_command.as_deref());
+    let day = Arc::new(Day::new(swarm.clone(), extra.workday_pace.unwrap_or(length), length));
     let (laptops, always_on): (Vec<_>, Vec<_>) = swarm.nodes().into_iter().partition(|node| is_laptop(node.number));
     let before = (received(&always_on), received(&laptops));
     swarm.recoveries.store(Some(Arc::default()));
@@ -80,6 +81,7 @@ fn is_laptop(node: usize) -> bool {
 struct Day {
     swarm: Arc<Swarm>,
     started: Instant,
+    end: Instant,
     length: Duration,
     registrations: Tally,
     reconnects: Tally,
@@ -89,14 +91,25 @@ struct Day {
 }
 
 impl Day {
-    fn new(swarm: Arc<Swarm>, length: Duration) -> Self {
+    fn new(swarm: Arc<Swarm>, length: Duration, simulated: Duration) -> Self {
+        let started = Instant::now();
         let [registrations, reconnects, updates, deliveries, logouts] = Default::default();
-        Self { swarm, started: Instant::now(), length, registrations, reconnects, updates, deliveries, logouts }
+        Self {
+            swarm,
+            started,
+            end: started + simulated,
+            length,
+            registrations,
+            reconnects,
+            updates,
+            deliveries,
+            logouts,
+        }
     }
 
     /// Waits for a fraction of the day. Returns false if the day ends first.
     async fn wait(&self, fraction: f64) -> bool {
-        let (wanted, end) = (Instant::now() + self.length.mul_f64(fraction), self.started + self.length);
+        let (wanted, end) = (Instant::now() + self.length.mul_f64(fraction), self.end);
         tokio::time::sleep_until(wanted.min(end).into()).await;
         wanted < end
     }
