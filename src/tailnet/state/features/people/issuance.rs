@@ -28,7 +28,7 @@ pub(crate) struct Issuance {
 }
 
 macro_rules! credentials {
-    ($($Table:ident: $Kind:ident),*) => {
+    ($($Table:ident: $Kind:ident, $is_reissued:expr;)*) => {
         const TABLES: &[u8] = &[$($Table::NUMBER),*];
 
         fn created(txn: &Transaction) -> Vec<AssetId> {
@@ -39,14 +39,47 @@ macro_rules! credentials {
             )*
             all
         }
+
+        fn reissued(txn: &Transaction) -> Vec<AssetId> {
+            let mut all = Vec::new();
+            $(
+                let is_reissued: IsReissued<<$Table as Table>::Record> = $is_reissued;
+                for key in txn.written_keys::<$Table>() {
+                    let records = txn.record_before::<$Table>(&key).zip($Table::get(&txn.tables, &key));
+                    if records.is_some_and(|(old, new)| is_reissued(&old, new)) {
+                        all.push(AssetId::$Kind(key));
+                    }
+                }
+            )*
+            all
+        }
     };
 }
 
-credentials!(
-    ApiKeys: ApiKey, PreAuthKeys: AuthKey, OauthClients: OauthClient, FederatedIdentities: FederatedIdentity,
-    Webhooks: Webhook, Directories: ScimToken, UserInvites: Invitation, Invitations: ReplicaInvitation, Shares: Share,
-    ConsoleSessions: Session
-);
+/// Returns true if an edit can give its author access, just as creating the credential would.
+type IsReissued<Record> = fn(old: &Record, new: &Record) -> bool;
+
+fn never<Record>(_: &Record, _: &Record) -> bool {
+    false
+}
+
+credentials! {
+    ApiKeys: ApiKey, never;
+    PreAuthKeys: AuthKey, never;
+    OauthClients: OauthClient, |old, new| !new.scopes.is_subset(&old.scopes) || !new.tags.is_subset(&old.tags);
+    FederatedIdentities: FederatedIdentity, |old, new| {
+        old.trust != new.trust
+            || !new.settings.scopes.is_subset(&old.settings.scopes)
+            || !new.settings.tags.is_subset(&old.settings.tags)
+    };
+    Webhooks: Webhook, |old, new| old.secret_salt != new.secret_salt;
+    // A new token replaces the whole issuance.
+    Directories: ScimToken, never;
+    UserInvites: Invitation, never;
+    Invitations: ReplicaInvitation, never;
+    Shares: Share, never;
+    ConsoleSessions: Session, never;
+}
 
 pub(crate) fn of<'s>(state: &'s State, id: &AssetId) -> Option<&'s Issuance> {
     state.tables.issuances.get(&id.row()).map(AsRef::as_ref)
@@ -85,12 +118,24 @@ impl Issuance {
         self
     }
 
+    fn shared_with(mut self, editor: Self) -> Self {
+        self.people.extend(editor.people);
+        self.demoted.extend(editor.demoted);
+        editor.issuers.into_iter().for_each(|row| self.add_issuer(row));
+        self
+    }
+
+    fn add_issuer(&mut self, row: String) {
+        self.issuers.retain(|other| *other != row);
+        if self.issuers.len() == MAX_ISSUERS {
+            self.issuers.remove(MAX_ISSUERS / 2);
+        }
+        self.issuers.push(row);
+    }
+
     fn below(state: &State, issuer: AssetId) -> Self {
         let mut child = Self { awaits_owner: false, ..of(state, &issuer).cloned().unwrap_or_default() };
-        if child.issuers.len() == MAX_ISSUERS {
-            child.issuers.remove(MAX_ISSUERS / 2);
-        }
-        child.issuers.push(issuer.row());
+        child.add_issuer(issuer.row());
         child
     }
 
@@ -172,6 +217,10 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
             if let (AssetId::ApiKey(_) | AssetId::Session(_), Some(person)) = (&id, issuance.person) {
                 users::check_enabled(txn, person)?;
             }
+            store(txn, &id, issuance);
+        }
+        for id in reissued(txn) {
+            let issuance = of(txn, &id).cloned().unwrap_or_default().shared_with(Issuance::by_caller(txn).0);
             store(txn, &id, issuance);
         }
     }

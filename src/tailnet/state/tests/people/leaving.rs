@@ -36,6 +36,37 @@ fn offboarding_revokes_keys_and_invitations_that_the_user_created_for_others() {
 }
 
 #[test]
+fn credential_is_revoked_with_whoever_redirected_or_widened_it() {
+    let fields = |subject: &str, scope: &str, description: &str| {
+        let (issuer, audience) = ("https://issuer.example.com".into(), "api".into());
+        let scopes = [scope.parse().unwrap()].into();
+        (
+            TrustRules { issuer, subject: subject.into(), audience, claims: Default::default() },
+            OauthSettings { scopes, tags: Default::default(), description: description.into() },
+        )
+    };
+    let command = |edit| Command::EditFederatedIdentity { id: "fed-1".into(), edit };
+    for (subject, scope, is_kept) in
+        [("repo:acme", "dns", true), ("repo:bob", "dns", false), ("repo:acme", "all", false)]
+    {
+        for is_leak in [false, true] {
+            let mut world = World::new();
+            create_keys_as_bob(&mut world, Vec::new());
+            let (trust, settings) = fields("repo:acme", "dns", "");
+            world.ok(command(FederationEdit::Create { trust, settings, creator: Some(ALICE) }));
+            let (trust, settings) = fields(subject, scope, "edited");
+            let bob = Credential::ApiKey(ApiKeyId(1), Role::Admin);
+            world.run_as(bob.into(), command(FederationEdit::Update { trust, settings })).unwrap();
+            match is_leak {
+                true => edit(&mut world, PeopleEdit::RevokeChain(ApiKeyId(1))).unwrap(),
+                false => offboard(&mut world, BOB, &[]).unwrap(),
+            };
+            assert_eq!(world.state.federated_identity("fed-1").is_some(), is_kept, "{subject} {scope} {is_leak}");
+        }
+    }
+}
+
+#[test]
 fn transferred_key_keeps_registering_nodes_for_the_same_user() {
     let mut world = World::new();
     create_keys_as_bob(&mut world, vec![Owner::User(ALICE)]);
