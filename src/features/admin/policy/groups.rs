@@ -7,7 +7,7 @@ use crate::{Options, RequestAuthor, WriteContext};
 use jsonc_parser::cst::{CstArray, CstRootNode};
 use quorumscale_config::key;
 use quorumscale_policy::user_named;
-use quorumscale_state::people::directory;
+use quorumscale_state::people::{access, directory};
 use quorumscale_state::{State as View, User};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -79,6 +79,14 @@ pub async fn edit(
     if change.is_none() && options.setting(key::ACCESS_REQUESTS_GROUPS).contains(&name) {
         return Err(OperationError::conflict(format!(
             "members can request {name}: remove it from access_requests.groups first"
+        )));
+    }
+    // Otherwise, the membership would apply to a later group with the same name.
+    let open = access::requests(&view).find(|(_, it)| change.is_none() && it.group == name && it.end().is_some());
+    if let Some((user, _)) = open {
+        return Err(OperationError::conflict(format!(
+            "{} has an open request for {name}: deny or revoke it first (see \"quorumscale access list\")",
+            user.name
         )));
     }
     let (version, action) = (
