@@ -377,9 +377,10 @@ impl MembershipChanges {
         Ok(())
     }
 
-    /// Returns the members that currently respond.
+    /// Returns the members that currently respond, apart from those that are about to stop.
     async fn responding(&self) -> BTreeSet<ReplicaId> {
-        self.prober.probe_all().await.into_iter().filter(|(_, response)| response.is_ok()).map(|(id, _)| id).collect()
+        let responses = self.prober.probe_all().await.into_iter();
+        responses.filter(|(id, response)| response.is_ok() && !self.node.is_leaving(*id)).map(|(id, _)| id).collect()
     }
 }
 

@@ -57,7 +57,7 @@ pub enum Refusal {
     LastVoter { id: ReplicaId },
     #[error(
         "removing replica {id} would lose quorum: the remaining voters would be {left:?}, with {alive} responding and \
-         {needed} required; start the other replicas first, or add a new one"
+         {needed} required; start the other replicas first, or add a new one. A stopping replica doesn't count"
     )]
     WouldLoseQuorum { id: ReplicaId, left: Vec<u64>, alive: usize, needed: usize },
     // Release 0.1.0 recognizes this refusal by the end of its text.

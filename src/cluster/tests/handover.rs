@@ -132,7 +132,7 @@ async fn leaving_replica_announces_and_steps_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn transfer_skips_leaving_replicas() {
+async fn transfer_and_removal_do_not_rely_on_leaving_replicas() {
     let replicas = TestReplicas::three().await;
     replicas.announce().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
@@ -151,6 +151,8 @@ async fn transfer_skips_leaving_replicas() {
         replicas.at(leader).view().replica(ReplicaId(leaves)).unwrap().standing == Standing::Leaving
     })
     .await;
+    let refused = replicas.at(leader).remove(ReplicaId(stays)).await.unwrap_err().to_string();
+    assert!(refused.contains("would lose quorum"), "{refused}");
     assert_eq!(replicas.at(leader).transfer_leader(None).await.unwrap(), ReplicaId(stays));
     leave(leader).await;
     eventually("the new leader is in contact with its followers", || {
