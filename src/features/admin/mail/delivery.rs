@@ -17,7 +17,7 @@ const REPORT_AFTER: u32 = 3;
 pub async fn run(options: Options) {
     let cluster = &options.cluster;
     let (mut applied, mut leadership) = (cluster.applied(), cluster.leadership());
-    let (mut version, mut reported) = (cluster.view().settings_version(), None);
+    let (mut version, mut reported) = (cluster.view().settings_version(), cluster.reported(Concern::Mail));
     let mut last_failure = None;
     loop {
         let (is_leader, now) = (*leadership.borrow_and_update(), cluster.now());

@@ -1,4 +1,5 @@
-//! Email that waits for delivery, and the results of recent messages. The leader sends them in order.
+//! Email that waits for delivery, and the results of recent messages. The leader sends them as they become due.
+//! One recipient's notices stay in order, so that "offline" never arrives after "back online".
 
 use crate::apply::{Edited, Transaction};
 use crate::index::Indexes;
@@ -8,6 +9,7 @@ use crate::refusal::Limit;
 use crate::table::{Outbox, UserInvites};
 use crate::{Refused, State, Time};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub const FORMAT: u32 = 12;
@@ -20,6 +22,7 @@ const FIRST_DELAY: Duration = Duration::from_secs(2);
 const MAX_DELAY: Duration = Duration::from_secs(15 * 60);
 /// About a day. Attempts are counted instead of time, so that an outage or a clock jump loses no message.
 const MAX_ATTEMPTS: u32 = 105;
+const SPACING: Duration = Duration::from_millis(1);
 const RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// The reason for a message. A new message about an invitation replaces the previous one.
@@ -87,7 +90,7 @@ impl Message {
         }
     }
 
-    /// Returns false if the link no longer works, or if its user now has another address.
+    /// Returns false if the link no longer works, if its user now has another address, or if the recipient is disabled.
     pub fn is_current(&self, state: &State, now: Time) -> bool {
         match &self.topic {
             Topic::Invitation(id) => invites::get(state, id, now)
@@ -95,7 +98,10 @@ impl Message {
                 .and_then(|it| state.user(it.user))
                 .is_some_and(|user| user.email == self.to),
             Topic::Share(id) => state.share(*id).is_some_and(|share| share.is_open(now)),
-            Topic::Notice => true,
+            Topic::Notice => {
+                let users = state.users().filter(|user| user.email.eq_ignore_ascii_case(&self.to));
+                users.map(|user| !user.is_disabled()).max().unwrap_or(true)
+            }
         }
     }
 }
@@ -137,6 +143,7 @@ impl OutboxEdit {
                         ..email.clone()
                     };
                     record(txn, email);
+                    keep_behind(txn, key);
                 }
             }
             Self::RetryNow => end_delays(txn),
@@ -148,6 +155,8 @@ impl OutboxEdit {
 /// Queues messages. A notice that doesn't fit is listed as failed.
 pub(super) fn queue(txn: &mut Transaction, messages: &[Message]) -> Result<(), Refused> {
     let mut recipients: Vec<_> = waiting(txn).map(|email| email.message.to.clone()).collect();
+    let mut latest = BTreeMap::new();
+    latest.extend(waiting(txn).filter(|it| is_notice(&it.message)).map(|it| (it.message.to.clone(), it.time)));
     for message in messages {
         let is_full = recipients.len() >= MAX_WAITING_NOTICES
             || recipients.iter().filter(|to| **to == message.to).count() >= MAX_PER_RECIPIENT;
@@ -158,9 +167,28 @@ pub(super) fn queue(txn: &mut Transaction, messages: &[Message]) -> Result<(), R
             Topic::Share(_) | Topic::Notice => Delivery::Queued,
         };
         recipients.push(message.to.clone());
-        record(txn, Email { message: message.clone(), delivery, attempts: 0, time: txn.now() });
+        let previous = latest.get(&message.to).filter(|_| is_notice(message) && delivery.is_waiting());
+        let time = previous.map_or(txn.now(), |time| txn.now().max(*time + SPACING));
+        record(txn, Email { message: message.clone(), delivery, attempts: 0, time });
     }
     Ok(())
+}
+
+fn is_notice(message: &Message) -> bool {
+    message.topic == Topic::Notice
+}
+
+/// Moves a recipient's later notices behind one that was delayed. The attempt counts for them too, so they still expire.
+fn keep_behind(txn: &mut Transaction, key: &str) {
+    let Some(first) = get(txn, key).filter(|it| is_notice(&it.message) && it.delivery.is_waiting()).cloned() else {
+        return;
+    };
+    let follows = |it: &Message| is_notice(it) && it.to == first.message.to && it.id != first.message.id;
+    let later: Vec<_> = waiting(txn).filter(|email| follows(&email.message)).cloned().collect();
+    for (position, email) in (1..).zip(later) {
+        let (time, attempts) = (first.time + SPACING * position, email.attempts + 1);
+        txn.put::<Outbox>(email.message.key(), Email { time, attempts, delivery: first.delivery.clone(), ..email });
+    }
 }
 
 fn record(txn: &mut Transaction, mut email: Email) {
@@ -186,8 +214,9 @@ fn record(txn: &mut Transaction, mut email: Email) {
 
 pub(super) fn end_delays(txn: &mut Transaction) {
     let now = txn.now();
-    for (key, email) in txn.tables.outbox.clone().iter().filter(|(_, email)| email.time > now) {
-        txn.put::<Outbox>(key.clone(), Email { time: now, ..Email::clone(email) });
+    let delayed: Vec<_> = waiting(txn).chain(finished(txn)).filter(|email| email.time > now).cloned().collect();
+    for (position, email) in (0..).zip(delayed) {
+        txn.put::<Outbox>(email.message.key(), Email { time: now + SPACING * position, ..email });
     }
 }
 

@@ -131,3 +131,33 @@ fn merge_does_not_enable_a_disabled_user() {
         assert_refused(edit(&mut world, PeopleEdit::Merge { from, into }), "bob is disabled");
     }
 }
+
+#[test]
+fn notices_stay_in_order_until_their_recipient_leaves() {
+    use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit, Topic};
+    let mut world = World::new();
+    let carol = log_in(&mut world, "1", "carol", "carol@example.com");
+    let notice = |id: &str| Message {
+        id: id.into(),
+        topic: Topic::Notice,
+        to: carol.email.clone(),
+        subject: id.into(),
+        text: id.into(),
+    };
+    let queue = |id| OutboxEdit::Queue(vec![notice(id)]);
+    let fail = || OutboxEdit::Record { key: "c".into(), id: "c".into(), delivery: Delivery::Retrying("421".into()) };
+    for (step, order) in [
+        (queue("c"), "c"),
+        (queue("b"), "cb"),
+        (fail(), "cb"),
+        (queue("a"), "cba"),
+        (fail(), "cba"),
+        (OutboxEdit::RetryNow, "cba"),
+    ] {
+        world.edit(FeatureEdit::Outbox(step)).unwrap();
+        assert_eq!(String::from_iter(outbox::waiting(&world.state).map(|email| &*email.message.id)), order);
+    }
+    assert!(notice("a").is_current(&world.state, world.state.clock()));
+    offboard(&mut world, carol.id, &[]).unwrap();
+    assert!(!notice("a").is_current(&world.state, world.state.clock()));
+}
