@@ -67,6 +67,12 @@ async fn http01_certificate_is_shared_by_replicas() {
     let has_logged = |id| cluster.log(id).contains("there is no certificate for vpn.example.com");
     assert!((1..=3).any(has_logged), "no replica logged the failed order: {}", cluster.log(leader));
 
+    let is_failing = || {
+        let status = cluster.run(leader, &["cluster", "status"]);
+        !status.status.success() && String::from_utf8_lossy(&status.stdout).contains("CLIENTS CANNOT JOIN")
+    };
+    eventually("the status is not healthy", TIMEOUT, is_failing).await;
+
     // Fix the DNS record and force an immediate retry.
     pebble.set_addresses(NAME, &[cluster.address(one)]).await;
     cluster.signal(two, "HUP");

@@ -311,3 +311,17 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     assert!(output.status.success(), "cc failed: {}", String::from_utf8_lossy(&output.stderr));
     library
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setup_reports_a_failed_certificate_order() {
+    let mut machines = Machines::new().await;
+    let address = machines.address(1);
+    machines.environment = vec![
+        ("QUORUMSCALE_ACME_URL", format!("https://{address}:1/directory")),
+        ("QUORUMSCALE_TLS_LETSENCRYPT_LISTEN", format!("{address}:8081")),
+    ];
+    let server =
+        machines.set_up(1, "setup --server-url https://vpn.example.com:8080", "is set up and keeps trying").await;
+    let printed = server.output();
+    assert!(printed.contains("because there is no certificate") && !printed.contains("is running at"), "{printed}");
+}

@@ -22,6 +22,8 @@ const HINT_DELAY: Duration = Duration::from_secs(30);
 const REPLACE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a new voter waits for the initial settings, the virtual IP and the other replicas.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long to wait for the first certificate. A DNS challenge can take minutes.
+const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The progress of a new replica.
 #[derive(Debug, PartialEq, Eq)]
@@ -95,8 +97,32 @@ async fn finish(
         has_users = users.is_ok_and(|list| list["users"][0].is_object());
     }
     let url = status.client_access.as_ref().map_or(config.server_url.as_str(), |access| &access.server_url);
+    if matches!(config.tls, Some(quorumscale_config::Tls::Acme(_))) && url.starts_with("https:") {
+        await_certificate(context, client).await?;
+    }
     let text = warnings(&status) + &next_steps(&status, url, has_users, &context.invocation());
     context.show(text, &status)
+}
+
+/// Waits for the first certificate, without which none of the next steps work.
+async fn await_certificate(context: &mut Context<'_>, client: &Client) -> Result<(), Error> {
+    let (deadline, mut is_announced) = (Instant::now() + CERTIFICATE_TIMEOUT, false);
+    let reason = loop {
+        let status: serde_json::Value = client.call("getting cluster status", V1::getCluster).await.unwrap_or_default();
+        match status["joins_fail"].as_str() {
+            _ if status["certificate_end"].is_string() => return Ok(()),
+            Some(reason) => break reason.to_owned(),
+            None if Instant::now() > deadline => break "the server has no certificate yet".into(),
+            None if !std::mem::replace(&mut is_announced, true) => context.eprintln("Waiting for the certificate ..."),
+            None => {}
+        }
+        tokio::time::sleep(INTERVAL).await;
+    };
+    let program = context.invocation();
+    Err(Error::message(format!(
+        "{reason}.\nThe server is set up and keeps trying. Once \"{program} cluster status\" is healthy, continue with \
+         \"{program} console\"."
+    )))
 }
 
 /// Waits until the replica that this one replaces has been removed or is back.

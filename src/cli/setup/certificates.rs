@@ -47,7 +47,10 @@ pub(super) async fn choose(
         resolved.config.https().provider.as_ref().filter(|_| entry.url.is_https() && entry.url.ip().is_none())
     {
         match provider.test(entry.url.host()).await {
-            Ok(_) => covers_server = true,
+            Ok(notes) => {
+                notes.iter().for_each(|note| context.warn(note));
+                covers_server = true;
+            }
             Err(error) if setup.domain.is_empty() => return Err(Error::message(error.to_string())),
             Err(error) => context.warn(&format!("the server's own certificate needs port 80, because {error}")),
         }

@@ -116,8 +116,14 @@ impl JoinCheck {
         // During a move to HTTPS, the certificate is for the next URL.
         let own = if self.file.tls.is_some() && !self.url.is_https() { Ok(Trust::Trusted) } else { own };
         let addresses = resolved.into_iter().zip(results).collect();
-        let mut round =
-            Round { url: self.url.clone(), addresses, own, owners, has_worked: self.passing.borrow().is_some() };
+        let mut round = Round {
+            url: self.url.clone(),
+            addresses,
+            own,
+            owners,
+            has_worked: self.passing.borrow().is_some(),
+            order_failure: self.cluster.reported(Concern::Certificate),
+        };
         let passing: BTreeSet<_> = round.addresses.iter().filter(|(_, it)| it.is_ok()).map(|(ip, _)| *ip).collect();
         let is_complete = !passing.is_empty() && passing.len() == round.addresses.len();
         self.passing.send_replace((round.has_worked || !passing.is_empty()).then_some(passing));

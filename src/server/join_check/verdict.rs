@@ -16,6 +16,8 @@ pub struct Round {
     pub owners: BTreeMap<IpAddr, ReplicaId>,
     /// Whether a replica has reached the URL before, so that a failure is not due to NAT.
     pub has_worked: bool,
+    /// Why the last order of a certificate failed.
+    pub order_failure: Option<String>,
 }
 
 impl Round {
@@ -37,6 +39,12 @@ impl Round {
             };
             let text = format!("some addresses of {} don't work ({}). {remedy}", url.host(), details.join("; "));
             return Some((Concern::JoinsDegraded, text));
+        }
+        if let Some(reason) = self.order_failure.as_ref().filter(|_| self.own.is_err()) {
+            return Some((
+                Concern::JoinsFail,
+                format!("new and restarted clients cannot connect to {url}, because {reason}"),
+            ));
         }
         let details = if details.is_empty() { "the name does not resolve".into() } else { details.join("; ") };
         let is_ours = |failure: &&Failure| !matches!(failure, Failure::Unreachable(_) | Failure::NoRoute);
@@ -103,7 +111,15 @@ mod tests {
     fn verdict(results: &[Result<Trust, Failure>], has_worked: bool) -> Option<(Concern, String)> {
         let ip = |last: u8| IpAddr::from([192, 0, 2, last]);
         let (addresses, owners) = ((1..).map(ip).zip(results.to_vec()).collect(), [(ip(1), ReplicaId(1))].into());
-        Round { url: "https://vpn.example.com".parse().unwrap(), addresses, own: PASSES, owners, has_worked }.verdict()
+        Round {
+            url: "https://vpn.example.com".parse().unwrap(),
+            addresses,
+            own: PASSES,
+            owners,
+            has_worked,
+            order_failure: None,
+        }
+        .verdict()
     }
 
     #[test]
