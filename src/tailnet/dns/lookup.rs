@@ -32,11 +32,17 @@ pub async fn query(resolver: SocketAddr, domain: &str, kind: RecordType) -> Opti
         .then_some(response)
 }
 
+/// Treats a server's failure like silence, because it says nothing about the name.
+async fn answer(server: SocketAddr, name: &str, kind: RecordType) -> Option<Message> {
+    let is_answer = |it: &Message| matches!(it.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain);
+    query(server, name, kind).await.filter(is_answer)
+}
+
 /// Returns the name servers of the closest zone that contains a name. A resolver would cache a missing record.
 pub async fn authoritative_servers(mut name: &str) -> Vec<SocketAddr> {
     let mut addresses = Vec::new();
     while let Some((_, parent)) = name.split_once('.').filter(|_| addresses.is_empty()) {
-        let queries: Vec<_> = system_resolvers().into_iter().map(|it| query(it, parent, RecordType::NS)).collect();
+        let queries: Vec<_> = system_resolvers().into_iter().map(|it| answer(it, parent, RecordType::NS)).collect();
         let Some(response) = futures::future::join_all(queries).await.into_iter().flatten().next() else { break };
         // A wildcard CNAME leads to the servers of another zone.
         for record in response.answers.into_iter().take(MAX_SERVERS) {
@@ -50,7 +56,7 @@ pub async fn authoritative_servers(mut name: &str) -> Vec<SocketAddr> {
 
 /// Returns whether a server has a TXT record, or `None` if it doesn't respond.
 pub async fn has_text(server: SocketAddr, name: &str, value: &str) -> Option<bool> {
-    let response = query(server, name, RecordType::TXT).await?;
+    let response = answer(server, name, RecordType::TXT).await?;
     let is_match = |data: &RData| matches!(data, RData::TXT(text) if text.to_string() == value);
     // The response is truncated if a service has many hosts.
     (!response.metadata.truncation).then(|| response.answers.iter().any(|record| is_match(&record.data)))
@@ -58,12 +64,10 @@ pub async fn has_text(server: SocketAddr, name: &str, value: &str) -> Option<boo
 
 /// Returns a name's addresses from the first server that has an answer, or `None` if none has.
 pub async fn addresses(servers: &[SocketAddr], name: &str) -> Option<Vec<IpAddr>> {
-    let is_answer = |it: &Message| {
-        matches!(it.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain) && !it.metadata.truncation
-    };
+    let is_complete = |it: &Message| !it.metadata.truncation;
     for server in servers {
-        let (v4, v6) = tokio::join!(query(*server, name, RecordType::A), query(*server, name, RecordType::AAAA));
-        if let Some((v4, v6)) = v4.filter(is_answer).zip(v6.filter(is_answer)) {
+        let (v4, v6) = tokio::join!(answer(*server, name, RecordType::A), answer(*server, name, RecordType::AAAA));
+        if let Some((v4, v6)) = v4.filter(is_complete).zip(v6.filter(is_complete)) {
             return Some(v4.answers.iter().chain(&v6.answers).filter_map(|record| record.data.ip_addr()).collect());
         }
     }
@@ -72,7 +76,7 @@ pub async fn addresses(servers: &[SocketAddr], name: &str) -> Option<Vec<IpAddr>
 
 pub async fn alias_of(servers: &[SocketAddr], name: &str) -> Option<String> {
     for server in servers {
-        if let Some(response) = query(*server, name, RecordType::CNAME).await {
+        if let Some(response) = answer(*server, name, RecordType::CNAME).await {
             return response.answers.first().map(|record| record.data.to_string());
         }
     }

@@ -243,6 +243,9 @@ impl OrderAttempt<'_> {
             }
             if challenge.status == ChallengeStatus::Pending {
                 match challenge.set_ready().await {
+                    Err(instant_acme::Error::Api(problem)) if is_transient(&problem) => {
+                        return Err(self.explain(problem.into()));
+                    }
                     // The previous leader may have started validation, and the CA may have finished it. The order's
                     // status has the result.
                     Ok(()) | Err(instant_acme::Error::Api(_)) => {}
