@@ -128,7 +128,12 @@ impl Resources {
                 .is_none_or(|user| user.content.profile.is_active)
         };
         let is_active = boolean(get(json, "active")).unwrap_or_else(was_active);
-        Ok(Provision::PutUser(revision, Profile { display_name: text(json, "displayName")?, email, is_active }))
+        let display_name = match get(json, "displayName").as_str() {
+            // Providers send all changes together, so refusing a name would also refuse the deactivation.
+            Some(name) if !is_active => name[..name.floor_char_boundary(MAX_TEXT)].replace(char::is_control, " "),
+            _ => text(json, "displayName")?,
+        };
+        Ok(Provision::PutUser(revision, Profile { display_name, email, is_active }))
     }
 
     /// Leaves out unknown members. Refusing them would block a group's other changes, including removals.

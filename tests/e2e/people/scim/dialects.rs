@@ -58,7 +58,11 @@ async fn entra_id() {
     let query = format!("Groups?excludedAttributes=members&filter=id eq '{}' and members eq '{carol}'", id(&group));
     assert!(matches!(&client.list(&query).await[..], [group] if group["members"].is_null()));
     client.patch(&group, json!({"op": "Remove", "path": "members", "value": [members[0]]})).await;
-    client.patch(&bob, json!({"op": "Replace", "path": "active", "value": "False"})).await;
+    let operations = json!([
+        {"op": "Replace", "path": "displayName", "value": "名".repeat(90)},
+        {"op": "Replace", "path": "active", "value": "False"},
+    ]);
+    client.ok("PATCH", &bob, json!({"Operations": operations})).await;
     assert_eq!(access(&cluster), (true, json!([[], ["group:ops@example.com"]])));
     assert_eq!(client.list("Users?filter=externalId eq 'bob'").await[0]["active"], false);
     client.ok("DELETE", &bob, json!({})).await;
