@@ -5,7 +5,6 @@
 use crate::{Cluster, Unavailable, WriteError};
 use quorumscale_limits::Pacer;
 use quorumscale_state::{AnyCommand, Envelope, Removal, Row, State, TailnetId};
-use std::ops::RangeInclusive;
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 
@@ -28,8 +27,8 @@ const WRITES_PER_LONG_MILLI: f64 = 20.0;
 /// They also wait while a large entry is replicated and synced, which the time in `apply` leaves out.
 const BYTES_PER_LONG_MILLI: usize = 10 << 10;
 const LONG_STEP_BURST: Duration = Duration::from_secs(300);
-/// Allows a refused large request every one to three seconds at the default quota.
-const WRITES_PER_REFUSAL: RangeInclusive<usize> = 20..=60;
+/// Allows a refused large request every three seconds at the default quota.
+const WRITES_PER_REFUSAL: f64 = 60.0;
 /// Less than the CLI's timeout.
 const MAX_REFUSAL_DELAY: Duration = Duration::from_secs(3);
 /// A reserve has room for two requests, and then for one at this interval.
@@ -197,14 +196,13 @@ impl Cluster {
 
     /// Charges a large request that has failed, and returns how long its response has to wait. This slows down a client
     /// that retries in a loop.
-    pub fn charge_refusal(&self, principal: &str, bytes: usize) -> Duration {
+    pub fn charge_refusal(&self, principal: &str) -> Duration {
         if self.scope.is_none() || self.is_operator() {
             return Duration::ZERO;
         }
-        let writes = (bytes / BYTES_PER_WRITE).clamp(*WRITES_PER_REFUSAL.start(), *WRITES_PER_REFUSAL.end()) as f64;
         let wait = self.quotas().refusals.reserve(
             (self.tailnet(), principal.into()),
-            writes,
+            WRITES_PER_REFUSAL,
             rate(&self.view()),
             MAX_REFUSAL_DELAY,
         );

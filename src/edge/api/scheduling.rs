@@ -42,15 +42,15 @@ pub(crate) async fn run(principal: &str, permits: Vec<RequestPermit>, request: R
         }
         None => is_large(request.body()).then_some(&*WRITES),
     };
-    let large_size = request.body().size_hint().upper().filter(|size| *size > LARGE_BODY);
+    let is_charged = request.body().size_hint().upper() > Some(LARGE_BODY);
     let response = on_behalf_of(&principal.to_owned(), next.run(request)).boxed();
     let response = match lane {
         Some(lane) => lane.serve(response).await,
         None => steps::measured(path, response).await,
     };
     drop(permits);
-    if let Some(size) = large_size.filter(|_| !response.status().is_success()) {
-        tokio::time::sleep(options.cluster.charge_refusal(principal, size as usize)).await;
+    if is_charged && !response.status().is_success() {
+        tokio::time::sleep(options.cluster.charge_refusal(principal)).await;
     }
     response
 }

@@ -110,7 +110,7 @@ async fn failed_requests_delay_only_their_sender() {
     let host = Host::new();
     let cluster = host.create("acme").await.world.cluster;
     host.root.ok("PATCH", "/tailnets/acme", json!({"quotas": {"writesPerSecond": 1}})).await;
-    let delays = ["script", "script", "admin"].map(|sender| cluster.charge_refusal(sender, 1 << 20).as_secs());
+    let delays = ["script", "script", "admin"].map(|sender| cluster.charge_refusal(sender).as_secs());
     assert_eq!(delays, [0, 3, 0]);
-    assert!((0..100).all(|_| host.root.cluster.charge_refusal("script", 1 << 20).is_zero()));
+    assert!((0..100).all(|_| host.root.cluster.charge_refusal("script").is_zero()));
 }
