@@ -207,6 +207,8 @@ def measure_neighbor(api: Api) -> None:
         for process in unrelated:
             process.kill()
     for name in os.environ.get("LOADS", "").split() or LOADS:
+        # A virtual machine's own p99 can double within minutes.
+        alone = [latencies(*quiet) for _ in range(RUNS)]
         api.connection.close()
         key, user = create_tailnet(api, name)
         key, lists = LOADS[name](api, name, key)
