@@ -101,7 +101,8 @@ async fn rationed_policy_can_still_get_shorter() {
     for _ in 0..3 {
         acme.ok("PUT", "/policy", policy(300, "{}")).await;
     }
-    acme.refuses("PUT", "/policy", policy(301, "never parsed"), "writes per second").await;
+    let refused = acme.call("PUT", "/policy", policy(301, "never parsed")).await;
+    assert!(refused.status == 503 && refused.text.contains("writes per second"), "{}", refused.text);
     acme.ok("PUT", "/policy", policy(299, "{}")).await;
 }
 
