@@ -11,6 +11,8 @@ use tailnet::{TAGS, TIMEOUT, Tailnet, exits, policy, reaches, stored};
 const NO_RECORDER: &str = "the tailnet has no recorder";
 const UNAVAILABLE: &str = "no recorder is available";
 const CLOSED: &str = "its recording failed";
+/// `tailscaled` omits our message if writing the output fails before it notices that the upload has ended.
+const CUT_OFF: &str = "closed";
 const DEVICE: Option<&str> = Some("tailscale0");
 
 #[test]
@@ -54,7 +56,7 @@ async fn enforced_sessions_are_recorded_or_refused() {
     node.stores("active", "crash").await;
     recorder.kill();
     net.resume_output();
-    exits(ssh, false, CLOSED).await;
+    exits(ssh, false, CUT_OFF).await;
     net.audits(3, "recording.terminate", "recorder 100.64.0.3").await;
     let _recorder = node.start().await;
     node.stores("partial", "crash").await;
@@ -232,7 +234,7 @@ async fn minio_outage_and_crash_lose_nothing() {
     node.stores("active", "crash").await;
     recorder.kill();
     net.resume_output();
-    exits(ssh, false, CLOSED).await;
+    exits(ssh, false, CUT_OFF).await;
     let recorder = node.start().await;
     eventually("the recorder logs the outage", TIMEOUT, || recorder.output().contains("Recordings stay in")).await;
 
