@@ -32,7 +32,7 @@ pub async fn query(resolver: SocketAddr, domain: &str, kind: RecordType) -> Opti
         .then_some(response)
 }
 
-/// Treats a server's failure like silence, because it says nothing about the name.
+/// Returns `None` for errors such as SERVFAIL, which don't mean that the record is missing.
 async fn answer(server: SocketAddr, name: &str, kind: RecordType) -> Option<Message> {
     let is_answer = |it: &Message| matches!(it.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain);
     query(server, name, kind).await.filter(is_answer)

@@ -36,7 +36,7 @@ mod linux {
     /// Runs a computation, and regularly offers its core to other threads.
     ///
     /// Once Linux has chosen a thread with the lowest priority, it runs until the next tick, and a relayed packet waits
-    /// for milliseconds. A signal also reaches code that cannot yield by itself, such as a library's.
+    /// for milliseconds. A signal also interrupts library code, which never yields.
     pub fn yielding(work: impl FnOnce()) {
         let _timer = Timer::start();
         work();
