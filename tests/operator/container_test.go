@@ -14,13 +14,13 @@ import (
 // containerScript runs in a container's namespaces. It waits for the network interface, mounts the host's programs
 // read-only, and runs a command in the container's root directory.
 const containerScript = `
-root=$1 programs=$2 address=$3 services=$4 gateway=$5
-shift 5
+root=$1 programs=$2 address=$3 gateway=$4
+shift 4
 read -r _
 ip link set lo up
 ip address add "$address/24" dev eth0
 ip link set eth0 up
-ip route add "$services" via "$gateway"
+ip route add default via "$gateway"
 
 cd "$root"
 mkdir -p dev/net proc sys tmp run var/lib programs
@@ -122,7 +122,7 @@ func (c *container) setVolume(path string, files map[string]string) error {
 }
 
 func (c *container) start(environment []string, arguments ...string) error {
-	setup := []string{"-ec", containerScript, "sh", c.root, program(""), c.address(), serviceRange, gateway}
+	setup := []string{"-ec", containerScript, "sh", c.root, program(""), c.address(), gateway}
 	command := exec.Command("sh", append(setup, arguments...)...)
 	command.Env = append(environment, containerEnvironment...)
 	// With Unshareflags, Go also makes the mounts private.

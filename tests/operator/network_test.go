@@ -9,7 +9,8 @@ import (
 	"os/exec"
 )
 
-// The containers are attached to a bridge that has no uplink, and they have no default route.
+// The containers are attached to a bridge that has no uplink. Like real pods, they have a default route: without one,
+// tailscaled closes all connections whenever an interface changes, and loses any write to its state Secret in flight.
 const (
 	// The bridge's addresses are this prefix followed by the replica IDs.
 	subnet  = "10.244.0."
@@ -25,6 +26,8 @@ func createNetwork() error {
 		ip link add pods address 02:00:00:00:00:01 type bridge
 		for id in 1 2 3; do ip address add "$1$id/24" dev pods; done
 		ip link set pods up
+		# A router rejects unreachable destinations, where a host would let them time out.
+		echo 1 >/proc/sys/net/ipv4/conf/pods/forwarding
 		ip route add local "$2" dev lo`, subnet, serviceRange)
 	if err != nil {
 		return err
