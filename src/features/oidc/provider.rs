@@ -104,9 +104,16 @@ impl ProviderError {
         matches!(self, Self::Refused(GrantError::Rejected(response)) if response.is_invalid_grant())
     }
 
-    /// Returns true for the codes with which Dex and Zitadel refuse a revoked token, but which can have other causes.
+    /// Returns true for the codes with which Dex, Zitadel and Entra ID refuse a user, but which can have other causes.
     pub(super) fn may_be_revocation(&self) -> bool {
-        matches!(self, Self::Refused(GrantError::Rejected(it)) if ["invalid_request", "access_denied"].contains(&&*it.error))
+        const CODES: [&str; 5] =
+            ["invalid_request", "access_denied", "interaction_required", "login_required", "consent_required"];
+        matches!(self, Self::Refused(GrantError::Rejected(it)) if CODES.contains(&&*it.error))
+    }
+
+    /// Returns true for Dex's response to a user whom its directory no longer has, or to an outage of that directory.
+    pub(super) fn is_internal_error(&self) -> bool {
+        matches!(self, Self::BadResponse { endpoint: "token", status: 500, .. })
     }
 
     /// Returns true if the error is transient.
@@ -215,12 +222,12 @@ impl Provider {
         Ok(())
     }
 
-    /// Exchanges an authorization code for the user's claims and a refresh token, which may be empty.
-    pub async fn finish(
+    /// Exchanges an authorization code for tokens, and returns them with the ID token's claims.
+    pub(super) async fn exchange(
         &self,
         client: &ProviderClient<'_>,
         exchange: &Exchange<'_>,
-    ) -> Result<(Claims, Sensitive<String>), ProviderError> {
+    ) -> Result<(Claims, Tokens), ProviderError> {
         if self.metadata().is_none() {
             // This replica has just started, and another one redirected the browser to the provider.
             self.discover().await?;
@@ -244,8 +251,7 @@ impl Provider {
             groups_claim: client.groups_claim,
             now: exchange.now,
         };
-        let claims = self.complete(&metadata, client, &tokens, Claims::of_id_token(&content, &expected)?).await?;
-        Ok((claims, tokens.refresh_token))
+        Ok((Claims::of_id_token(&content, &expected)?, tokens))
     }
 
     /// Exchanges a refresh token for new tokens.
@@ -282,18 +288,18 @@ impl Provider {
         if claims.subject != subject {
             return Err(ClaimError::Subject.into());
         }
-        self.complete(&metadata, client, tokens, claims).await
+        self.complete(client, tokens, claims).await
     }
 
     /// Adds UserInfo claims to the claims of an ID token.
-    async fn complete(
+    pub(super) async fn complete(
         &self,
-        metadata: &Metadata,
         client: &ProviderClient<'_>,
         tokens: &Tokens,
         mut claims: Claims,
     ) -> Result<Claims, ProviderError> {
-        match self.add_user_info(metadata, client, &tokens.access_token, &mut claims).await {
+        let metadata = self.metadata().ok_or(ProviderError::NotFound)?;
+        match self.add_user_info(&metadata, client, &tokens.access_token, &mut claims).await {
             Ok(()) => Ok(claims),
             // Continuing could create a user without the email address or groups that the policy matches on.
             Err(error) if error.is_transient() || claims.email.is_empty() => Err(error),
@@ -364,6 +370,9 @@ async fn redeem(
         let authorization = authorization.as_ref().map(|text| text.as_str());
         let request = HttpRequest { url: &metadata.token_endpoint, authorization, form: Some(&form) };
         let reply = http.ask(request).await?;
+        if reply.status == 429 {
+            return Err(ProviderError::BadResponse { endpoint: "token", status: 429, reason: "rate limited".into() });
+        }
         // A provider may advertise Basic authentication but reject it for this client, and error codes vary. Only
         // `invalid_grant` shows that the client was authenticated, so retry other errors with the secret in the form.
         let is_refused = reply.status.is_client_error() && !ErrorResponse::parse(&reply.body).is_invalid_grant();

@@ -8,7 +8,8 @@
 //! | Claims that violate `allowed_groups`, `allowed_users` or `allowed_domains` | The user is disabled. |
 //! | `invalid_grant` | The user is disabled, or gets a grace period. |
 //! | `invalid_grant` for many users at once | The users keep their access, and the cluster reports a warning. |
-//! | `invalid_request` or `access_denied` | The user gets a grace period. |
+//! | Another code that can be about the user, such as `access_denied` | The user gets a grace period. |
+//! | Status 500 repeatedly, while other users are confirmed | The user gets a grace period. |
 //! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries every minute. |
 //!
 //! A provider returns the same error for a disabled account as for a token that expired or was already used. A user
@@ -63,6 +64,8 @@ enum Attempt {
     /// There was no usable response. The user keeps their access.
     Failed,
     Refused(Box<RefusedUser>),
+    /// A refusal if the provider works for other users, and otherwise a failure.
+    FailedAgain(Box<RefusedUser>),
     /// The user logged in, or was disabled or deleted, in the meantime.
     Superseded,
 }
@@ -150,7 +153,7 @@ impl<'a> Refresher<'a> {
         let due = tokens_of(&view, self.idp).filter(|(_, token)| self.is_due(token, now));
         let mut attempts = self.refresh_all(due.map(|(user, _)| user).collect()).await;
         let (refused, _) = tally(&attempts);
-        if refused > 0 {
+        if refused > 0 || attempts.values().any(|it| matches!(it, Attempt::FailedAgain(_))) {
             let sample = self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused));
             attempts.extend(self.refresh_all(sample).await);
         }
@@ -170,7 +173,10 @@ impl<'a> Refresher<'a> {
             match attempt {
                 Attempt::Confirmed => count("confirmed"),
                 Attempt::Failed => self.note_failure(user),
-                Attempt::Refused(refused) => self.apply_refusal(user, *refused, circumstances).await,
+                Attempt::FailedAgain(_) if confirmed == 0 => self.note_failure(user),
+                Attempt::Refused(refused) | Attempt::FailedAgain(refused) => {
+                    self.apply_refusal(user, *refused, circumstances).await
+                }
                 Attempt::Superseded => {}
             }
         }
@@ -227,6 +233,15 @@ impl<'a> Refresher<'a> {
         };
         let tokens = match idp.provider.refresh(&idp.client(), &secret).await {
             Ok(tokens) => tokens,
+            Err(error)
+                if error.is_internal_error()
+                    && self.doubtful.contains_key(&user)
+                    && !idp.rules.refresh_grace_period.is_zero() =>
+            {
+                fail(&error);
+                let (refusal, reason) = (Refusal::DoubtfulToken, error.to_string());
+                return Attempt::FailedAgain(Box::new(RefusedUser { token: stored, refusal, reason, claims: None }));
+            }
             Err(error) => {
                 let Some(refusal) = self.classify(user, &stored, &error) else { return fail(&error) };
                 let reason = error.to_string();
@@ -339,7 +354,9 @@ pub(super) fn tokens_of<'s>(
 
 /// Counts the new refusals and the confirmations. Repeated refusals are not evidence of a provider fault.
 fn tally(attempts: &Attempts) -> (usize, usize) {
-    let refused = attempts.values().filter(|it| matches!(it, Attempt::Refused(user) if user.token.grace.is_none()));
+    let refused = attempts
+        .values()
+        .filter(|it| matches!(it, Attempt::Refused(user) | Attempt::FailedAgain(user) if user.token.grace.is_none()));
     (refused.count(), attempts.values().filter(|it| matches!(it, Attempt::Confirmed)).count())
 }
 

@@ -5,7 +5,8 @@ use super::refusals::Breaker;
 use super::{DiscoveredProvider, Oidc};
 use metrics::{describe_counter, describe_gauge, gauge};
 use quorumscale_cluster::Concern;
-use quorumscale_state::{RefreshToken, State, Time};
+use quorumscale_state::people::provider_id::id_prefixes;
+use quorumscale_state::{RefreshToken, State, Time, User};
 use std::time::Duration;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -22,6 +23,8 @@ pub struct RefreshHealth<'a> {
     /// Users whose refreshes have been failing for a long time without a clear refusal.
     stale: usize,
     stale_after: Duration,
+    /// Users with a node but no token, whom no refresh can disable.
+    unchecked: usize,
 }
 
 impl<'a> RefreshHealth<'a> {
@@ -31,17 +34,25 @@ impl<'a> RefreshHealth<'a> {
         let stale_after = interval.saturating_mul(STALE_INTERVALS).min(interval.saturating_add(STALE_DELAY));
         let tokens: Vec<&RefreshToken> = tokens_of(state, idp).map(|(_, token)| &**token).collect();
         let is_stale = |token: &RefreshToken| token.grace.is_none() && token.refreshed + stale_after < now;
+        let prefixes: Vec<_> = id_prefixes(&idp.rules.issuer).into_iter().collect();
+        let is_unchecked = |user: &User| {
+            state.provider_of(user).is_some_and(|(prefix, _)| prefixes.contains(prefix))
+                && !user.is_disabled()
+                && state.refresh_token(user.id).is_none()
+                && state.nodes_of_user(user.id).any(|node| !node.expired)
+        };
         Some(Self {
             provider: &idp.rules.name,
             breaker: Breaker::of(&tokens),
             in_grace: tokens.iter().filter(|token| token.grace.is_some()).count(),
             stale: tokens.iter().filter(|token| is_stale(token)).count(),
             stale_after,
+            unchecked: state.users().filter(|user| is_unchecked(user)).count(),
         })
     }
 
     pub fn warnings(&self) -> Vec<String> {
-        let Self { provider, stale, .. } = self;
+        let Self { provider, stale, unchecked, .. } = self;
         let mut warnings = Vec::new();
         if self.breaker.is_open() {
             warnings.push(format!(
@@ -56,6 +67,14 @@ impl<'a> RefreshHealth<'a> {
                  access. The leader's log has the reason; run \"quorumscale users disable\" for anyone who has left",
                 if *stale == 1 { "user" } else { "users" },
                 jiff::SignedDuration::try_from(self.stale_after).unwrap_or(jiff::SignedDuration::MAX),
+            ));
+        }
+        if *unchecked > 0 {
+            warnings.push(format!(
+                "identity provider {provider:?} has issued no refresh token for {unchecked} {}, whose nodes would keep \
+                 working if it removed them. Ask them to log in again; \"quorumscale users roles\" shows them without a \
+                 refresh time. Google needs \"prompt: consent\" in oidc.extra_params",
+                if *unchecked == 1 { "user" } else { "users" },
             ));
         }
         warnings

@@ -285,7 +285,10 @@ async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(fo
     if inner.broken {
         return StatusCode::BAD_GATEWAY.into_response();
     }
-    let refuse = |error: &str| (StatusCode::BAD_REQUEST, Json(json!({ "error": error }))).into_response();
+    let refuse = |error: &str| {
+        let status = if error == "server_error" { StatusCode::INTERNAL_SERVER_ERROR } else { StatusCode::BAD_REQUEST };
+        (status, Json(json!({ "error": error }))).into_response()
+    };
     let is_known = match headers.get("authorization") {
         Some(basic) => {
             let expected = STANDARD.encode("quorum%3Ascale:se%3Acr+et");

@@ -56,7 +56,8 @@ impl State {
     }
 
     /// Returns the prefix of a user's provider, with its [removal](Self::provider_removal).
-    pub(crate) fn provider_of(&self, user: &User) -> Option<(&String, Option<AuthKeyId>)> {
+    #[doc(hidden)]
+    pub fn provider_of(&self, user: &User) -> Option<(&String, Option<AuthKeyId>)> {
         let registry = self.tables.providers.get(&())?;
         let removed = registry.removed.iter().map(|(provider, key)| (provider, Some(*key)));
         let all = registry.used.iter().map(|(provider, _)| (provider, None)).chain(removed);

@@ -221,7 +221,7 @@ impl Oidc {
         if !self.used.take(attempt, self.now(), sealed_state.deadline) {
             return Err(LoginError::Used);
         }
-        let (claims, refresh_token) = self.claims(idp, &attempt, &sealed_state, code).await?;
+        let (claims, refresh_token) = self.claims(idp, &attempt, &sealed_state, code, params.ip).await?;
         let access = self.check_access(idp, &claims, params.ip).await?;
         let user = self.admit(idp, &claims, params.ip).await?;
         if claims.has_unlisted_groups {
@@ -310,6 +310,7 @@ impl Oidc {
         attempt: &LoginAttempt,
         sealed_state: &SealedState,
         code: &str,
+        ip: IpAddr,
     ) -> Result<(Claims, Sensitive<String>), LoginError> {
         let exchange = Exchange {
             code,
@@ -318,7 +319,7 @@ impl Oidc {
             nonce: &self.states.secret(attempt, "nonce"),
             now: self.now(),
         };
-        idp.provider.finish(&idp.client(), &exchange).await.map_err(|error| {
+        let failed = |error: ProviderError| {
             tracing::warn!(issuer = idp.rules.issuer, %error, "OIDC code exchange failed");
             match error {
                 ProviderError::Unreachable(_) | ProviderError::NotFound | ProviderError::BadResponse { .. } => {
@@ -328,7 +329,35 @@ impl Oidc {
                     LoginError::NotVerified
                 }
             }
-        })
+        };
+        let (claims, tokens) = idp.provider.exchange(&idp.client(), &exchange).await.map_err(failed)?;
+        self.keep_refresh_token(idp, &claims, &tokens.refresh_token, ip).await?;
+        Ok((idp.provider.complete(&idp.client(), &tokens, claims).await.map_err(failed)?, tokens.refresh_token))
+    }
+
+    /// Stores a known user's new token, however their login ends. Dex has revoked the previous one, and Google may not
+    /// issue another.
+    async fn keep_refresh_token(
+        &self,
+        idp: &DiscoveredProvider,
+        claims: &Claims,
+        token: &str,
+        ip: IpAddr,
+    ) -> Result<(), WriteError> {
+        let Some(mut token) = self.seal_refresh_token(idp, &claims.subject, token) else { return Ok(()) };
+        let view = self.environment.cluster.linearizable().await?;
+        let Some(user) = view.user_by_provider_id(&claims.provider_id()).filter(|user| !user.is_disabled()) else {
+            return Ok(());
+        };
+        let stored = view.refresh_token(user.id);
+        if let Some(stored) = stored {
+            (token.refreshed, token.grace) = (stored.refreshed, stored.grace);
+        }
+        match self.store_access(user, user.access.clone(), Some(token), stored.map(|it| it.sealed.clone()), ip).await {
+            // A refresh or another login was faster.
+            Err(WriteError::Refused(_)) => Ok(()),
+            written => written,
+        }
     }
 
     /// Returns the access that the login grants. A known user whose claims violate the `allowed_*` lists is disabled.

@@ -18,7 +18,7 @@ impl Oidc {
         };
         let code = self.code_of(params)?;
         let _permit = self.provider_requests.try_acquire().map_err(|_| LoginError::TooMany(5))?;
-        let (claims, refresh_token) = self.claims(idp, &attempt, &state, code).await?;
+        let (claims, refresh_token) = self.claims(idp, &attempt, &state, code, params.ip).await?;
         let access = access_rules::check(&claims, &idp.rules).and_then(|()| user_access::at_login(&claims, &idp.rules));
         let list = |groups| Vec::<String>::from_iter(groups).join(", ");
         let result =

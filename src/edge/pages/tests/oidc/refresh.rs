@@ -285,13 +285,39 @@ async fn repaired_provider_needs_no_login() {
 #[tokio::test]
 async fn refusal_with_another_code_starts_grace_period() {
     let world = World::refreshing(|rules| rules).await;
-    for error in ["invalid_request", "access_denied"] {
+    for error in ["invalid_request", "access_denied", "interaction_required"] {
         let mut leader = world.lead(&["ann"]).await;
         world.fake.revoke("ann");
         world.fake.set_refresh_error(error);
         world.next_hour(&mut leader, &["ann"]).await;
         assert_eq!(world.status("ann"), InGrace, "{error}");
     }
+}
+
+#[tokio::test]
+async fn server_errors_count_only_while_others_are_confirmed() {
+    for (removed, expected) in [(&TEAM[..1], InGrace), (&TEAM[..], Active)] {
+        let world = World::refreshing(|rules| rules).await;
+        let mut leader = world.lead(&TEAM).await;
+        world.fake.set_refresh_error("server_error");
+        removed.iter().for_each(|name| world.fake.revoke(name));
+        for expected in [Active, expected] {
+            world.next_hour(&mut leader, &["ann"]).await;
+            assert_eq!(TEAM.map(|name| world.status(name)), [expected, Active, Active, Active]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn failed_login_keeps_the_token_that_replaced_the_old_one() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&["ann"]).await;
+    world.fake.revoke("ann");
+    world.fake.says_nothing_of_users(503);
+    assert_ne!(world.sign_in("ann", json!({})).await.status, 302);
+    world.fake.says_of_users(json!({ "sub": "ann" }));
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(world.status("ann"), Active);
 }
 
 #[tokio::test]
