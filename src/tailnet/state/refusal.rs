@@ -174,6 +174,12 @@ pub(crate) enum UserConflict<'a> {
     HasAccount(&'a str),
     #[error("{user} is a user from an identity provider: invite {email} if you mean that user, or choose another name")]
     ProviderUser { user: &'a str, email: &'a str },
+    #[error(
+        "{user} already exists, with the address {email}: choose another name, or enter {email} as the name to change that user's address"
+    )]
+    OtherAddress { user: &'a str, email: &'a str },
+    #[error("the policy names {email}, which would no longer match this user: replace it with {name} first")]
+    AddressInPolicy { email: &'a str, name: &'a str },
     #[error("{email} belongs to {user}: invite that user instead")]
     AddressTaken { email: &'a str, user: &'a str },
     #[error("{0} gets their role and email address from an identity provider: omit both")]

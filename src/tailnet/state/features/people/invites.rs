@@ -1,5 +1,6 @@
 //! Single-use invitations to create a built-in account.
 
+use super::renaming;
 use super::*;
 use crate::apply::{console, users};
 use crate::refusal::{Limit, UserConflict};
@@ -135,6 +136,9 @@ fn find_or_create_user(txn: &mut Transaction, new: &NewInvite) -> Result<User, R
     if !user.provider_id.is_empty() && !is_addressed && !new.resets {
         return Err(UserConflict::ProviderUser { user: &user.name, email: &user.email }.into());
     }
+    if txn.has_join_rules() && !is_addressed && !new.resets && !new.email.is_empty() && !user.email.is_empty() {
+        return Err(UserConflict::OtherAddress { user: &user.name, email: &user.email }.into());
+    }
     Ok(user)
 }
 
@@ -151,6 +155,9 @@ fn update_user(txn: &mut Transaction, id: UserId, new: &NewInvite) -> Result<(),
     }
     if !user.provider_id.is_empty() && user != before {
         return Err(UserConflict::ManagedByProvider(&user.name).into());
+    }
+    if txn.has_join_rules() && !user.has_label(&before.email) && renaming::is_in_policy(txn, &before, &before.email) {
+        return Err(UserConflict::AddressInPolicy { email: &before.email, name: &renaming::token(&user.name) }.into());
     }
     txn.put::<Users>(id, user);
     console::end_invalid(txn);

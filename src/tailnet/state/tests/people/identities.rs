@@ -357,3 +357,19 @@ fn merge_that_would_lose_a_role_waits_for_an_admin_or_a_deactivation() {
     put(&mut world, "example.com", Record { is_inactive: true, ..record }).unwrap();
     assert!(is_disabled(&world, login));
 }
+
+#[test]
+fn invitation_replaces_an_address_only_on_purpose() {
+    let mut world = World::new();
+    let invite = |world: &mut World, name: &str, email: &str| {
+        let (id, name, email) = (email.into(), name.into(), email.into());
+        let invites = vec![NewInvite { id, secret: String::new(), name, email, role: None, resets: false }];
+        edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites }))
+    };
+    invite(&mut world, "sam", "smiht@example.com").unwrap();
+    assert_refused(invite(&mut world, "sam", "jones@example.com"), "sam already exists");
+    invite(&mut world, "smiht@example.com", "smith@example.com").unwrap();
+    set_policy(&mut world, r#"{"groups": {"group:eng": ["smith@example.com"]}}"#);
+    assert_refused(invite(&mut world, "smith@example.com", "sam@example.com"), "replace it with sam@ first");
+    assert_eq!(world.state.user_by_name("sam").unwrap().email, "smith@example.com");
+}
