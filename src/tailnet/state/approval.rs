@@ -33,8 +33,14 @@ impl Node {
     /// Returns true if a subnet route contains a rejected one, or is part of one. Only an admin can approve it.
     #[doc(hidden)]
     pub fn overlaps_rejected_route(&self, route: &IpNet) -> bool {
-        let mut subnets = self.rejected_routes.iter().filter(|rejected| rejected.prefix_len() > 0);
-        route.prefix_len() > 0 && subnets.any(|rejected| rejected.contains(route) || route.contains(rejected))
+        let (route, rejected) = (route.trunc(), &self.rejected_routes);
+        if route.prefix_len() == 0 || rejected.is_empty() {
+            return false;
+        }
+        let mut supernets = std::iter::successors(route.supernet(), IpNet::supernet).filter(|it| it.prefix_len() > 0);
+        // A route sorts directly before its subnets.
+        rejected.range(route..).next().is_some_and(|next| route.contains(next))
+            || supernets.any(|it| rejected.contains(&it))
     }
 
     /// Returns the advertised routes that are neither approved nor rejected, including exit routes.

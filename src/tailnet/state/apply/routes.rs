@@ -5,6 +5,7 @@ use super::super::view::members;
 use super::super::*;
 use super::transaction::Transaction;
 use ipnet::IpNet;
+use quorumscale_tailcfg::MAX_ANNOUNCED;
 use std::collections::BTreeSet;
 
 /// The number of a node's rejections above which those of routes that it no longer advertises are dropped.
@@ -34,7 +35,7 @@ pub(super) fn decide(txn: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>
     let (node, routes) = (txn.node(id).cloned().ok_or(Refused::NodeNotFound)?, normalize(routes));
     node.check_advertised(&routes)?;
     if approve {
-        return set_approved(txn, id, &(&node.approved_routes | &routes));
+        return set_approved(txn, id, &with_approved(txn, &node, &routes));
     }
     txn.edit_node(id, |node| {
         node.approved_routes.retain(|route| !routes.contains(route));
@@ -69,8 +70,13 @@ pub(super) fn approve(
     }
     let mut added = &normalize(routes) - &node.rejected_routes;
     added.retain(|route| !txn.has_feature_format() || !node.overlaps_rejected_route(route));
-    let all = &node.approved_routes | &added;
-    set_approved(txn, id, &all)
+    set_approved(txn, id, &with_approved(txn, node, &added))
+}
+
+/// Returns a node's approved routes and `added`. Approvals outlast the advertisement until there are too many.
+fn with_approved(txn: &Transaction, node: &Node, added: &BTreeSet<IpNet>) -> BTreeSet<IpNet> {
+    let all = &node.approved_routes | added;
+    if all.len() > MAX_ANNOUNCED && txn.has_join_rules() { &all & &normalize(&node.hostinfo.routable_ips) } else { all }
 }
 
 /// Records probe results. Failures in sessions that have since closed are ignored.

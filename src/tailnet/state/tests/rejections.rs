@@ -118,3 +118,32 @@ fn routes_that_overlap_a_rejection_are_not_approved_automatically() {
     world.ok(Command::ApproveRoutes { id, owner, routes, policy_version: 0 });
     assert_eq!(world.get(id).approved_routes, nets("10.2.0.0/24"));
 }
+
+#[test]
+fn approvals_of_withdrawn_routes_are_bounded() {
+    let mut world = World::new();
+    let id = world.node(1);
+    for (batch, expected) in [6000, 12_000, 6000].into_iter().enumerate() {
+        let routes: Vec<_> = (0..6000).map(|n| format!("fd00:{batch}:{n}::/48")).collect();
+        let routes: Vec<_> = routes.iter().map(String::as_str).collect();
+        world.announce(id, &routes);
+        let routes = nets(&routes).into_iter().collect();
+        world.ok(Command::ApproveRoutes { id, owner: Owner::User(UserId(1)), routes, policy_version: 0 });
+        assert_eq!((world.get(id).approved_routes.len(), world.get(id).pending_routes().count()), (expected, 0));
+    }
+}
+
+#[test]
+fn overlap_with_rejections_matches_a_scan() {
+    let mut world = World::new();
+    let id = world.node(1);
+    let mut node = Node::clone(world.get(id));
+    let all = nets(&["0.0.0.0/0", "10.0.0.0/8", "10.0.0.0/16", "10.1.0.0/16", "10.1.2.3/32", "11.0.0.0/8", "fd00::/8"]);
+    for chosen in 0..1 << all.len() {
+        node.rejected_routes = (0..all.len()).filter(|bit| chosen >> bit & 1 == 1).map(|bit| all[bit]).collect();
+        for route in &all[1..] {
+            let mut subnets = node.rejected_routes.iter().filter(|it| it.prefix_len() > 0);
+            assert_eq!(node.overlaps_rejected_route(route), subnets.any(|it| it.contains(route) || route.contains(it)));
+        }
+    }
+}
