@@ -3,7 +3,9 @@
 use super::go_json::{FieldType, StructSchema, fold};
 use super::{Hostinfo, RequestError};
 use ipnet::IpNet;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 
 /// The maximum size of a stored `Hostinfo` in bytes, limited because it is replicated and partly sent to every peer. A
 /// typical one is about 1 KiB, but a router that advertises a whole country's networks needs 100 times as much.
@@ -104,6 +106,16 @@ impl Hostinfo {
         }
         let object = serde_json::from_str(json).map_err(|error| RequestError::Json(error.to_string()))?;
         Self::from_folded(fold(object, HOSTINFO, "")?)
+    }
+
+    /// Returns an object with only these fields. Skipping the others is much faster than parsing them.
+    #[doc(hidden)]
+    pub fn fields(&self, names: &[&str]) -> Value {
+        if !names.iter().any(|name| self.json.contains(name)) {
+            return Value::Null;
+        }
+        let all: BTreeMap<String, &RawValue> = serde_json::from_str(&self.json).unwrap_or_default();
+        names.iter().filter_map(|name| Some((*name, all.get(*name)?.get().parse::<Value>().ok()?))).collect()
     }
 
     /// Converts an object that was folded with the [`HOSTINFO`] schema.

@@ -104,7 +104,7 @@ impl MachineAttributes {
 
     /// Returns the attributes that the node's client reported (docs/contributing/protocol.md, "Hostinfo").
     fn reported(node: &Node) -> Self {
-        let reported: Value = serde_json::from_str(&node.hostinfo.json).unwrap_or_default();
+        let reported = node.hostinfo.fields(&["OSVersion", "AllowsUpdate", "StateEncrypted"]);
         let mut posture_attrs = BTreeMap::new();
         let mut add = |name: &str, attr_value: Option<AttributeValue>| {
             attr_value.map(|attr_value| posture_attrs.insert(name.to_owned(), attr_value))

@@ -145,11 +145,10 @@ impl<'v> Renderer<'v> {
             Owner::Tags(tags) => (login(&tagged_devices()), tags.iter().map(ToString::to_string).collect()),
         };
         let is_online = self.view.is_shown_online(node);
-        // Parsing is slow, and few nodes need it.
-        let host: Value = match with_details || node.hostinfo.json.contains("ShieldsUp") {
-            true => serde_json::from_str(&node.hostinfo.json).unwrap_or_default(),
-            false => Value::Null,
-        };
+        let host = node.hostinfo.fields(match with_details {
+            true => &["ShieldsUp", "sshHostKeys", "Distro", "DistroVersion", "DistroCodeName"],
+            false => &["ShieldsUp"],
+        });
         let version = node.hostinfo.ipn_version.parse::<ClientRelease>().ok();
         Device {
             addresses: node.addresses().map(|address| address.to_string()).collect(),

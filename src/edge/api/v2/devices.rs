@@ -3,6 +3,7 @@
 use super::device::{Device, Renderer, Routes};
 use super::device_filter::DeviceFilter;
 use super::tags;
+use crate::nodes::listing::scan;
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
@@ -110,12 +111,15 @@ async fn list(
     filter: DeviceFilter,
     ReadState(view): ReadState,
 ) -> Result<Json<DeviceList>, OperationError> {
-    let (renderer, has_details) = (Renderer::new(&options, &view, local.as_deref()), query.has_details()?);
-    // A filter can name a field that the response omits.
-    let devices = view.nodes().map(|node| renderer.device(node, has_details || !filter.is_empty()));
-    let devices = devices.filter(|device| filter.is_empty() || filter.matches(device));
-    let devices = devices.map(|device| if has_details { device } else { device.without_details() });
-    Ok(Json(DeviceList { devices: devices.collect() }))
+    scan(move || {
+        let (renderer, has_details) = (Renderer::new(&options, &view, local.as_deref()), query.has_details()?);
+        // A filter can name a field that the response omits.
+        let devices = view.nodes().map(|node| renderer.device(node, has_details || !filter.is_empty()));
+        let devices = devices.filter(|device| filter.is_empty() || filter.matches(device));
+        let devices = devices.map(|device| if has_details { device } else { device.without_details() });
+        Ok(Json(DeviceList { devices: devices.collect() }))
+    })
+    .await
 }
 
 async fn show(

@@ -218,7 +218,7 @@ fn through_exit_node(context: &Context, address: IpAddr) -> Option<Way> {
     let Context { view, policy, source, .. } = context;
     let selected = match &context.preferences {
         Ok(preferences) => preferences.exit_node.clone(),
-        Err(_) => serde_json::from_str::<serde_json::Value>(&source.hostinfo.json).ok()?["ExitNodeID"].as_str()?.into(),
+        Err(_) => source.hostinfo.fields(&["ExitNodeID"])["ExitNodeID"].as_str()?.into(),
     };
     if selected.is_empty() || is_tailnet_address(view, address) {
         return None;

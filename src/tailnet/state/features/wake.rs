@@ -28,7 +28,7 @@ impl Wake {
 
 /// Returns the stored address, or else those that the client reports with `TS_WAKE_MAC`.
 pub fn addresses(state: &State, node: &Node) -> Vec<MacAddress> {
-    let hostinfo: serde_json::Value = serde_json::from_str(&node.hostinfo.json).unwrap_or_default();
+    let hostinfo = node.hostinfo.fields(&["WoLMACs"]);
     let reported = hostinfo["WoLMACs"].as_array().into_iter().flatten().filter_map(|it| it.as_str()?.parse().ok());
     state.tables.wake_addresses.get(&node.id).map_or_else(|| reported.take(MAX_REPORTED).collect(), |it| vec![**it])
 }
