@@ -2,7 +2,7 @@
 
 use super::progress::Progress;
 use crate::health::clock_skew::PeerClocks;
-use crate::peer::{ConnectionPurpose, PeerConnections, never_sent};
+use crate::peer::{ConnectionPurpose, PeerConnections, is_superseded, never_sent};
 use crate::raft::node::RaftNode;
 use crate::status::local::LocalStatus;
 use crate::wire::{self, ErrorCode};
@@ -30,6 +30,8 @@ pub type ProbeResults = BTreeMap<ReplicaId, ProbeResult>;
 pub struct ProbeError {
     /// The error code if the replica rejected the request, or `None` if it didn't respond.
     pub refusal: Option<ErrorCode>,
+    /// Whether the replica's cluster was recovered from the caller's.
+    pub is_superseded: bool,
     /// The reason, for display to administrators.
     pub text: String,
 }
@@ -37,7 +39,7 @@ pub struct ProbeError {
 #[cfg(test)]
 impl From<&str> for ProbeError {
     fn from(text: &str) -> Self {
-        Self { refusal: None, text: text.into() }
+        Self { refusal: None, is_superseded: false, text: text.into() }
     }
 }
 
@@ -49,15 +51,15 @@ pub async fn probe(
     time_limit: Duration,
 ) -> ProbeResult {
     let mut client = links.client(id, address, ConnectionPurpose::Calls);
-    let (refusal, text) = match timeout(time_limit, client.status(status_request)).await {
+    let (refusal, is_superseded, text) = match timeout(time_limit, client.status(status_request)).await {
         Ok(Ok(response)) => return Ok(response.into_inner()),
         Ok(Err(status)) => {
             let refusal = (!never_sent(&status)).then(|| ErrorCode::of(&status));
-            (refusal, format!("replica {id} at {address}: {}", status.message()))
+            (refusal, is_superseded(&status), format!("replica {id} at {address}: {}", status.message()))
         }
-        Err(_) => (None, format!("replica {id} at {address} is not responding")),
+        Err(_) => (None, false, format!("replica {id} at {address} is not responding")),
     };
-    Err(ProbeError { refusal, text: links.explain(id, address).unwrap_or(text) })
+    Err(ProbeError { refusal, is_superseded, text: links.explain(id, address).unwrap_or(text) })
 }
 
 /// Asks replicas for their status, and measures their clocks and round-trip times along the way.

@@ -12,7 +12,7 @@ pub use plan::{RecoveryPlan, Survivor};
 use crate::keys::Keyring;
 use crate::keys::new_identity::{NewIdentityError, renew};
 use crate::keys::secret::Secrets;
-use crate::peer::{PeerConnections, PeerTls};
+use crate::peer::{ConnectProblem, PeerConnections, PeerTls};
 use crate::peer_monitor::{self, was_removed};
 use crate::store::{InitialContents, OfflineStore, StoreContents};
 use crate::{KeysError, SecretError, StoreError, wire};
@@ -108,7 +108,19 @@ impl Recovery {
             let response = peer_monitor::probe(&links, (id, &node.addr), status_request, REQUEST_TIMEOUT).await;
             (id, response)
         }));
-        let plan = RecoveryPlan::new(own.id, &keys.cluster_id, &contents, responses.await.into_iter().collect());
+        let responses = responses.await;
+        // A member that rejects this replica is not gone. Its cluster may have moved on, and would step aside for ours.
+        let rejection = responses.iter().find_map(|(id, response)| {
+            let (error, address) = (response.as_ref().err()?, &contents.membership.get_node(&id.0)?.addr);
+            (error.is_superseded || links.problem(*id, address) == Some(ConnectProblem::OtherSecret)).then_some(error)
+        });
+        if let Some(error) = rejection {
+            return Err(RecoverError::NotNeeded(format!(
+                "{error}. That replica is running and may have newer data: run \"cluster status\" there. To recover from \
+                 this replica anyway, stop that one first"
+            )));
+        }
+        let plan = RecoveryPlan::new(own.id, &keys.cluster_id, &contents, responses.into_iter().collect());
         Ok(Self { own, secrets, contents, plan })
     }
 

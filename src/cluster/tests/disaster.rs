@@ -208,6 +208,8 @@ async fn recovery_keeps_acknowledged_writes() {
     assert_eq!(replicas.at(1).noise_key().unwrap(), noise);
 
     let error = replicas.at(1).add(ReplicaId(2), replicas.address(2)).await.unwrap_err().to_string();
+    let second = Recovery::plan_recovery(survivor(&replicas, 3)).await.err().unwrap().to_string();
+    assert!(second.contains("replica 1 recovered cluster") && second.contains("may have newer data"), "{second}");
     assert!(error.contains("ID 2 belonged to a replica that was removed"), "{error}");
     replicas.start_all(&[4, 5]).await;
     for id in [4, 5] {

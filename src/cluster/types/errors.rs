@@ -95,7 +95,8 @@ pub enum KeysError {
     /// The keys were encrypted with another shared secret.
     #[error(
         "cannot decrypt the cluster's keys with the secret in {0}: either the secret or the data directory belongs to \
-         another cluster; copy the correct secret to that file"
+         another cluster; copy the correct secret to that file, or if you are rotating it, set \
+         cluster.previous_secret_path to the old one"
     )]
     WrongSecret(PathBuf),
     /// This release cannot read the encrypted keys.

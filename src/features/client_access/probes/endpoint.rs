@@ -18,6 +18,7 @@ use tokio_rustls::TlsConnector;
 
 /// The timeout for connecting, and again for the response.
 const TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_ADDRESSES: usize = 16;
 
 /// Accepts any certificate, so that callers can examine it. Probes carry no secrets, and clients may trust a CA that this
 /// host doesn't.
@@ -96,6 +97,12 @@ impl Endpoint {
     /// Returns the same request for another address.
     pub fn at(&self, ip: IpAddr) -> Self {
         Self { address: ip.to_string(), ..self.clone() }
+    }
+
+    /// Returns the same request for each address that the name resolves to.
+    pub async fn at_each_address(&self) -> Vec<Self> {
+        let found = timeout(TIMEOUT, tokio::net::lookup_host((self.address.as_str(), self.port))).await;
+        found.into_iter().flatten().flatten().take(MAX_ADDRESSES).map(|address| self.at(address.ip())).collect()
     }
 
     /// Succeeds if any of the endpoints passes, because this host may lack an address family. There must be one.
