@@ -45,6 +45,9 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             command: "lock status".into(),
         });
     }
+    for request in &mut all {
+        request.command = context.scoped(&format!("\"{}\"", request.command)).trim_matches('"').into();
+    }
     let mut table = Table::new(&["Kind", "Name", "Request", "To approve"]);
     all.iter().for_each(|it| table.row([it.kind, &it.name, &it.detail, &it.command].map(Into::into).into()));
     context.show(
