@@ -48,7 +48,7 @@ x-replica: &replica
     timeout: 20s
     retries: 5
     start_period: 30s
-  stop_grace_period: 40s
+  stop_grace_period: 135s
 
 services:
   # Generates the shared cluster secret on the first run.

@@ -9,7 +9,7 @@ source "$root/benches/scripts/options.sh"
 check_binaries "${BINARY:-}"
 binary=${BINARY:-$binary}
 healthy_within=60
-stopped_within=40
+stopped_within=135
 voters=${REPLICAS:-3}
 [[ $voters =~ ^[3-9]$ ]] || die "REPLICAS=$voters: must be a number from 3 to 9"
 check_variable HTTPS '[01]' '1 or 0'
@@ -112,7 +112,8 @@ stop() {
   for pid in "${pids[@]}"; do
     while is_ours "$pid" "$1"; do
       [ "$SECONDS" -lt "$deadline" ] || kill -KILL "$pid" 2>/dev/null || true
-      sleep 0.02
+      # Fast polling would take CPU time from a long handover.
+      if ((deadline - SECONDS > stopped_within - 2)); then sleep 0.02; else sleep 0.25; fi
     done
     wait_for_exit "$pid"
   done

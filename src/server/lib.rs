@@ -68,8 +68,9 @@ use tokio_util::sync::CancellationToken;
 const DRAIN: Duration = Duration::from_millis(1500);
 /// The drain time allowed per open stream, so that a replica with few streams stops quickly.
 const DRAIN_PER_STREAM: Duration = Duration::from_millis(10);
-/// The further time for handing over more streams than that. Kubernetes kills a pod after 30 s by default.
-const HANDOVER: Duration = Duration::from_secs(25);
+/// The further time for handing over more streams than that. A pace that overloads the other replicas delays
+/// everyone, whereas a client loses nothing by waiting for its turn.
+const HANDOVER: Duration = Duration::from_secs(120);
 /// The deadline for the rest of the shutdown, which takes less than five seconds. Unfinished work is safe to abandon,
 /// because every acknowledged write is already on disk.
 const STOP_TIMEOUT: Duration = Duration::from_millis(4800);
@@ -234,7 +235,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
 
     cluster.restart_requested().run_until_cancelled(signals.wait(&[&reload, &reload_certificate])).await;
     tracing::info!("stopping");
-    let handover = Some(drain_time(&sites.hubs()).min(HANDOVER)).filter(|time| *time > DRAIN);
+    let handover = (drain_time(&sites.hubs()) > DRAIN).then_some(HANDOVER);
     quorumscale_cluster::end_process_after(STOP_TIMEOUT + handover.unwrap_or_default());
     // Hand over the virtual IP first, because that requires a write.
     stop_access.cancel();
@@ -242,7 +243,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     cluster.leave().await;
     let hubs = sites.hubs();
     if let Some(time_limit) = handover {
-        tracing::info!("handing clients over to the other replicas, which can take {time_limit:.0?}");
+        tracing::info!("handing clients over to the other replicas, which can take up to {time_limit:.0?}");
         quorumscale_netmap::hand_over(&hubs, time_limit).await;
     }
     let drain_time = drain_time(&hubs).min(DRAIN);

@@ -15,6 +15,8 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 pub(super) const IN_TRANSIT: usize = 64;
 /// A client that takes longer is probably asleep.
 pub(super) const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(1);
+/// If no client arrives for this long, they probably know only this replica's address, and are waiting for its restart.
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Why a client opens a stream. If its sessions suggest several reasons, the first applies.
@@ -47,17 +49,26 @@ impl Arrival {
 }
 
 /// Ends the hubs' streams, and speeds up as needed to finish within `time_limit`. Returns early if no other replica is
-/// serving.
+/// serving, or if the clients don't reach one.
 pub async fn hand_over(hubs: &[Hub], time_limit: Duration) {
     let streams_of = |hub: &Hub| hub.inner.registry.all().into_iter().map(|(stream, _)| stream);
     let streams: Vec<_> = hubs.iter().flat_map(|hub| streams_of(hub).map(move |stream| (hub, stream))).collect();
     let (started, mut in_transit) = (Instant::now(), FuturesUnordered::new());
+    let mut last_arrival = started;
     for (position, (hub, stream)) in streams.iter().enumerate() {
         if !hub.inner.registry.of(stream.node).contains(stream) {
             continue;
         }
         let latest = started + time_limit.mul_f64(position as f64 / streams.len() as f64);
-        while in_transit.len() >= IN_TRANSIT && timeout_at(latest, in_transit.next()).await.is_ok() {}
+        while in_transit.len() >= IN_TRANSIT
+            && let Ok(result) = timeout_at(latest, in_transit.next()).await
+        {
+            match result {
+                Some(Ok(())) => last_arrival = Instant::now(),
+                _ if last_arrival.elapsed() > STALL_TIMEOUT => return,
+                _ => {}
+            }
+        }
         let cluster = &hub.inner.cluster;
         let is_serving = |id, standing| id != cluster.id() && standing == Standing::Serving && !cluster.has_exited(id);
         if !*hub.inner.quorum.borrow() || !cluster.view().replicas().any(|it| is_serving(it.id, it.standing)) {

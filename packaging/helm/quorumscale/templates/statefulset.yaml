@@ -27,7 +27,7 @@ spec:
         {{- merge $checksum .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "quorumscale.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: 40
+      terminationGracePeriodSeconds: 135
       {{- $context := deepCopy .Values.podSecurityContext }}
       {{- if eq $server.tls "acme" }}
       {{- /* Lets the server bind ports 80 and 443 without a capability. The restricted level allows this sysctl. */}}
