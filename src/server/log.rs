@@ -13,11 +13,12 @@ use tracing_subscriber::util::SubscriberInitExt;
 /// overrides the level.
 ///
 /// By default, openraft's output is reduced. It logs every step at `info`, and it logs an error when it is stopped with
-/// a peer stream open, which happens on every shutdown.
+/// a peer stream or a request open, which happens on every shutdown.
 pub fn start(log: &LogConfig) {
     let level = log.level.as_str();
     let openraft = if level == "info" { "error" } else { level };
-    let default_filter = format!("{level},openraft={openraft},openraft::raft::stream_append=off");
+    let default_filter =
+        format!("{level},openraft={openraft},openraft::raft::stream_append=off,openraft::raft::raft_inner=off");
     let env_filter = std::env::var("RUST_LOG").ok().filter(|env_filter| !env_filter.is_empty());
     let targets: Targets = env_filter
         .and_then(|env_filter| env_filter.parse().ok())
