@@ -46,6 +46,7 @@ measure() {
     start "$cluster" "$replica"
     wait_until_healthy "$cluster" "$replica"
   done
+  ((SECONDS - started <= duration)) || say "warning: the restarts outlasted the day, so nodes in transit count as failed. Raise DURATION."
   wait "$helper_pid" || die "the administrators' tools failed: see the errors above"
   wait "$swarm_pid" || die "the load generator failed: $(cat "$cluster/swarm.json")"
   [ -z "${REPORT:-}" ] || jq -s add "$cluster/swarm.json" "$cluster/tools.json" >"$REPORT"
