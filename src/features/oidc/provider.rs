@@ -111,7 +111,7 @@ impl ProviderError {
         matches!(self, Self::Refused(GrantError::Rejected(it)) if CODES.contains(&&*it.error))
     }
 
-    /// Returns true for Dex's response to a user whom its directory no longer has, or to an outage of that directory.
+    /// Returns true for Dex's response when its directory has deleted the user, or is down.
     pub(super) fn is_internal_error(&self) -> bool {
         matches!(self, Self::BadResponse { endpoint: "token", status: 500, .. })
     }

@@ -23,7 +23,7 @@ pub struct RefreshHealth<'a> {
     /// Users whose refreshes have been failing for a long time without a clear refusal.
     stale: usize,
     stale_after: Duration,
-    /// Users with a node but no token, whom no refresh can disable.
+    /// Users who have a node but no token, and so are never checked.
     unchecked: usize,
 }
 
@@ -34,7 +34,7 @@ impl<'a> RefreshHealth<'a> {
         let stale_after = interval.saturating_mul(STALE_INTERVALS).min(interval.saturating_add(STALE_DELAY));
         let tokens: Vec<&RefreshToken> = tokens_of(state, idp).map(|(_, token)| &**token).collect();
         let is_stale = |token: &RefreshToken| token.grace.is_none() && token.refreshed + stale_after < now;
-        let prefixes: Vec<_> = id_prefixes(&idp.rules.issuer).into_iter().collect();
+        let prefixes: Vec<_> = id_prefixes(&idp.rules.issuer).collect();
         let is_unchecked = |user: &User| {
             state.provider_of(user).is_some_and(|(prefix, _)| prefixes.contains(prefix))
                 && !user.is_disabled()
