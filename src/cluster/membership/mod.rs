@@ -279,8 +279,11 @@ impl MembershipChanges {
             Err(leader) => return Ok(Err(leader)),
         };
         let caught_up = |m: &Metrics| matched(m, id) >= Some(index);
-        match self.node.raft().wait(Some(CATCH_UP_TIMEOUT)).metrics(caught_up, "a new replica catches up").await {
-            Ok(_) => Ok(Ok(id)),
+        let is_over = |m: &Metrics| caught_up(m) || !m.state.is_leader();
+        match self.node.raft().wait(Some(CATCH_UP_TIMEOUT)).metrics(is_over, "a new replica catches up").await {
+            Ok(metrics) if caught_up(&metrics) => Ok(Ok(id)),
+            // Only the leader sees the progress, so the request has to follow it.
+            Ok(metrics) => Ok(Err(metrics.current_leader.map(ReplicaId))),
             Err(_) => {
                 let reason =
                     self.node.links().explain(id, &address).unwrap_or_else(|| "it is still receiving data".into());
