@@ -1,6 +1,7 @@
 //! The sockets on which a replica listens, except for the peer listener.
 
 use super::declared_routes::Listener;
+use super::deflector::Deflector;
 use super::listener_limiter::ListenerLimiter;
 use super::metrics_listener::MetricsListener;
 use super::tls_files::TlsReload;
@@ -25,8 +26,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) const BACKLOG: i32 = 1024;
 
 pub struct Sockets {
-    /// Bound, but not listening until [`Self::listen`].
-    public: Socket,
+    public: Arc<TcpListener>,
     /// The certificate for `public`, if it is loaded from files.
     pub certificate: Option<TlsReload>,
     /// The listener for ACME HTTP-01 challenges.
@@ -56,8 +56,7 @@ impl Sockets {
             },
         };
         let sockets = Self {
-            public: bound(config.listen_addr, Type::STREAM, Wildcard::DualStack)
-                .map_err(|e| taken("listen_addr", config.listen_addr, e))?,
+            public: tcp("listen_addr", config.listen_addr)?.into(),
             certificate,
             acme,
             admin: admin(&config.unix_socket, config.unix_socket_permission)?,
@@ -77,14 +76,8 @@ impl Sockets {
         Ok(sockets)
     }
 
-    /// Opens the client port. Until then, clients are refused and try another replica, instead of waiting for this one to
-    /// load its data.
-    pub fn listen(&self, config: &Config) -> Result<Arc<TcpListener>, StartError> {
-        self.public
-            .try_clone()
-            .and_then(listening)
-            .map(Arc::new)
-            .map_err(|e| taken("listen_addr", config.listen_addr, e))
+    pub fn deflector(&self) -> Deflector {
+        Deflector::new(&self.public)
     }
 
     /// Returns a second handle to the admin socket, for use before [`Self::serve`].
@@ -98,7 +91,7 @@ impl Sockets {
     pub fn serve(
         self,
         routers: Routers,
-        (public, tls): (Arc<TcpListener>, Option<listen::Tls>),
+        tls: Option<listen::Tls>,
         relay: Option<(relay::RelayParts, PortSharing)>,
         proxies: Arc<TrustedProxies>,
         limiter: impl Fn() -> ListenerLimiter,
@@ -106,7 +99,7 @@ impl Sockets {
     ) -> CancellationToken {
         self.metrics.serve(routers.metrics);
         let close = stop.child_token();
-        spawn_until(&close, listen::tcp(public, tls, routers.public, limiter(), close.clone()));
+        spawn_until(&close, listen::tcp(self.public, tls, routers.public, limiter(), close.clone()));
         if let Some(listener) = self.acme {
             spawn_until(
                 &close,
@@ -206,10 +199,7 @@ pub(super) fn udp_and_tcp(key: &str, addrs: &[SocketAddr]) -> Result<Vec<(UdpSoc
 }
 
 fn tcp_socket(addr: SocketAddr, wildcard: Wildcard) -> io::Result<TcpListener> {
-    listening(bound(addr, Type::STREAM, wildcard)?)
-}
-
-fn listening(socket: Socket) -> io::Result<TcpListener> {
+    let socket = bound(addr, Type::STREAM, wildcard)?;
     socket.listen(BACKLOG)?;
     TcpListener::from_std(socket.into())
 }
