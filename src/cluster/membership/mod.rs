@@ -114,7 +114,7 @@ impl MembershipChanges {
         change: MembershipChange,
         trace: Option<TraceId>,
     ) -> Result<ReplicaId, MembershipError> {
-        let started_at = Instant::now();
+        let mut started_at = Instant::now();
         let mut backoff = Backoff::new();
         while started_at.elapsed() < LEADER_TIMEOUT {
             if let Some(leader) = self.node.leader() {
@@ -131,6 +131,10 @@ impl MembershipChanges {
                 };
                 match changed.map_err(MembershipError::refused)? {
                     Ok(id) if !leaving => return Ok(id),
+                    // Waiting for a learner under the previous leader doesn't count as time without one.
+                    Err(_) if matches!(change, MembershipChange::Add { .. }) && self.node.leader() != Some(leader) => {
+                        started_at = Instant::now()
+                    }
                     Ok(_) | Err(_) => {}
                 }
             }
