@@ -1,7 +1,6 @@
 //! The sockets on which a replica listens, except for the peer listener.
 
 use super::declared_routes::Listener;
-use super::deflector::Deflector;
 use super::listener_limiter::ListenerLimiter;
 use super::metrics_listener::MetricsListener;
 use super::tls_files::TlsReload;
@@ -26,7 +25,8 @@ use tokio_util::sync::CancellationToken;
 pub(super) const BACKLOG: i32 = 1024;
 
 pub struct Sockets {
-    public: Arc<TcpListener>,
+    /// Bound, but not listening until [`Self::listen`].
+    public: Socket,
     /// The certificate for `public`, if it is loaded from files.
     pub certificate: Option<TlsReload>,
     /// The listener for ACME HTTP-01 challenges.
@@ -56,7 +56,8 @@ impl Sockets {
             },
         };
         let sockets = Self {
-            public: tcp("listen_addr", config.listen_addr)?.into(),
+            public: bound(config.listen_addr, Type::STREAM, Wildcard::DualStack)
+                .map_err(|e| taken("listen_addr", config.listen_addr, e))?,
             certificate,
             acme,
             admin: admin(&config.unix_socket, config.unix_socket_permission)?,
@@ -76,8 +77,14 @@ impl Sockets {
         Ok(sockets)
     }
 
-    pub fn deflector(&self) -> Deflector {
-        Deflector::new(&self.public)
+    /// Opens the client port. Until then, clients are refused and try another replica, instead of waiting for this one to
+    /// load its data.
+    pub fn listen(&self, config: &Config) -> Result<Arc<TcpListener>, StartError> {
+        self.public
+            .try_clone()
+            .and_then(listening)
+            .map(Arc::new)
+            .map_err(|e| taken("listen_addr", config.listen_addr, e))
     }
 
     /// Returns a second handle to the admin socket, for use before [`Self::serve`].
@@ -91,7 +98,7 @@ impl Sockets {
     pub fn serve(
         self,
         routers: Routers,
-        tls: Option<listen::Tls>,
+        (public, tls): (Arc<TcpListener>, Option<listen::Tls>),
         relay: Option<(relay::RelayParts, PortSharing)>,
         proxies: Arc<TrustedProxies>,
         limiter: impl Fn() -> ListenerLimiter,
@@ -99,7 +106,7 @@ impl Sockets {
     ) -> CancellationToken {
         self.metrics.serve(routers.metrics);
         let close = stop.child_token();
-        spawn_until(&close, listen::tcp(self.public, tls, routers.public, limiter(), close.clone()));
+        spawn_until(&close, listen::tcp(public, tls, routers.public, limiter(), close.clone()));
         if let Some(listener) = self.acme {
             spawn_until(
                 &close,
@@ -199,7 +206,10 @@ pub(super) fn udp_and_tcp(key: &str, addrs: &[SocketAddr]) -> Result<Vec<(UdpSoc
 }
 
 fn tcp_socket(addr: SocketAddr, wildcard: Wildcard) -> io::Result<TcpListener> {
-    let socket = bound(addr, Type::STREAM, wildcard)?;
+    listening(bound(addr, Type::STREAM, wildcard)?)
+}
+
+fn listening(socket: Socket) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)?;
     TcpListener::from_std(socket.into())
 }

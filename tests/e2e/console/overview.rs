@@ -102,7 +102,7 @@ async fn pages_follow_the_cluster() {
     cluster.kill(3);
     cluster.kill(1);
     cluster.start_replica(1);
-    cluster.wait_until_listening(1).await;
+    eventually("replica 1 serves the console", PAGE_TIMEOUT, || cluster.status(1).is_some()).await;
     browser.run("location.hash = '#/'").await;
     browser.reload().await;
     has(&browser, ".topology .down[data-replica='3']", "Went down").await;
