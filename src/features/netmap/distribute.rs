@@ -1,6 +1,7 @@
 //! Follows applied changes and adds each one to the mailboxes of the streams it affects.
 
 use super::Inner;
+use super::arrivals::Arrivals;
 use super::funnel_audience::FunnelAudience;
 use super::mailbox::{Mailbox, PendingChanges, RECORD, StreamEnd, union};
 use super::meters::METERS;
@@ -25,6 +26,7 @@ const MAILBOXES_PER_YIELD: usize = 256;
 const MAX_BACKLOG: usize = 128;
 
 /// The latest state whose changes have been distributed, with its policy.
+#[derive(Clone)]
 pub(super) struct Distributed {
     pub view: Arc<State>,
     pub policy: Arc<PolicyView>,
@@ -37,7 +39,16 @@ impl Distributed {
 }
 
 /// Distributes changes until the cluster stops.
-pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription, has_missed_changes: bool) {
+pub(super) async fn follow(inner: Arc<Inner>, batches: Subscription, has_missed_changes: bool) {
+    let arrivals = Arrivals::default();
+    tokio::select! {
+        biased;
+        () = follow_log(inner.clone(), &arrivals, batches, has_missed_changes) => {}
+        () = arrivals.run(&inner) => {}
+    }
+}
+
+async fn follow_log(inner: Arc<Inner>, arrivals: &Arrivals, mut batches: Subscription, has_missed_changes: bool) {
     let mut last = match has_missed_changes {
         true => resend_everything(&inner).await,
         false => Distributed::of(&inner.policies, inner.cluster.view()),
@@ -47,7 +58,7 @@ pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription, has_mis
             Some(FeedEvent::Batch(first)) => match collect(&inner, first, &mut batches).await {
                 Some(collected) => {
                     for changes in collected {
-                        last = distribute(&inner, changes, last).await;
+                        last = distribute(&inner, arrivals, changes, last).await;
                     }
                 }
                 None => last = resend_everything(&inner).await,
@@ -114,12 +125,18 @@ async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
 }
 
 /// Adds consecutive batches to the mailboxes.
-async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distributed) -> Distributed {
+async fn distribute(
+    inner: &Arc<Inner>,
+    arrivals: &Arrivals,
+    mut changes: ChangeSet,
+    before: Distributed,
+) -> Distributed {
     let (batch, timer) = (changes.batch.clone(), PropagationTimer::start());
     let after = Distributed::of(&inner.policies, batch.view.clone());
     quorumscale_cluster::crashes::inject("task", |name| batch.view.user_by_name(name).is_some());
     changes.nodes.iter().filter(|(_, (what, _))| what.disco_key).for_each(|(node, _)| inner.watch_displaced(*node));
     let priority = if changes.skips_states { Priority::Urgent } else { Priority::of(&batch.changes, &before, &after) };
+    arrivals.defer(&mut changes.nodes, &batch.view, inner.registry.count());
     if let Some(fan_out) = FanOut::new(&mut changes, before, &after) {
         let (diff, nodes) = (&fan_out.diff, batch.view.node_count());
         let add = |viewer: NodeId, mailbox: &Arc<Mailbox>| {
@@ -177,12 +194,14 @@ async fn add_to_each(
     inner.updates.request_round(priority);
 }
 
+/// Changed nodes, each with the log index of its latest change.
+pub(super) type ChangedNodes = BTreeMap<NodeId, (NodeChange, u64)>;
+
 /// The changes in one or more batches, grouped by their effect on streams.
 pub(super) struct ChangeSet {
     /// The last batch.
     batch: Arc<Batch>,
-    /// The changed nodes, each with the log index of its latest change.
-    nodes: BTreeMap<NodeId, (NodeChange, u64)>,
+    nodes: ChangedNodes,
     users: Vec<UserId>,
     services: Vec<(ServiceName, ServiceChange)>,
     replicas: bool,
@@ -216,6 +235,11 @@ impl ChangeSet {
         };
         changes.add(batch);
         changes
+    }
+
+    /// Returns earlier changes to nodes as of a state that includes them.
+    pub fn of_nodes(view: Arc<State>, nodes: ChangedNodes) -> Self {
+        Self { nodes, ..Self::new(Arc::new(Batch { index: view.index(), view, changes: Vec::new() })) }
     }
 
     fn add(&mut self, batch: Arc<Batch>) {
@@ -332,6 +356,11 @@ impl<'a> FanOut<'a> {
             Some(funnel) => funnel.extend(viewers),
             None => Some(viewers),
         }
+    }
+
+    /// Returns a changed node that the viewer sees. It is the same for viewers that see the same changes.
+    pub fn first_seen_by(&self, viewer: NodeId) -> Option<NodeId> {
+        self.diff.plan(viewer).seen.first().copied()
     }
 
     /// Adds the changes that affect one viewer, whose last full map covered the log up to `full_map_index`.

@@ -16,6 +16,7 @@
 //! | `tailnet_lock` | Announces the state of tailnet lock until each client has synced |
 //! | `report_batcher` | Batches client reports into commands |
 //! | `reconnect_storm`, `priority` | Detects when many clients connect at once, and which changes may then wait |
+//! | `arrivals` | Announces nodes to their peers in bulk while a large fleet comes online |
 //! | `full_map_limiter`, `round_gate` | Limits the full maps in flight, and lets updates go first |
 //! | `propagation_timer`, `meters` | Records metrics |
 //! | `derpmap`, `dialplan` | Builds the relay map and the list of addresses that clients dial |
@@ -62,6 +63,7 @@
 
 #![forbid(unsafe_code)]
 
+mod arrivals;
 mod bench;
 mod c2n;
 mod client_activity;

@@ -32,6 +32,19 @@ async fn handover_waits_for_clients_to_arrive() {
 }
 
 #[tokio::test]
+async fn handover_stops_if_no_client_arrives() {
+    let (tailnet, mut opening) = (Tailnet::new(LONG).await, Vec::new());
+    for n in 0..12 * IN_TRANSIT {
+        opening.push(tailnet.open(tailnet.node(&format!("n{n}")).await));
+    }
+    let clients = futures::future::join_all(opening).await;
+    tailnet.write(Command::ReplicaUp(replica(2, &tailnet.cluster))).await;
+    tokio::time::pause();
+    hand_over(std::slice::from_ref(&tailnet.hub), LONG).await;
+    assert!((1..clients.len() - IN_TRANSIT).contains(&tailnet.hub.streams()), "{}", tailnet.hub.streams());
+}
+
+#[tokio::test]
 async fn new_client_skips_the_queue_of_a_failover() {
     let tailnet = Tailnet::new(LONG).await;
     let (displaced, new) = (tailnet.node("displaced").await, tailnet.node("new").await);

@@ -1,0 +1,72 @@
+//! Tests many nodes that come online at once.
+
+use super::*;
+use crate::arrivals::{Arrivals, CROWD, STREAMS_PER_STEP};
+use crate::distribute::ChangedNodes;
+use std::collections::BTreeSet;
+
+async fn nodes(tailnet: &Tailnet, prefix: &str, count: usize) -> Vec<NodeId> {
+    let mut nodes = Vec::new();
+    for n in 0..count {
+        nodes.push(tailnet.node(&format!("{prefix}{n}")).await);
+    }
+    nodes
+}
+
+async fn connect_elsewhere(tailnet: &Tailnet, nodes: &[NodeId]) {
+    let open = |&node: &NodeId| {
+        let session = SessionId { node, replica: ReplicaId(2), incarnation: 2, number: node.0 };
+        ClientReport::Open { session, update: NodeUpdate { disco_key: Some(disco(node.0)), ..tailnet.update(node) } }
+    };
+    tailnet.write(Command::Report(nodes.iter().map(open).collect())).await;
+}
+
+#[tokio::test]
+async fn only_a_crowd_of_arrivals_on_a_large_replica_waits() {
+    let (tailnet, arrivals) = (Tailnet::new(LONG).await, Arrivals::default());
+    let (crowd, other) = (nodes(&tailnet, "n", CROWD).await, [tailnet.node("other").await]);
+    connect_elsewhere(&tailnet, &crowd).await;
+    let sent = |nodes: &[NodeId], change: NodeChange, streams: usize| {
+        let mut nodes: ChangedNodes = nodes.iter().map(|id| (*id, (change, 1))).collect();
+        arrivals.defer(&mut nodes, &tailnet.cluster.view(), streams);
+        nodes.into_values().map(|(change, _)| change).collect::<Vec<_>>()
+    };
+    let (none, many) = (NodeChange::default(), STREAMS_PER_STEP + 1);
+    let (online, roamed) = (NodeChange { online: true, ..none }, NodeChange { endpoints: true, ..none });
+    assert_eq!(sent(&crowd, online, STREAMS_PER_STEP).len(), CROWD);
+    assert_eq!(sent(&crowd[1..], online, many).len(), CROWD - 1);
+    assert_eq!(sent(&crowd, online, many), []);
+
+    assert_eq!(sent(&crowd[..1], roamed, many), []);
+    assert_eq!(sent(&other, roamed, many), [roamed]);
+    assert_eq!(sent(&other, online, many), [online], "the node went offline");
+    let with_earlier = NodeChange { key: true, online: true, ..roamed };
+    assert_eq!(sent(&crowd[..1], NodeChange { key: true, ..none }, many), [with_earlier]);
+}
+
+#[tokio::test]
+async fn every_stream_receives_every_arrival() {
+    let tailnet = Tailnet::new(LONG).await;
+    let viewers = nodes(&tailnet, "viewer", STREAMS_PER_STEP + 1).await;
+    let crowd = nodes(&tailnet, "n", 2 * CROWD + 1).await;
+    let join = async |id: &NodeId| {
+        let mut client = tailnet.open(*id).await;
+        while client.read().await.unwrap() == br#"{"KeepAlive":true}"# {}
+        client
+    };
+    let clients = futures::future::join_all(viewers.iter().map(join)).await;
+    for nodes in crowd.chunks(CROWD) {
+        connect_elsewhere(&tailnet, nodes).await;
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    for mut client in clients {
+        let mut missing: BTreeSet<u64> = crowd.iter().map(|id| id.0).collect();
+        while !missing.is_empty() {
+            for patch in client.next().await["PeersChangedPatch"].as_array().into_iter().flatten() {
+                if patch["Online"] == true && patch["DiscoKey"].is_string() {
+                    missing.remove(&patch["NodeID"].as_u64().unwrap());
+                }
+            }
+        }
+    }
+}
