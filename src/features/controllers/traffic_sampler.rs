@@ -27,7 +27,7 @@ pub async fn run(cluster: Cluster) {
     let observe = async {
         loop {
             cluster.copy_node_history().await;
-            cluster.observe_nodes();
+            scan(&cluster, || cluster.observe_nodes());
             tokio::time::sleep(TICK).await;
         }
     };
@@ -35,10 +35,17 @@ pub async fn run(cluster: Cluster) {
     tokio::join!(observe, sample(&cluster));
 }
 
+/// Runs work that visits every node. In a large cluster, clients must not wait for it.
+fn scan<T>(cluster: &Cluster, work: impl FnOnce() -> T) -> T {
+    const FEW_NODES: usize = 5000;
+    let nodes: usize = cluster.view().all_tailnets().map(State::node_count).sum();
+    if nodes > FEW_NODES { quorumscale_util::work::blocking(work) } else { work() }
+}
+
 async fn sample(cluster: &Cluster) {
     let mut schedule = Schedule::default();
     loop {
-        let due = schedule.take_due(local_clients(cluster), Instant::now());
+        let due = scan(cluster, || schedule.take_due(local_clients(cluster), Instant::now()));
         let sample = |node| async move {
             if is_recent(cluster.last_traffic_sample(node), cluster.now()) {
                 return;
