@@ -20,13 +20,12 @@ impl Preview {
         if context.globals.force && !self.dry_run {
             return Ok(true);
         }
-        let body = json!({ "targets": [target] });
-        let impact: Impact = match context.client()?.send("checking the consequences", V1::previewImpact, &body).await {
+        let impact = match fetch(context, &[&target]).await {
             Err(error) if self.dry_run => return Err(error.suggest_upgrade("--dry-run")),
             // Older servers have no preview.
             impact => impact.unwrap_or_default(),
         };
-        let mut lines: Vec<_> = impact.consequences.iter().map(|text| format!("- {}", sanitize(text))).collect();
+        let mut lines = list(&impact);
         let undo = format!("{} trash restore {target}", context.invocation());
         lines.extend(impact.retention.iter().map(|time| format!("For {time}, you can undo this with \"{undo}\".")));
         if self.dry_run {
@@ -37,4 +36,13 @@ impl Preview {
         }
         Ok(!self.dry_run)
     }
+}
+
+pub(super) async fn fetch(context: &mut Context<'_>, targets: &[&String]) -> Result<Impact, Error> {
+    context.client()?.send("checking the consequences", V1::previewImpact, &json!({ "targets": targets })).await
+}
+
+/// Returns a line for each consequence.
+pub(super) fn list(impact: &Impact) -> Vec<String> {
+    impact.consequences.iter().map(|text| format!("- {}", sanitize(text))).collect()
 }

@@ -66,6 +66,7 @@ async fn work_and_leave(admin: &Chromium, bob: &Chromium, laptop: &Tailscaled) {
     open(admin, "users?q=oncall", "1 user").await;
     admin.choose("Actions for bob", "Offboard").await;
     admin.shows("could read 1 item", TIMEOUT).await;
+    admin.shows("Deletes 1 node", TIMEOUT).await;
     capture(admin, "offboard").await;
     admin.press("Offboard user").await;
     bob.shows("Your session has ended", TIMEOUT).await;

@@ -93,6 +93,8 @@ async fn offboarding_revokes_or_transfers_everything() {
     cluster.refuses(1, "users offboard robert --force --transfer node:1 --to robert", "another user");
     cluster.refuses(1, "users offboard robert --force --revoke node:1", "no tagged node");
     assert_eq!(count("robert"), 8);
+    let plan = cluster.cli(1, "users offboard robert --dry-run --transfer node:1 --to carol --revoke node:3");
+    assert!(plan.lines().any(|line| line.starts_with("- Deletes 1 node") && line.contains("workstation")), "{plan}");
     let results =
         cluster.cli(1, "users offboard robert --force --transfer node:1,webhook:1 --to carol --revoke node:3");
     for line in ["Revoked auth-key:2", "Kept node:2 (server)", "Revoked node:3 (workstation)", "(eve@example.com)"] {

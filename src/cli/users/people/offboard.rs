@@ -3,6 +3,7 @@
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
+use crate::cli::impact;
 use crate::cli::table::{Table, sanitize};
 use crate::cli::users::id_of;
 use clap::Args;
@@ -43,6 +44,11 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
         Some(table) => table.render(context.terminal.style()),
         None => format!("User {user} has no nodes, keys or other items."),
     };
+    let revoked = owned.assets.iter().map(|asset| &asset.id).filter(|id| !args.transfer.contains(id));
+    let nodes: Vec<_> = revoked.chain(&args.revoke).filter(|id| id.starts_with("node:")).collect();
+    // A key that may only manage users has no preview.
+    let consequences = impact::list(&impact::fetch(context, &nodes).await.unwrap_or_default());
+    let plan = [vec![plan], consequences].concat().join("\n");
     if args.dry_run {
         return context.show(plan, &owned);
     }

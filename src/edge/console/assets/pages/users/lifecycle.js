@@ -2,10 +2,12 @@
 
 import { get, request } from "../../core/api.js";
 import { copyable } from "../../ui/copy.js";
+import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
+import { consequences } from "../trash/undo.js";
 
 /** @typedef {import("../../types").User} User */
 /** @typedef {import("../../../api").V1["UserAsset"]} Asset */
@@ -64,8 +66,11 @@ export async function offboardUser(user) {
     },
   ];
   const total = count(assets.length + taggedNodes.length, "item");
+  const nodes = assets.map(({ id }) => id).filter((id) => id.startsWith("node:"));
+  const impact = nodes.length > 0 && (await consequences(nodes));
   const description = [
     `This disables ${user.name} and deletes their sign-in methods. Revoked machines go to the trash. They own, created or could read ${total}.`,
+    impact && [h("p", {}, "If you revoke all their machines:"), impact],
     lockKeys.length > 0 &&
       callout("warn", "First run this on a signing machine", copyable(`tailscale lock remove ${lockKeys.join(" ")}`)),
   ];
