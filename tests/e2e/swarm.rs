@@ -39,7 +39,8 @@ async fn swarm_workday_survives_the_loss_of_a_replica() {
     let kill = format!("sleep 1; kill -KILL {}", cluster.pid(3));
     let line =
         format!("debug swarm -n 30 --workday 4s --until connect --settle 0s --auth-key {key} --servers {servers}");
-    let report = cluster.json(1, &line.split(' ').chain(["--keep", "--workday-command", &kill]).collect::<Vec<_>>());
+    let flags = ["--keep", "--workday-redial", "--workday-command", &kill];
+    let report = cluster.json(1, &line.split(' ').chain(flags).collect::<Vec<_>>());
     let day = &report["workday"];
     for operation in ["registration", "reconnect", "update", "change"] {
         assert!(day[operation]["count"].as_u64() > Some(0) && day[operation]["failed"] == 0, "{operation}: {report}");

@@ -55,7 +55,7 @@ measure_leader() {
   servers=$(tr , '\n' <<<"$bench_servers" | sed "${leader}d" | paste -sd ,)
   show_progress &
   progress=$!
-  swarm /dev/null -c "$(config "$cluster" "$leader")" --servers "$servers" --pids "$(cat "$cluster/node$leader/pid")" \
+  swarm "${REPORT:-/dev/null}" -c "$(config "$cluster" "$leader")" --servers "$servers" --pids "$(cat "$cluster/node$leader/pid")" \
     --policy fleet --nodes "$1" --idle "${IDLE:-30}s" --reconnects "${RECONNECTS:-10000}" --rounds "$rounds" \
     --until fanout --wait 20m --keep
   kill "$progress"

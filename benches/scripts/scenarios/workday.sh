@@ -8,6 +8,8 @@ helper=$root/benches/workday.py
 
 prepare() {
   check_numbers NODES DURATION DAY
+  check_variable REDIAL '[01]' '1 or 0'
+  check_variable RESTARTS '[01]' '1 or 0'
   ((DAY >= duration)) || die "DAY=$DAY: must be at least DURATION ($duration)"
   ((duration >= 10)) || die "DURATION=$duration: must be at least 10 seconds"
   ((nodes / (replicas - 1) + 1000 <= $(ulimit -Hn))) ||
@@ -16,7 +18,8 @@ prepare() {
 }
 
 measure() {
-  local swarm_pid helper_pid replica started
+  local swarm_pid helper_pid replica started redial=(--workday-redial)
+  [ "${REDIAL:-1}" = 1 ] || redial=()
   helper_lifetime=$((duration + 3600))
   say "setting up a fleet of $nodes nodes with all features"
   fresh_cluster "$cluster"
@@ -27,7 +30,7 @@ measure() {
 
   say "registering and connecting the nodes"
   timeout "$helper_lifetime" "$driver" debug swarm --servers "$bench_servers" --nodes "$nodes" --concurrency 64 \
-    --auth-key "@$cluster/keys" --assume-fleet --until connect --wait 10m --keep -o json \
+    --auth-key "@$cluster/keys" --assume-fleet --until connect --wait 10m --keep -o json "${redial[@]}" \
     --workday "${duration}s" --workday-pace "${DAY}s" --workday-command "touch '$cluster/started'" >"$cluster/swarm.json" &
   swarm_pid=$!
   until [ -e "$cluster/started" ]; do
@@ -40,6 +43,7 @@ measure() {
 
   # A restart frees leaked memory, so all of them are in the first third, well before the period that is judged.
   for replica in $(seq "$replicas"); do
+    [ "${RESTARTS:-1}" = 1 ] || break
     while ((SECONDS - started < duration * replica / (3 * replicas))); do sleep 1; done
     say "restarting replica $replica"
     stop "$cluster" "$replica"

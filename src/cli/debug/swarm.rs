@@ -71,6 +71,9 @@ pub(super) struct Swarm {
     /// Make --workday the start of a day of this length, instead of compressing a whole day into it
     #[arg(long, value_name = "duration", requires = "workday")]
     workday_pace: Option<String>,
+    /// Send each update during --workday on a new connection, as stock clients do with a cluster
+    #[arg(long, requires = "workday")]
+    workday_redial: bool,
     /// Shell command to start together with --workday
     #[arg(long, value_name = "command", requires = "workday")]
     workday_command: Option<String>,
@@ -198,6 +201,7 @@ fn extra_phases(args: &Swarm) -> Result<ExtraPhases, Error> {
         reconnects: reconnects.unwrap_or(0),
         workday: workday.unwrap_or_default(),
         workday_pace,
+        workday_redial: args.workday_redial,
         workday_command: args.workday_command.clone(),
     })
 }

@@ -124,6 +124,8 @@ pub struct ExtraPhases {
     pub workday: Duration,
     /// The length of the day whose start that phase simulates. Defaults to its duration.
     pub workday_pace: Option<Duration>,
+    /// Whether that phase sends each update on a new connection.
+    pub workday_redial: bool,
     /// A shell command that starts together with the workday phase.
     pub workday_command: Option<String>,
 }

@@ -149,6 +149,15 @@ impl Node {
         self.report_on(self.sender(swarm).await?).await
     }
 
+    /// Like [`Self::report`], but uses a new connection to any server.
+    pub async fn redial_and_report(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
+        let Plan { servers, dialer, .. } = &swarm.plan;
+        let server = &servers[rand::random_range(0..servers.len())];
+        let initiator = server.initiate(&self.machine);
+        let connection = Connection::open(dialer, self.number, server, initiator, self.received.clone()).await?;
+        self.report_on(connection.sender().ok_or(ConnectionError::Timeout)?).await
+    }
+
     /// Computes the first handshake message for the next connection. Real clients do this on their own CPUs, so doing it
     /// during a storm would delay the nodes that stay connected.
     pub fn prepare_reconnect(&self, servers: &[Server]) {

@@ -27,6 +27,8 @@ const NODES_PER_JOB: usize = 5;
 const LOGOUT_SHARE: f64 = 0.75;
 /// The number of changes whose delivery is measured, if each is fast enough.
 const PROBES: f64 = 600.0;
+/// How often a replica asks for traffic counters, whatever the length of the day.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(300);
 /// The time after which an operation counts as failed.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(150);
@@ -34,7 +36,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(150);
 /// Simulates a day, and runs its command alongside it.
 pub(super) async fn run(swarm: &Arc<Swarm>, extra: &ExtraPhases, progress: &Progress) -> Workday {
     let (length, command) = (extra.workday, extra.workday_command.as_deref());
-    let day = Arc::new(Day::new(swarm.clone(), extra.workday_pace.unwrap_or(length), length));
+    let day = Arc::new(Day::new(swarm.clone(), extra));
     let (laptops, always_on): (Vec<_>, Vec<_>) = swarm.nodes().into_iter().partition(|node| is_laptop(node.number));
     let before = (received(&always_on), received(&laptops));
     swarm.recoveries.store(Some(Arc::default()));
@@ -42,6 +44,9 @@ pub(super) async fn run(swarm: &Arc<Swarm>, extra: &ExtraPhases, progress: &Prog
     let mut tasks = JoinSet::new();
     for laptop in &laptops {
         tasks.spawn(day.clone().use_laptop(laptop.clone()));
+    }
+    for node in swarm.nodes() {
+        tasks.spawn(day.clone().send_samples(node));
     }
     for job in 0..swarm.plan.connected.div_ceil(NODES_PER_JOB) {
         tasks.spawn(day.clone().run_job(job));
@@ -83,6 +88,7 @@ struct Day {
     started: Instant,
     end: Instant,
     length: Duration,
+    redials: bool,
     registrations: Tally,
     reconnects: Tally,
     updates: Tally,
@@ -91,14 +97,15 @@ struct Day {
 }
 
 impl Day {
-    fn new(swarm: Arc<Swarm>, length: Duration, simulated: Duration) -> Self {
+    fn new(swarm: Arc<Swarm>, extra: &ExtraPhases) -> Self {
         let started = Instant::now();
         let [registrations, reconnects, updates, deliveries, logouts] = Default::default();
         Self {
             swarm,
             started,
-            end: started + simulated,
-            length,
+            end: started + extra.workday,
+            length: extra.workday_pace.unwrap_or(extra.workday),
+            redials: extra.workday_redial,
             registrations,
             reconnects,
             updates,
@@ -144,7 +151,21 @@ impl Day {
     }
 
     async fn report(&self, node: &Node) -> bool {
-        self.measure(&self.updates, "report its endpoint", || node.report(&self.swarm)).await
+        let report = || async {
+            if self.redials { node.redial_and_report(&self.swarm).await } else { node.report(&self.swarm).await }
+        };
+        self.measure(&self.updates, "report its endpoint", report).await
+    }
+
+    /// Sends an update that changes nothing whenever a stock client would send its traffic counters.
+    async fn send_samples(self: Arc<Self>, node: Arc<Node>) {
+        let interval = SAMPLE_INTERVAL.div_duration_f64(self.length);
+        let mut pause = interval * rand::random::<f64>();
+        while self.wait(std::mem::replace(&mut pause, interval)).await {
+            if node.live.load(Ordering::Relaxed) {
+                self.report(&node).await;
+            }
+        }
     }
 
     async fn run_job(self: Arc<Self>, job: usize) {
