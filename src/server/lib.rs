@@ -189,8 +189,8 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     if let Some(acme) = acme {
         spawn_until(&stop, acme.follow(reload_certificate.clone(), stop.clone()));
     }
-    let public = sockets.listen(&config)?;
-    let deflector = deflector::Deflector::new(&public);
+    let ports = sockets.listen()?;
+    let deflector = deflector::Deflector::new(&ports.public);
     let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &stop);
     let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());
     let former_url = routers.former_url.clone();
@@ -201,7 +201,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         shared_loopback::SharedLoopback { tls: tls.clone(), router: routers.public.clone(), limiter: limiter() };
     spawn_cancellable(&stop, loopback.run(cluster.clone(), live.clone()));
     let relay = relay.map(|relay| (relay, shared_ports.relay));
-    let close_to_clients = sockets.serve(routers, (public, tls), relay, proxies.clone(), limiter, &stop);
+    let close_to_clients = sockets.serve(routers, (ports, tls), relay, proxies.clone(), limiter, &stop);
     spawn_cancellable(&close_to_clients, sockets::close_after_removal(cluster.clone(), close_to_clients.clone()));
     if config.tls.is_some() {
         spawn_cancellable(&close_to_clients, former_url.listen(config.clone(), limiter()));

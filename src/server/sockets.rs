@@ -25,16 +25,38 @@ use tokio_util::sync::CancellationToken;
 pub(super) const BACKLOG: i32 = 1024;
 
 pub struct Sockets {
-    /// Bound, but not listening until [`Self::listen`].
-    public: Socket,
+    public: BoundPort,
     /// The certificate for `public`, if it is loaded from files.
     pub certificate: Option<TlsReload>,
     /// The listener for ACME HTTP-01 challenges.
     acme: Option<TcpListener>,
     admin: UnixListener,
     pub metrics: MetricsListener,
-    relay: Option<TcpListener>,
+    relay: Option<BoundPort>,
     stun: Option<UdpSocket>,
+}
+
+pub struct ClientPorts {
+    pub public: Arc<TcpListener>,
+    relay: Option<TcpListener>,
+}
+
+/// A TCP port that was free, but still refuses connections. Another program can take it until it listens.
+struct BoundPort {
+    key: &'static str,
+    addr: SocketAddr,
+    socket: Socket,
+}
+
+impl BoundPort {
+    fn new(key: &'static str, addr: SocketAddr) -> Result<Self, StartError> {
+        let socket = bound(addr, Type::STREAM, Wildcard::DualStack).map_err(|e| taken(key, addr, e))?;
+        Ok(Self { key, addr, socket })
+    }
+
+    fn listen(&self) -> Result<TcpListener, StartError> {
+        self.socket.try_clone().and_then(listening).map_err(|e| taken(self.key, self.addr, e))
+    }
 }
 
 impl Sockets {
@@ -56,14 +78,13 @@ impl Sockets {
             },
         };
         let sockets = Self {
-            public: bound(config.listen_addr, Type::STREAM, Wildcard::DualStack)
-                .map_err(|e| taken("listen_addr", config.listen_addr, e))?,
+            public: BoundPort::new("listen_addr", config.listen_addr)?,
             certificate,
             acme,
             admin: admin(&config.unix_socket, config.unix_socket_permission)?,
             metrics: MetricsListener::default(),
             relay: match relay {
-                Some(addr) => Some(tcp("derp.server.listen_addr", addr)?),
+                Some(addr) => Some(BoundPort::new("derp.server.listen_addr", addr)?),
                 None => None,
             },
             stun: match section.and_then(|s| s.stun_listen_addr) {
@@ -77,14 +98,11 @@ impl Sockets {
         Ok(sockets)
     }
 
-    /// Opens the client port. Until then, clients are refused and try another replica, instead of waiting for this one to
-    /// load its data.
-    pub fn listen(&self, config: &Config) -> Result<Arc<TcpListener>, StartError> {
-        self.public
-            .try_clone()
-            .and_then(listening)
-            .map(Arc::new)
-            .map_err(|e| taken("listen_addr", config.listen_addr, e))
+    /// Opens the ports for clients. Until then, clients are refused and try another replica, instead of waiting for this
+    /// one to load its data.
+    pub fn listen(&self) -> Result<ClientPorts, StartError> {
+        let relay = self.relay.as_ref().map(BoundPort::listen).transpose()?;
+        Ok(ClientPorts { public: self.public.listen()?.into(), relay })
     }
 
     /// Returns a second handle to the admin socket, for use before [`Self::serve`].
@@ -98,7 +116,7 @@ impl Sockets {
     pub fn serve(
         self,
         routers: Routers,
-        (public, tls): (Arc<TcpListener>, Option<listen::Tls>),
+        (ports, tls): (ClientPorts, Option<listen::Tls>),
         relay: Option<(relay::RelayParts, PortSharing)>,
         proxies: Arc<TrustedProxies>,
         limiter: impl Fn() -> ListenerLimiter,
@@ -106,7 +124,7 @@ impl Sockets {
     ) -> CancellationToken {
         self.metrics.serve(routers.metrics);
         let close = stop.child_token();
-        spawn_until(&close, listen::tcp(public, tls, routers.public, limiter(), close.clone()));
+        spawn_until(&close, listen::tcp(ports.public, tls, routers.public, limiter(), close.clone()));
         if let Some(listener) = self.acme {
             spawn_until(
                 &close,
@@ -114,7 +132,7 @@ impl Sockets {
             );
         }
         spawn_until(stop, listen::unix(self.admin, routers.socket, stop.clone()));
-        if let (Some(listener), Some((parts, sharing))) = (self.relay, relay)
+        if let (Some(listener), Some((parts, sharing))) = (ports.relay, relay)
             && let Some(tls) = parts.listener.clone()
         {
             let router = Listener::Relay.declared(parts.router());
@@ -283,6 +301,16 @@ fn admin(path: &Path, permission: u32) -> Result<UnixListener, StartError> {
 mod tests {
     use super::*;
     use std::os::unix::net::UnixStream;
+
+    #[tokio::test]
+    async fn bound_port_refuses_until_it_listens() {
+        let port = BoundPort::new("listen_addr", (Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+        let addr = port.socket.local_addr().unwrap().as_socket().unwrap();
+        assert_eq!(std::net::TcpStream::connect(addr).unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
+        let _listener = port.listen().unwrap();
+        std::net::TcpStream::connect(addr).unwrap();
+        assert!(BoundPort::new("listen_addr", addr).is_err());
+    }
 
     #[tokio::test]
     async fn wildcard_is_dual_stack_with_ipv4_fallback() {
