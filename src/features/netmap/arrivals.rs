@@ -20,8 +20,11 @@ pub(super) const CROWD: usize = 16;
 pub(super) const STREAMS_PER_STEP: usize = 250;
 const MAX_STEPS: usize = 40;
 const STEP: Duration = Duration::from_millis(250);
-/// The number of steps without a crowd of new arrivals after which a sweep stops pausing.
+/// A sweep only pauses while this many nodes arrive within that many steps.
+const BUSY_ARRIVALS: usize = 64;
 const QUIET_STEPS: usize = 4;
+/// Someone is probably waiting to reach a node that is younger than this.
+pub(super) const NEW_NODE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(super) struct Arrivals {
@@ -89,7 +92,7 @@ impl Arrivals {
                 });
             }
             inner.updates.request_round(Priority::Routine);
-            let arrived = lock(&self.waiting).as_ref().map(|waiting| waiting.len() / CROWD);
+            let arrived = lock(&self.waiting).as_ref().map(|waiting| waiting.len() / BUSY_ARRIVALS);
             if let Some(arrived) = arrived.filter(|arrived| *arrived > crowds) {
                 (crowds, last_busy) = (arrived, step);
             }
@@ -101,9 +104,13 @@ impl Arrivals {
     }
 }
 
-/// Returns true if a node has only come online. Changes of access, and nodes that carry others' traffic, never wait.
+/// Returns true if a node has only come online. Changes of access, new nodes, routers and service hosts never wait.
 fn can_wait(id: NodeId, change: NodeChange, view: &State) -> bool {
-    let is_plain = || view.node(id).is_some_and(|node| node.approved_routes.is_empty() && !node.ingress);
+    let is_plain = || {
+        view.node(id).is_some_and(|node| {
+            node.approved_routes.is_empty() && !node.ingress && view.clock().since(node.created) >= NEW_NODE
+        })
+    };
     change.online
         && !change.record
         && !change.key

@@ -1,7 +1,7 @@
 //! Tests many nodes that come online at once.
 
 use super::*;
-use crate::arrivals::{Arrivals, CROWD, STREAMS_PER_STEP};
+use crate::arrivals::{Arrivals, CROWD, NEW_NODE, STREAMS_PER_STEP};
 use crate::distribute::ChangedNodes;
 use std::collections::BTreeSet;
 
@@ -25,7 +25,9 @@ async fn connect_elsewhere(tailnet: &Tailnet, nodes: &[NodeId]) {
 async fn only_a_crowd_of_arrivals_on_a_large_replica_waits() {
     let (tailnet, arrivals) = (Tailnet::new(LONG).await, Arrivals::default());
     let (crowd, other) = (nodes(&tailnet, "n", CROWD).await, [tailnet.node("other").await]);
-    connect_elsewhere(&tailnet, &crowd).await;
+    tailnet.cluster.set_clock(Time::now() + 2 * NEW_NODE);
+    let new = [tailnet.node("new").await];
+    connect_elsewhere(&tailnet, &[&crowd[..], &new].concat()).await;
     let sent = |nodes: &[NodeId], change: NodeChange, streams: usize| {
         let mut nodes: ChangedNodes = nodes.iter().map(|id| (*id, (change, 1))).collect();
         arrivals.defer(&mut nodes, &tailnet.cluster.view(), streams);
@@ -38,6 +40,7 @@ async fn only_a_crowd_of_arrivals_on_a_large_replica_waits() {
     assert_eq!(sent(&crowd, online, many), []);
 
     assert_eq!(sent(&crowd[..1], roamed, many), []);
+    assert_eq!(sent(&new, online, many), [online]);
     assert_eq!(sent(&other, roamed, many), [roamed]);
     assert_eq!(sent(&other, online, many), [online], "the node went offline");
     let with_earlier = NodeChange { key: true, online: true, ..roamed };
@@ -55,6 +58,7 @@ async fn every_stream_receives_every_arrival() {
         client
     };
     let clients = futures::future::join_all(viewers.iter().map(join)).await;
+    tailnet.cluster.set_clock(Time::now() + 2 * NEW_NODE);
     for nodes in crowd.chunks(CROWD) {
         connect_elsewhere(&tailnet, nodes).await;
         tokio::time::sleep(Duration::from_millis(200)).await;
