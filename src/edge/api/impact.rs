@@ -1,16 +1,20 @@
 //! Previews the consequences of a deletion or a new base domain.
 
+use crate::Options;
 use crate::nodes::listing::scan;
 use crate::rest::body::Body;
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
+use axum::extract::State;
 use quorumscale_admin::auth::Permission;
+use quorumscale_admin::dns::nameservers::configuration::DnsConfiguration;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::impact::Impact;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
@@ -34,6 +38,11 @@ struct PreviewImpact {
     targets: Vec<String>,
 }
 
-async fn preview(ReadState(view): ReadState, Body(body): Body<PreviewImpact>) -> Result<Json<Impact>, OperationError> {
-    scan(move || quorumscale_admin::impact::of(&view, &body.targets).map(Json)).await
+async fn preview(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<PreviewImpact>,
+) -> Result<Json<Impact>, OperationError> {
+    let dns = DnsConfiguration::of(&options.settings, &view);
+    scan(move || quorumscale_admin::impact::of(&view, &dns, &body.targets).map(Json)).await
 }

@@ -1,15 +1,17 @@
 //! Shows what depends on a resource before it is deleted, or on the base domain before it changes.
 
+use crate::dns::nameservers::configuration::DnsConfiguration;
 use crate::error::OperationError;
 use crate::formats::read_id;
 use ipnet::IpNet;
 use quorumscale_config::duration::display_prometheus;
 use quorumscale_state::people::{assets::AssetId, offboarding};
-use quorumscale_state::{Node, NodeId, Owner, Service, State, User, funnel_domains, trash};
+use quorumscale_state::{HostHealth, Node, NodeId, Owner, Service, State, User, funnel_domains, trash};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
+use std::net::{IpAddr, SocketAddr};
 
 /// The number of names in one sentence.
 const MAX_NAMED: usize = 8;
@@ -27,13 +29,13 @@ pub struct Impact {
 }
 
 /// `targets` are `node:ID`, `user:ID`, `svc:NAME` or `domain`.
-pub fn of(view: &State, targets: &[String]) -> Result<Impact, OperationError> {
+pub fn of(view: &State, dns: &DnsConfiguration, targets: &[String]) -> Result<Impact, OperationError> {
     let mut change = Change::default();
     for target in targets.iter().collect::<BTreeSet<_>>() {
         let unknown = || format!("target {target:?} not found: use node:ID, user:ID, svc:NAME or domain");
         change.add(view, target).ok_or_else(|| OperationError::not_found(unknown()))?;
     }
-    Ok(change.impact(view))
+    Ok(change.impact(view, dns))
 }
 
 #[derive(Default)]
@@ -59,10 +61,10 @@ impl<'v> Change<'v> {
         Some(())
     }
 
-    fn impact(&self, view: &State) -> Impact {
+    fn impact(&self, view: &State, dns: &DnsConfiguration) -> Impact {
         let parts = [
             self.owned(view),
-            self.routes(view),
+            self.routes(view, dns),
             self.hosted(view),
             self.lock_keys(view),
             self.shares(view),
@@ -104,27 +106,47 @@ impl<'v> Change<'v> {
         ]
     }
 
-    fn routes(&self, view: &State) -> Vec<Option<String>> {
+    fn routes(&self, view: &State, dns: &DnsConfiguration) -> Vec<Option<String>> {
         let is_exit = |route: &IpNet| route.prefix_len() == 0;
         let subnets = self.nodes.values().flat_map(|node| view.effective_routes(node)).filter(|route| !is_exit(route));
-        let has_standby =
-            |route: &IpNet| view.routers(*route).any(|other| self.remains(other) && view.is_online(other));
+        let has_standby = |route: &IpNet| {
+            view.routers(*route)
+                .any(|other| self.remains(other) && view.is_online(other) && view.authorized(other).is_some())
+        };
         let (kept, lost): (BTreeSet<_>, BTreeSet<_>) = subnets.partition(has_standby);
         let exits = self.nodes.values().filter(|node| view.effective_routes(node).iter().any(is_exit));
+        let exits = exits.filter(|node| view.authorized(node.id).is_some());
+        let name_servers = self.name_servers(dns, &lost);
         vec![
             listing("No other online router serves these subnets", lost),
             listing("Another router serves these subnets", kept),
             listing("Clients of these exit nodes lose internet access", exits.map(|node| &node.given_name)),
+            listing("Clients can no longer reach these name servers", name_servers),
         ]
+    }
+
+    fn name_servers(&self, dns: &DnsConfiguration, lost_subnets: &BTreeSet<IpNet>) -> BTreeSet<IpAddr> {
+        let ip = |text: &str| text.parse::<IpAddr>().or_else(|_| text.parse::<SocketAddr>().map(|it| it.ip())).ok();
+        let deleted = self.addresses();
+        let all = dns.nameservers.iter().chain(dns.split_dns.values().flatten()).filter_map(|it| ip(&it.address));
+        all.filter(|ip| deleted.contains(ip) || lost_subnets.iter().any(|subnet| subnet.contains(ip))).collect()
+    }
+
+    fn addresses(&self) -> BTreeSet<IpAddr> {
+        let of_services = self.services.iter().flat_map(|service| service.addresses());
+        self.nodes.values().flat_map(|node| node.addresses()).chain(of_services).collect()
     }
 
     fn hosted(&self, view: &State) -> Vec<Option<String>> {
         let hosted = self.nodes.keys().flat_map(|node| view.services_hosted_by(*node)).map(|service| &service.name);
+        let takes_over = |name: &str, host| {
+            self.remains(host) && view.service(name).is_some_and(|it| view.host_health(it, host) == HostHealth::Healthy)
+        };
         let (kept, lost): (BTreeSet<_>, BTreeSet<_>) =
-            hosted.partition(|name| view.service_hosts(name).any(|host| self.remains(host)));
+            hosted.partition(|name| view.service_hosts(name).any(|host| takes_over(name, host)));
         let hosts = self.services.iter().flat_map(|service| view.service_hosts(&service.name));
         vec![
-            listing("These services lose their last host", lost),
+            listing("No other healthy host serves these services", lost),
             listing("These services lose a host", kept),
             listing(
                 "These Funnel domains lose a node",
@@ -210,8 +232,7 @@ impl<'v> Change<'v> {
                 own.iter().for_each(|tag| _ = tags.remove(tag));
             }
         }
-        let of_services = self.services.iter().flat_map(|service| service.addresses());
-        let addresses = self.nodes.values().flat_map(|node| node.addresses()).chain(of_services);
+        let addresses = self.addresses().into_iter();
         names.extend(addresses.flat_map(|address| [address.to_string(), IpNet::from(address).to_string()]));
         names.extend(
             tags.iter().map(ToString::to_string).chain(self.services.iter().map(|service| service.name.to_string())),

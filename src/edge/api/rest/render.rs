@@ -99,7 +99,8 @@ pub fn node(view: &State, node: &Node) -> types::Node {
 
 /// Returns the routes that a node currently serves: its primary subnet routes and its exit routes.
 fn serving(view: &State, node: &Node) -> BTreeSet<IpNet> {
-    let exit = view.effective_routes(node).into_iter().filter(|route| route.prefix_len() == 0);
+    let is_served = |route: &IpNet| route.prefix_len() == 0 && view.authorize_applied(node).is_ok();
+    let exit = view.effective_routes(node).into_iter().filter(is_served);
     view.primary_routes(node.id).into_iter().chain(exit).collect()
 }
 

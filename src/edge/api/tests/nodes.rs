@@ -95,6 +95,25 @@ async fn approved_routes_are_served_if_advertised() {
 }
 
 #[tokio::test]
+async fn only_a_router_with_access_is_shown_as_serving() {
+    let world = World::new();
+    let alice = world.user("alice").await;
+    let id = world.join("router", Owner::User(alice)).await;
+    world.come_online(id, &["10.0.0.0/8", "0.0.0.0/0", "::/0"]).await;
+    let node = world.ok("POST", "/node/1/approve_routes", json!({"routes": ["10.0.0.0/8", "0.0.0.0/0"]})).await;
+    let own = node["node"]["ipAddresses"][0].as_str().unwrap();
+    for (address, domain) in [(own, "home.example"), ("10.0.0.53", "corp.example"), ("192.0.2.53", "lab.example")] {
+        world.ok("POST", "/dns/nameservers", json!({"address": address, "domain": domain})).await;
+    }
+    let preview = async || world.ok("POST", "/impact", json!({"targets": ["node:1"]})).await.to_string();
+    let impact = preview().await;
+    assert!(impact.contains(&format!("name servers: 10.0.0.53, {own}.")) && impact.contains("exit nodes"), "{impact}");
+
+    assert_eq!(world.ok("POST", "/node/1/expire", json!({})).await["node"]["subnetRoutes"], json!([]));
+    assert!(!preview().await.contains("exit nodes"));
+}
+
+#[tokio::test]
 async fn rename_changes_node_name() {
     let world = World::new();
     let alice = world.user("alice").await;

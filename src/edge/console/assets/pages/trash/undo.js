@@ -10,7 +10,7 @@ import { notify } from "../../ui/toast.js";
  * Returns a list of the things that depend on the targets.
  * @param {string[]} targets
  */
-export async function consequences(targets) {
+export async function consequences(targets, subject = "this") {
   const impact = await request("POST", "/impact", { targets }).catch((error) => {
     // Members have no preview, and a target may already be gone.
     if (error instanceof ApiError && [403, 404].includes(error.status)) return null;
@@ -24,7 +24,8 @@ export async function consequences(targets) {
         {},
         impact.consequences.map((text) => h("li", {}, text)),
       ),
-    impact.retention && h("p", { class: "soft" }, `An admin can restore this from the trash for ${impact.retention}.`),
+    impact.retention &&
+      h("p", { class: "soft" }, `An admin can restore ${subject} from the trash for ${impact.retention}.`),
   ];
 }
 

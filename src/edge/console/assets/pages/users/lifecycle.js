@@ -67,9 +67,9 @@ export async function offboardUser(user) {
   ];
   const total = count(assets.length + taggedNodes.length, "item");
   const nodes = assets.map(({ id }) => id).filter((id) => id.startsWith("node:"));
-  const impact = nodes.length > 0 && (await consequences(nodes));
+  const impact = nodes.length > 0 && (await consequences(nodes, "the machines"));
   const description = [
-    `This disables ${user.name} and deletes their sign-in methods. Revoked machines go to the trash. They own, created or could read ${total}.`,
+    `This disables ${user.name} and deletes their sign-in methods. They own, created or could read ${total}.`,
     impact && [h("p", {}, "If you revoke all their machines:"), impact],
     lockKeys.length > 0 &&
       callout("warn", "First run this on a signing machine", copyable(`tailscale lock remove ${lockKeys.join(" ")}`)),
