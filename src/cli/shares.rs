@@ -105,7 +105,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 }
 
 fn shares(list: &ShareList) -> Table {
-    let mut table = Table::new(&["ID", "Direction", "Node", "Users", "Code expires"]);
+    let mut table = Table::new(&["ID", "Direction", "Node", "Users", "Code expires", "Ports"]);
     for share in &list.sent {
         let expires = match share.is_open {
             true => relative_time::short(Some(&share.expires_at), Timestamp::now()),
@@ -113,10 +113,17 @@ fn shares(list: &ShareList) -> Table {
             false => "used".into(),
         };
         let users = Cell::list(&share.recipients);
-        table.row(vec![share.id.as_str().into(), "sent".into(), share.node.as_str().into(), users, expires.into()]);
+        table.row(vec![
+            share.id.as_str().into(),
+            "sent".into(),
+            share.node.as_str().into(),
+            users,
+            expires.into(),
+            Cell::list(&share.ports),
+        ]);
     }
     for ReceivedShare { id, node, user, .. } in &list.received {
-        table.row([id, "received", node, user, ""].map(Into::into).into());
+        table.row([id, "received", node, user, "", ""].map(Into::into).into());
     }
     table
 }

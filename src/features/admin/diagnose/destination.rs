@@ -85,6 +85,9 @@ pub fn suggestion(view: &State, typed: &str) -> String {
     if trash::items(view).any(|(_, item)| item.content.kind() == "node" && item.content.name() == typed) {
         return format!("It is in the trash. To restore it, run \"quorumscale nodes restore {typed}\".");
     }
+    if let Some(share) = view.received_shares().find(|share| share.name.split('.').next() == Some(typed)) {
+        return format!("Did you mean {}? A shared node needs its full name.", share.name);
+    }
     let similar = view.node_names().filter(|name| name.len().abs_diff(typed.len()) <= MAX_TYPOS);
     let closest = similar.map(|name| (edit_distance(typed, name), name)).min();
     match closest.filter(|(distance, _)| *distance <= MAX_TYPOS && *distance < typed.len()) {
