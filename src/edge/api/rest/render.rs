@@ -99,8 +99,11 @@ pub fn node(view: &State, node: &Node) -> types::Node {
 
 /// Returns the routes that a node currently serves: its primary subnet routes and its exit routes.
 fn serving(view: &State, node: &Node) -> BTreeSet<IpNet> {
-    let is_served = |route: &IpNet| route.prefix_len() == 0 && view.authorize_applied(node).is_ok();
-    let exit = view.effective_routes(node).into_iter().filter(is_served);
+    // A router stays the primary after it has lost access, unless another one can take over.
+    if view.authorize_applied(node).is_err() {
+        return BTreeSet::new();
+    }
+    let exit = view.effective_routes(node).into_iter().filter(|route| route.prefix_len() == 0);
     view.primary_routes(node.id).into_iter().chain(exit).collect()
 }
 
