@@ -477,6 +477,10 @@ impl Cluster {
     }
 
     async fn all_ready(&self, running: &[u64]) -> bool {
+        // The socket comes first, because a starting replica refuses connections until its socket responds.
+        if !running.iter().all(|id| self.sees_healthy_members(*id, running) && self.serves_reads(*id)) {
+            return false;
+        }
         for id in running {
             // A replica that serves TLS fails this plain HTTP request, so only its socket counts.
             let ready = request("GET", &format!("{}/readyz", self.url(*id)), &[], b"").await;
@@ -484,8 +488,7 @@ impl Cluster {
                 return false;
             }
         }
-        running.iter().all(|id| self.sees_healthy_members(*id, running))
-            && running.iter().all(|id| self.serves_reads(*id))
+        true
     }
 
     fn serves_reads(&self, id: u64) -> bool {
