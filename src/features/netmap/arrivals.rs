@@ -9,7 +9,7 @@ use super::mailbox::union;
 use super::priority::Priority;
 use super::propagation_timer::PropagationTimer;
 use super::{Inner, lock};
-use quorumscale_state::{NodeChange, NodeId, State};
+use quorumscale_state::{Node, NodeChange, NodeId, Owner};
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -35,9 +35,9 @@ pub(super) struct Arrivals {
 
 impl Arrivals {
     /// Removes the changes that are left to a sweep. `streams` is the number on this replica.
-    pub fn defer(&self, nodes: &mut ChangedNodes, view: &State, streams: usize) {
+    pub fn defer(&self, nodes: &mut ChangedNodes, now: &Distributed, streams: usize) {
         let mut waiting = lock(&self.waiting);
-        let is_crowd = || nodes.iter().filter(|(id, (change, _))| can_wait(**id, *change, view)).count() >= CROWD;
+        let is_crowd = || nodes.iter().filter(|(id, (change, _))| can_wait(**id, *change, now)).count() >= CROWD;
         if waiting.is_none() && streams > STREAMS_PER_STEP && is_crowd() {
             *waiting = Some(ChangedNodes::new());
             self.started.notify_one();
@@ -46,7 +46,7 @@ impl Arrivals {
         nodes.retain(|id, (change, index)| {
             // A client reports its endpoints just after it has connected.
             *change = waiting.remove(id).map_or(*change, |(earlier, _)| union(earlier, *change));
-            let waits = can_wait(*id, *change, view);
+            let waits = can_wait(*id, *change, now);
             if waits {
                 waiting.insert(*id, (*change, *index));
             }
@@ -104,17 +104,21 @@ impl Arrivals {
     }
 }
 
-/// Returns true if a node has only come online. Changes of access, new nodes, routers and service hosts never wait.
-fn can_wait(id: NodeId, change: NodeChange, view: &State) -> bool {
-    let is_plain = || {
-        view.node(id).is_some_and(|node| {
-            node.approved_routes.is_empty() && !node.ingress && view.clock().since(node.created) >= NEW_NODE
-        })
-    };
+/// Returns true if a node has only come online. Changes of access, new nodes and infrastructure never wait.
+fn can_wait(id: NodeId, change: NodeChange, now: &Distributed) -> bool {
+    let can_wait = |node: &Node| now.view.clock().since(node.created) >= NEW_NODE && !is_infrastructure(node, now);
     change.online
         && !change.record
         && !change.key
-        && view.is_online(id)
-        && is_plain()
-        && view.advertisement(id).is_none()
+        && now.view.is_online(id)
+        && now.view.node(id).is_some_and(|node| can_wait(node))
+}
+
+/// Returns true if other nodes' traffic or sessions depend on a node.
+fn is_infrastructure(node: &Node, now: &Distributed) -> bool {
+    !node.approved_routes.is_empty()
+        || node.ingress
+        || node.hostinfo.is_peer_relay()
+        || now.view.advertisement(node.id).is_some()
+        || matches!(&node.owner, Owner::Tags(tags) if now.policy.recorder_tags().any(|tag| tags.contains(tag)))
 }

@@ -136,7 +136,7 @@ async fn distribute(
     quorumscale_cluster::crashes::inject("task", |name| batch.view.user_by_name(name).is_some());
     changes.nodes.iter().filter(|(_, (what, _))| what.disco_key).for_each(|(node, _)| inner.watch_displaced(*node));
     let priority = if changes.skips_states { Priority::Urgent } else { Priority::of(&batch.changes, &before, &after) };
-    arrivals.defer(&mut changes.nodes, &batch.view, inner.registry.count());
+    arrivals.defer(&mut changes.nodes, &after, inner.registry.count());
     if let Some(fan_out) = FanOut::new(&mut changes, before, &after) {
         let (diff, nodes) = (&fan_out.diff, batch.view.node_count());
         let add = |viewer: NodeId, mailbox: &Arc<Mailbox>| {

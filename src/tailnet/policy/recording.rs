@@ -218,6 +218,13 @@ impl PolicyView {
         recorded.any(|compiled| compiled.destinations.intersects(&traits.bits) || compiled.is_for_own(&traits.bits))
     }
 
+    /// Returns the tags that SSH rules name as recorders, possibly with duplicates.
+    #[doc(hidden)]
+    pub fn recorder_tags(&self) -> impl Iterator<Item = &Tag> {
+        let recordings = self.classes.program.ssh.iter().filter_map(|compiled| compiled.rule.recording.as_ref());
+        recordings.flat_map(|recording| &recording.tags)
+    }
+
     /// Returns the recording settings of every SSH rule, in the order of the text.
     pub fn rule_recordings(&self) -> Vec<RuleRecording> {
         let mut rules: Vec<&CompiledSshRule> = self.classes.program.ssh.iter().collect();

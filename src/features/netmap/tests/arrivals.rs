@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::arrivals::{Arrivals, CROWD, NEW_NODE, STREAMS_PER_STEP};
-use crate::distribute::ChangedNodes;
+use crate::distribute::{ChangedNodes, Distributed};
 use std::collections::BTreeSet;
 
 async fn nodes(tailnet: &Tailnet, prefix: &str, count: usize) -> Vec<NodeId> {
@@ -21,6 +21,10 @@ async fn connect_elsewhere(tailnet: &Tailnet, nodes: &[NodeId]) {
     tailnet.write(Command::Report(nodes.iter().map(open).collect())).await;
 }
 
+fn distributed(tailnet: &Tailnet) -> Distributed {
+    Distributed::of(&tailnet.hub.inner.policies, tailnet.cluster.view())
+}
+
 #[tokio::test]
 async fn only_a_crowd_of_arrivals_on_a_large_replica_waits() {
     let (tailnet, arrivals) = (Tailnet::new(LONG).await, Arrivals::default());
@@ -30,7 +34,7 @@ async fn only_a_crowd_of_arrivals_on_a_large_replica_waits() {
     connect_elsewhere(&tailnet, &[&crowd[..], &new].concat()).await;
     let sent = |nodes: &[NodeId], change: NodeChange, streams: usize| {
         let mut nodes: ChangedNodes = nodes.iter().map(|id| (*id, (change, 1))).collect();
-        arrivals.defer(&mut nodes, &tailnet.cluster.view(), streams);
+        arrivals.defer(&mut nodes, &distributed(&tailnet), streams);
         nodes.into_values().map(|(change, _)| change).collect::<Vec<_>>()
     };
     let (none, many) = (NodeChange::default(), STREAMS_PER_STEP + 1);
@@ -45,6 +49,34 @@ async fn only_a_crowd_of_arrivals_on_a_large_replica_waits() {
     assert_eq!(sent(&other, online, many), [online], "the node went offline");
     let with_earlier = NodeChange { key: true, online: true, ..roamed };
     assert_eq!(sent(&crowd[..1], NodeChange { key: true, ..none }, many), [with_earlier]);
+}
+
+#[tokio::test]
+async fn infrastructure_never_waits() {
+    let tailnet = Tailnet::new(LONG).await;
+    let policy = serde_json::json!({
+        "tagOwners": {"tag:recorder": [], "tag:server": []},
+        "ssh": [{
+            "action": "accept", "src": ["autogroup:member"], "dst": ["tag:server"], "users": ["root"],
+            "recorder": ["tag:recorder"],
+        }],
+    });
+    tailnet.write(Command::SetPolicy { text: policy.to_string(), author: String::new(), expected_version: None }).await;
+    let tagged = |tag: &str| Owner::Tags([tag.parse().unwrap()].into());
+    let (router, relay) = (tailnet.node("router").await, tailnet.node("relay").await);
+    let recorder = tailnet.node_of(tagged("tag:recorder"), "recorder").await;
+    let mut all = nodes(&tailnet, "n", CROWD).await;
+    all.extend([router, relay, recorder, tailnet.node_of(tagged("tag:server"), "server").await]);
+    tailnet.write(Command::SetApprovedRoutes { id: router, routes: ["10.1.0.0/24".parse().unwrap()].into() }).await;
+    tailnet.cluster.set_clock(Time::now() + 2 * NEW_NODE);
+    connect_elsewhere(&tailnet, &all).await;
+    let hostinfo = Some(Hostinfo { json: r#"{"PeerRelay":true}"#.into(), ..hostinfo("relay") });
+    tailnet.write(Command::Report(vec![ClientReport::Update(NodeUpdate { hostinfo, ..tailnet.update(relay) })])).await;
+
+    let online = NodeChange { online: true, ..NodeChange::default() };
+    let mut changes: ChangedNodes = all.iter().map(|id| (*id, (online, 1))).collect();
+    Arrivals::default().defer(&mut changes, &distributed(&tailnet), STREAMS_PER_STEP + 1);
+    assert_eq!(changes.into_keys().collect::<Vec<_>>(), [router, relay, recorder]);
 }
 
 #[tokio::test]
