@@ -65,8 +65,6 @@ async fn hung_router_loses_its_route() {
         })
     };
     eventually("the first router has the route", JOIN_TIMEOUT, || serves_route(0)).await;
-    // A router counts as unresponsive only if it has answered a probe before.
-    tokio::time::sleep(PROBE_ROUNDS).await;
 
     routers[0].freeze();
     eventually("the second router takes over", FAILOVER_TIMEOUT, || serves_route(1)).await;
@@ -77,6 +75,26 @@ async fn hung_router_loses_its_route() {
     routers[1].freeze();
     eventually("the route moves back to the first router", FAILOVER_TIMEOUT, || serves_route(0)).await;
     cluster.shows_online(3, "router-1", true, Duration::ZERO).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn router_that_hangs_before_its_first_probe_loses_its_route() {
+    let cluster = Cluster::start(1).await;
+    cluster.create_user(1, "alice");
+    let (key, routers) = (
+        cluster.cli(1, "preauthkeys create --user 1 --reusable"),
+        [Tailscaled::start().await, Tailscaled::start().await],
+    );
+    for (router, name) in routers.iter().zip(["first", "second"]) {
+        router.join(&cluster.url(1), name, &key, &["--advertise-routes=10.9.0.0/24"]);
+        cluster.shows_online(1, name, true, JOIN_TIMEOUT).await;
+    }
+    // A router is not probed until it has a standby.
+    cluster.cli(1, "nodes approve-routes -i first -r 10.9.0.0/24");
+    routers[0].freeze();
+    cluster.cli(1, "nodes approve-routes -i second -r 10.9.0.0/24");
+    let has_moved = || cluster.nodes(1)[1]["subnetRoutes"][0] == "10.9.0.0/24";
+    eventually("the second router takes over", FAILOVER_TIMEOUT, has_moved).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -109,6 +109,7 @@ struct Content {
     end: Option<StreamEnd>,
     /// The URL that the client must request in response to a ping.
     ping: Option<String>,
+    has_ping_response: bool,
     /// The c2n requests to send, oldest first. The limit on requests in flight bounds their number.
     requests: Vec<QueuedRequest>,
     /// Boxed because most tailnets don't use tailnet lock.
@@ -220,6 +221,15 @@ impl Mailbox {
     pub fn ping(&self, url: String) {
         lock(&self.content).ping = Some(url);
         self.changed.notify_one();
+    }
+
+    pub fn record_ping_response(&self) {
+        lock(&self.content).has_ping_response = true;
+    }
+
+    /// Returns true if the client has ever requested the URL of one of this stream's pings.
+    pub fn has_ping_response(&self) -> bool {
+        lock(&self.content).has_ping_response
     }
 
     /// Makes the connection poll the stream, and send any HTTP/2 ping that was requested.

@@ -11,7 +11,7 @@ use super::registry::PingTarget;
 use super::{Hub, Inner, frame, lock};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use quorumscale_state::{NodeId, SessionId};
+use quorumscale_state::{NodeId, Probe, SessionId};
 use quorumscale_tailcfg::MachineKey;
 use serde::Serialize;
 use std::collections::HashMap;
@@ -89,7 +89,7 @@ impl Inner {
             let (ping, response) = self.pings.add(machine);
             let host = target.host.as_deref().unwrap_or(ANY_HOST);
             target.mailbox.ping(format!("https://{host}/machine/ping/{}", ping.name));
-            tokio::time::timeout(time_limit, response).await.is_ok()
+            tokio::time::timeout(time_limit, response).await.inspect(|_| target.mailbox.record_ping_response()).is_ok()
         };
         let took = answered.then(|| started.elapsed());
         let is_open = answered || self.registry.has_session(target.session);
@@ -102,6 +102,20 @@ impl Hub {
     /// if the pinged stream has since ended.
     pub async fn ping(&self, node: NodeId, time_limit: Duration) -> Option<PingOutcome> {
         self.inner.ping(self.inner.registry.newest(node)?, time_limit).await
+    }
+
+    /// Checks whether a node's client is alive. Returns `None` if it has no open session on this replica.
+    ///
+    /// A client that has just connected may still be processing its map, and Tailscale's Rust client never requests a
+    /// ping's URL. Until a stream has had such a response, the response to an HTTP/2 ping is therefore enough.
+    #[doc(hidden)]
+    pub async fn probe(&self, node: NodeId, time_limit: Duration) -> Option<Probe> {
+        let target = self.inner.registry.newest(node)?;
+        // A stream sends nothing while its session is being opened, which takes as long as an election.
+        let session = self.inner.cluster.view().sessions_of(node).find(|open| *open == target.session)?;
+        let fallback = (!target.mailbox.has_ping_response()).then(|| target.activity.request_ping());
+        let outcome = self.inner.ping(target, time_limit).await?;
+        Some(Probe { session, answered: outcome.took.is_some() || fallback.is_some_and(|ping| ping.is_answered()) })
     }
 
     /// Handles a request for a ping's URL. Returns false if the ping is unknown or was sent to another machine.

@@ -18,7 +18,9 @@ impl Hub {
     pub fn move_client(&self, node: NodeId, to: ReplicaId) -> bool {
         let can_move = self.inner.registry.newest(node).is_some_and(|stream| stream.activity.can_redial());
         if can_move {
-            self.inner.registry.of(node).into_iter().for_each(|stream| self.inner.end(stream, StreamEnd::Moved(to)));
+            for stream in self.inner.registry.of(node) {
+                self.inner.send_away(stream, StreamEnd::Moved(to));
+            }
         }
         can_move
     }

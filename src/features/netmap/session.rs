@@ -20,6 +20,8 @@ const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a router or service host has to reconnect before a standby takes over. A running client needs much less.
 const FAILOVER_DELAY: Duration = Duration::from_secs(2);
+/// The same for a client that is sent to another replica, and may have to try several addresses.
+pub(super) const MOVE_DELAY: Duration = Duration::from_secs(5);
 
 /// A registered stream with an open session. Dropping it ends both.
 pub(super) struct StreamSession {
@@ -69,7 +71,7 @@ impl StreamSession {
 impl Drop for StreamSession {
     fn drop(&mut self) {
         if let Some(session) = self.inner.remove(self.stream) {
-            self.inner.fail_over_later(session);
+            self.inner.fail_over_later(session, FAILOVER_DELAY);
         }
         self.inner.bodies.send_modify(|bodies| *bodies -= 1);
     }
@@ -89,6 +91,15 @@ impl Inner {
         self.remove(stream);
     }
 
+    /// Ends a stream so that its client reconnects to another replica. No replica can probe the client in between, so a
+    /// router that has hung is recognized by not arriving.
+    pub fn send_away(self: &Arc<Self>, stream: StreamId, reason: StreamEnd) {
+        self.registry.end(stream, reason);
+        if let Some(session) = self.remove(stream) {
+            self.fail_over_later(session, MOVE_DELAY);
+        }
+    }
+
     /// Ends all streams.
     pub fn end_all(self: &Arc<Self>, reason: StreamEnd) {
         for (stream, _) in self.registry.all() {
@@ -104,9 +115,9 @@ impl Inner {
         Some(session)
     }
 
-    /// Lets a standby take over from a client that has closed its stream and doesn't come back. The node itself stays
-    /// online for the grace period.
-    fn fail_over_later(self: &Arc<Self>, session: SessionId) {
+    /// Lets a standby take over from a client whose stream has ended, unless it is back after `delay`. The node itself
+    /// stays online for the grace period.
+    fn fail_over_later(self: &Arc<Self>, session: SessionId, delay: Duration) {
         let (view, node) = (self.cluster.view(), session.node);
         if view.node(node).is_none_or(|node| node.approved_routes.is_empty()) && view.advertisement(node).is_none() {
             return;
@@ -114,7 +125,7 @@ impl Inner {
         let cluster = self.cluster.clone();
         let others: Vec<_> = view.sessions_of(node).collect();
         self.runtime.spawn_boxed(async move {
-            tokio::time::sleep(FAILOVER_DELAY).await;
+            tokio::time::sleep(delay).await;
             let view = cluster.view();
             let has_returned = view.sessions_of(node).any(|open| !others.contains(&open));
             let is_due = !has_returned && view.is_reached(node) && *cluster.quorum().borrow();

@@ -32,13 +32,16 @@ async fn handover_waits_for_clients_to_arrive() {
 }
 
 #[tokio::test]
-async fn handover_stops_if_no_client_arrives() {
-    let (tailnet, mut opening) = (Tailnet::new(LONG).await, Vec::new());
-    for n in 0..12 * IN_TRANSIT {
-        opening.push(tailnet.open(tailnet.node(&format!("n{n}")).await));
+async fn handover_stops_if_few_clients_arrive() {
+    let (tailnet, mut nodes) = (Tailnet::new(LONG).await, Vec::new());
+    for n in 0..15 * IN_TRANSIT {
+        nodes.push(tailnet.node(&format!("n{n}")).await);
     }
-    let clients = futures::future::join_all(opening).await;
+    let clients = futures::future::join_all(nodes.iter().map(|node| tailnet.open(*node))).await;
     tailnet.write(Command::ReplicaUp(replica(2, &tailnet.cluster))).await;
+    for node in nodes.iter().step_by(IN_TRANSIT / 2) {
+        connect_elsewhere(&tailnet, *node).await;
+    }
     tokio::time::pause();
     hand_over(std::slice::from_ref(&tailnet.hub), LONG).await;
     assert!((1..clients.len() - IN_TRANSIT).contains(&tailnet.hub.streams()), "{}", tailnet.hub.streams());

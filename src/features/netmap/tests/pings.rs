@@ -48,3 +48,27 @@ async fn ping_times_out_and_only_latest_is_sent() {
     drop(client);
     assert_eq!(tailnet.hub.ping(a, LONG).await, None, "the node's stream has ended");
 }
+
+#[tokio::test]
+async fn probe_accepts_any_activity_until_the_first_response() {
+    const BRIEF: Duration = Duration::from_millis(50);
+    let (tailnet, activity) = (Tailnet::new(LONG).await, ClientActivity::default());
+    let a = tailnet.node("a").await;
+    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+    let stream = tailnet.hub.open(tailnet.update(a), options, activity.clone(), None).await.unwrap();
+    let mut client = Client { stream, zstd: true };
+    client.next().await;
+    let is_alive = async |time_limit| tailnet.hub.probe(a, time_limit).await.unwrap().answered;
+    let answer_connection = async || {
+        if activity.take_ping_request() {
+            activity.record();
+        }
+    };
+    assert!(!is_alive(BRIEF).await, "the client hung before its first probe");
+    assert!(futures::future::join(is_alive(BRIEF), answer_connection()).await.0);
+
+    let machine = tailnet.cluster.view().node(a).unwrap().machine_key;
+    let answer_request = async { tailnet.hub.answered(&read_ping(&mut client).await, &machine) };
+    assert_eq!(futures::future::join(is_alive(LONG), answer_request).await, (true, true));
+    assert!(!futures::future::join(is_alive(BRIEF), answer_connection()).await.0, "the client no longer reads maps");
+}

@@ -2,6 +2,8 @@
 
 use super::views::ClientView;
 use super::*;
+use crate::mailbox::StreamEnd;
+use crate::session::MOVE_DELAY;
 use quorumscale_state::LockEdit;
 use quorumscale_state::tka::testing::Signer;
 use serde_json::json;
@@ -104,4 +106,18 @@ async fn client_prefers_a_permitted_router_in_its_region() {
     wait_for_router(&mut client, &mut view, FIRST).await;
     tailnet.write(Command::SetApprovedRoutes { id: FIRST, routes: [].into() }).await;
     wait_for_router(&mut client, &mut view, PRIMARY).await;
+}
+
+#[tokio::test]
+async fn route_leaves_a_router_that_is_moved_and_does_not_arrive() {
+    let (tailnet, _streams) = with_via_routers().await;
+    let (mut client, mut view) = (tailnet.open(LAPTOP).await, ClientView::default());
+    wait_for_router(&mut client, &mut view, FIRST).await;
+    let inner = &tailnet.hub.inner;
+    inner.send_away(inner.registry.of(FIRST)[0], StreamEnd::Moved(ReplicaId(2)));
+    tokio::time::pause();
+    tokio::time::sleep(MOVE_DELAY).await;
+    tokio::time::resume();
+    wait_for_router(&mut client, &mut view, SECOND).await;
+    assert!(tailnet.cluster.view().is_online(FIRST));
 }
