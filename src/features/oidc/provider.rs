@@ -72,6 +72,8 @@ pub enum ProviderError {
     NotFound,
     #[error("bad response from the identity provider's {endpoint} endpoint (HTTP {status}): {}", excerpt(.reason))]
     BadResponse { endpoint: &'static str, status: u16, reason: String },
+    #[error("the identity provider's {endpoint} endpoint is rate-limiting this server (HTTP 429)")]
+    RateLimited { endpoint: &'static str, retry_after: Duration },
     #[error("token request failed: {}", excerpt(.0))]
     Refused(GrantError),
     #[error("invalid token from the identity provider: {}", excerpt(.0))]
@@ -119,7 +121,7 @@ impl ProviderError {
     /// Returns true if the error is transient.
     fn is_transient(&self) -> bool {
         match self {
-            Self::Unreachable(_) | Self::NotFound => true,
+            Self::Unreachable(_) | Self::NotFound | Self::RateLimited { .. } => true,
             Self::BadResponse { status, .. } => *status >= 500 || *status == 429,
             Self::Refused(_) | Self::Token(_) | Self::Claims(_) => false,
         }
@@ -332,6 +334,9 @@ impl Provider {
         let (Some(url), false) = (&metadata.userinfo_endpoint, access_token.is_empty()) else { return Ok(()) };
         let authorization = Sensitive::new(format!("Bearer {}", **access_token));
         let reply = self.http.ask(HttpRequest { url, authorization: Some(&authorization), form: None }).await?;
+        if reply.status == 429 {
+            return Err(ProviderError::RateLimited { endpoint: "UserInfo", retry_after: reply.retry_after });
+        }
         if !reply.status.is_success() {
             let (status, reason) = (reply.status.as_u16(), format!("request to {url} failed"));
             return Err(ProviderError::BadResponse { endpoint: "UserInfo", status, reason });
@@ -371,7 +376,7 @@ async fn redeem(
         let request = HttpRequest { url: &metadata.token_endpoint, authorization, form: Some(&form) };
         let reply = http.ask(request).await?;
         if reply.status == 429 {
-            return Err(ProviderError::BadResponse { endpoint: "token", status: 429, reason: "rate limited".into() });
+            return Err(ProviderError::RateLimited { endpoint: "token", retry_after: reply.retry_after });
         }
         // A provider may advertise Basic authentication but reject it for this client, and error codes vary. Only
         // `invalid_grant` shows that the client was authenticated, so retry other errors with the secret in the form.

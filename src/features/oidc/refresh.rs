@@ -10,6 +10,7 @@
 //! | `invalid_grant` for many users at once | The users keep their access, and the cluster reports a warning. |
 //! | Another code that can be about the user, such as `access_denied` | The user gets a grace period. |
 //! | Status 500 repeatedly, while other users are confirmed | The user gets a grace period. |
+//! | Status 429 | Nothing changes. The round ends, and the next one waits for `Retry-After`. |
 //! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries every minute. |
 //!
 //! A provider returns the same error for a disabled account as for a token that expired or was already used. A user
@@ -31,8 +32,9 @@ use quorumscale_state::{
     AuditAuthor, Command, Origin, RefreshToken, STRICT_ACCESS_FORMAT, State, Time, User, UserAccess, UserId,
 };
 use quorumscale_util::sensitive::Sensitive;
+use rand::seq::SliceRandom;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -56,6 +58,9 @@ pub struct Refresher<'a> {
     /// Tokens that the provider may have replaced or expired without our knowledge: those from before this term, which
     /// includes a restored backup, and those whose last refresh failed.
     doubtful: BTreeMap<UserId, Arc<RefreshToken>>,
+    /// The delay that the provider asked for in this round. Logins count toward the same rate limit, so further
+    /// refreshes would lock people out.
+    backoff: OnceLock<Duration>,
 }
 
 /// The result of refreshing one user.
@@ -66,8 +71,8 @@ enum Attempt {
     Refused(Box<RefusedUser>),
     /// A refusal if the provider works for other users, and otherwise a failure.
     FailedAgain(Box<RefusedUser>),
-    /// The user logged in, or was disabled or deleted, in the meantime.
-    Superseded,
+    /// No request was sent, because of a rate limit, a new leader, or a change to the user.
+    Skipped,
 }
 
 type Attempts = BTreeMap<UserId, Attempt>;
@@ -128,13 +133,16 @@ impl<'a> Refresher<'a> {
         let leadership = oidc.environment.cluster.leadership();
         let view = oidc.environment.cluster.linearizable().await?;
         let doubtful = tokens_of(&view, idp).map(|(user, token)| (user, token.clone())).collect();
-        Ok(Self { oidc, idp, interval, leadership, doubtful })
+        Ok(Self { oidc, idp, interval, leadership, doubtful, backoff: OnceLock::new() })
     }
 
     /// Waits for the next round, or returns false as soon as the term ends. Rounds are never canceled, because that
     /// could lose a rotated token.
     async fn wait_for_next_round(&mut self) -> bool {
-        let pause = self.interval.clamp(Duration::from_secs(1), POLL_INTERVAL);
+        let pause = self
+            .interval
+            .clamp(Duration::from_secs(1), POLL_INTERVAL)
+            .max(self.backoff.get().copied().unwrap_or_default());
         tokio::time::timeout(pause, self.leadership.changed()).await.is_err() && self.is_current()
     }
 
@@ -149,9 +157,12 @@ impl<'a> Refresher<'a> {
     /// Refreshes the users who are due, and then acts on the refusals.
     pub async fn run_round(&mut self) {
         let (view, now) = (self.cluster().view(), self.oidc.now());
+        self.backoff.take();
         self.doubtful.retain(|user, token| view.refresh_token(*user).is_some_and(|it| it.sealed == token.sealed));
-        let due = tokens_of(&view, self.idp).filter(|(_, token)| self.is_due(token, now));
-        let mut attempts = self.refresh_all(due.map(|(user, _)| user).collect()).await;
+        let mut due: Vec<_> = tokens_of(&view, self.idp).filter(|(_, token)| self.is_due(token, now)).collect();
+        // Rounds can end early, so a fixed order might never reach the last users.
+        due.shuffle(&mut rand::rng());
+        let mut attempts = self.refresh_all(due.into_iter().map(|(user, _)| user).collect()).await;
         let (refused, _) = tally(&attempts);
         if refused > 0 || attempts.values().any(|it| matches!(it, Attempt::FailedAgain(_))) {
             let sample = self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused));
@@ -163,6 +174,10 @@ impl<'a> Refresher<'a> {
         }
 
         let (refused, confirmed) = tally(&attempts);
+        if self.backoff.get().is_some() && refused + confirmed < SAMPLE_SIZE {
+            // Without a whole sample, a mass refusal would look like a single one. The next round repeats it.
+            attempts.retain(|_, attempt| !matches!(attempt, Attempt::Refused(_) | Attempt::FailedAgain(_)));
+        }
         let circumstances = Circumstances {
             now: self.oidc.now(),
             grace_period: self.idp.rules.refresh_grace_period,
@@ -177,7 +192,7 @@ impl<'a> Refresher<'a> {
                 Attempt::Refused(refused) | Attempt::FailedAgain(refused) => {
                     self.apply_refusal(user, *refused, circumstances).await
                 }
-                Attempt::Superseded => {}
+                Attempt::Skipped => {}
             }
         }
     }
@@ -217,8 +232,8 @@ impl<'a> Refresher<'a> {
             tracing::warn!(%user, issuer = idp.rules.issuer, %error, "failed to refresh user; access is unchanged");
             Attempt::Failed
         };
-        if !self.is_current() {
-            return Attempt::Superseded;
+        if !self.is_current() || self.backoff.get().is_some() {
+            return Attempt::Skipped;
         }
         // Some providers accept a token only once, so it has to be the newest one.
         let view = match self.cluster().linearizable().await {
@@ -226,12 +241,17 @@ impl<'a> Refresher<'a> {
             Err(error) => return fail(&error),
         };
         let Some(mut stored) = view.refresh_token(user).map(|token| RefreshToken::clone(token)) else {
-            return Attempt::Superseded;
+            return Attempt::Skipped;
         };
         let Some(secret) = oidc.refresh_tokens.open::<String>(&stored.sealed).map(|(_, it)| Sensitive::new(it)) else {
             return fail(&"the stored token cannot be decrypted");
         };
-        let tokens = match idp.provider.refresh(&idp.client(), &secret).await {
+        let back_off = |error: &ProviderError| {
+            if let ProviderError::RateLimited { retry_after, .. } = error {
+                self.backoff.get_or_init(|| *retry_after);
+            }
+        };
+        let tokens = match idp.provider.refresh(&idp.client(), &secret).await.inspect_err(back_off) {
             Ok(tokens) => tokens,
             Err(error)
                 if error.is_internal_error()
@@ -260,7 +280,8 @@ impl<'a> Refresher<'a> {
             self.store(user, &stored, Some(rotated.clone()), |known| known.access.clone()).await;
             stored = rotated;
         }
-        let claims = match idp.provider.refreshed_claims(&idp.client(), &tokens, &stored.subject, oidc.now()).await {
+        let claims = idp.provider.refreshed_claims(&idp.client(), &tokens, &stored.subject, oidc.now()).await;
+        let claims = match claims.inspect_err(back_off) {
             Ok(claims) => claims,
             Err(error) => return fail(&error),
         };

@@ -62,6 +62,8 @@ struct Inner {
     /// The error code for a refresh token that is not valid.
     refresh_error: &'static str,
     loses_responses: bool,
+    /// The number of token requests that were rejected by a rate limit, while there is one.
+    throttled: Option<usize>,
 }
 
 impl Inner {
@@ -102,6 +104,7 @@ impl Fake {
             issues_refresh_tokens: true,
             refresh_error: "invalid_grant",
             loses_responses: false,
+            throttled: None,
         };
         let shared = Arc::new(Shared { issuer: issuer.clone(), inner: Mutex::new(inner) });
         let router = Router::new()
@@ -214,6 +217,11 @@ impl Fake {
         self.inner().refresh_error = code;
     }
 
+    /// Starts or stops rejecting token requests with status 429, and returns the number rejected so far.
+    pub fn throttle(&self, is_on: bool) -> usize {
+        std::mem::replace(&mut self.inner().throttled, is_on.then_some(0)).unwrap_or_default()
+    }
+
     pub fn stop_issuing_refresh_tokens(&self) {
         self.inner().issues_refresh_tokens = false;
     }
@@ -284,6 +292,10 @@ async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(fo
     inner.redeemed += 1;
     if inner.broken {
         return StatusCode::BAD_GATEWAY.into_response();
+    }
+    if let Some(count) = &mut inner.throttled {
+        *count += 1;
+        return (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "300")]).into_response();
     }
     let refuse = |error: &str| {
         let status = if error == "server_error" { StatusCode::INTERNAL_SERVER_ERROR } else { StatusCode::BAD_REQUEST };

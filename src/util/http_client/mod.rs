@@ -109,6 +109,8 @@ pub struct HttpError {
 pub struct HttpResponse {
     pub status: StatusCode,
     pub body: Bytes,
+    /// The delay from `Retry-After`, or zero.
+    pub retry_after: Duration,
 }
 
 /// A response whose body is read in chunks. Dropping it closes the connection.
@@ -208,7 +210,8 @@ impl HttpClient {
     pub async fn ask(&self, options: HttpRequest<'_>) -> Result<HttpResponse, HttpError> {
         let request = request(&options).map_err(|reason| HttpError::at(options.url, reason))?;
         let response = self.send(request).await?;
-        Ok(HttpResponse { status: response.status(), body: response.into_body() })
+        let retry_after = retry_after(response.headers());
+        Ok(HttpResponse { status: response.status(), body: response.into_body(), retry_after })
     }
 
     /// Sends an arbitrary request with an absolute URL. Treats statuses like [`HttpClient::ask`].

@@ -322,9 +322,10 @@ impl Oidc {
         let failed = |error: ProviderError| {
             tracing::warn!(issuer = idp.rules.issuer, %error, "OIDC code exchange failed");
             match error {
-                ProviderError::Unreachable(_) | ProviderError::NotFound | ProviderError::BadResponse { .. } => {
-                    LoginError::ProviderUnavailable
-                }
+                ProviderError::Unreachable(_)
+                | ProviderError::NotFound
+                | ProviderError::BadResponse { .. }
+                | ProviderError::RateLimited { .. } => LoginError::ProviderUnavailable,
                 ProviderError::Refused(_) | ProviderError::Token(_) | ProviderError::Claims(_) => {
                     LoginError::NotVerified
                 }

@@ -109,6 +109,21 @@ async fn healthy_provider_disables_at_once() {
 }
 
 #[tokio::test]
+async fn rate_limit_ends_the_round() {
+    let world = World::refreshing(|rules| rules).await;
+    let users = [TEAM, ["eve", "fay", "gus", "hal"]].concat();
+    let mut leader = world.lead(&users).await;
+    world.fake.throttle(true);
+    world.next_hour(&mut leader, &users).await;
+    let rejected = world.fake.throttle(false);
+    assert!((1..=4).contains(&rejected), "{rejected} requests");
+    assert!(users.iter().all(|name| world.status(name) == Active));
+
+    leader.run_round().await;
+    assert!(world.cluster.view().refresh_tokens().all(|(_, token)| token.refreshed + HOUR > Time::now()));
+}
+
+#[tokio::test]
 async fn missing_claims_change_nothing() {
     let world = World::refreshing(restricted).await;
     let mut leader = world.lead(&["ann", "admin"]).await;
