@@ -11,6 +11,7 @@ pub async fn check(browser: &Chromium) {
     selection_drops_removed_rows(browser).await;
     copy_works_without_https(browser).await;
     phone_shows_errors_and_latest_toast(browser).await;
+    leaving_a_page_cancels_its_dialogs(browser).await;
 }
 
 /// Runs a script with the exports of a component as `ui`.
@@ -67,4 +68,14 @@ async fn phone_shows_errors_and_latest_toast(browser: &Chromium) {
     assert_eq!(browser.run(visible).await, json!(["Upload failed", "Second"]));
     browser.click(".notice.bad [aria-label=Dismiss]").await;
     browser.hides("Upload failed", PAGE_TIMEOUT).await;
+}
+
+async fn leaving_a_page_cancels_its_dialogs(browser: &Chromium) {
+    let script = "ui.reveal('Key', 'example');
+        ui.confirm({title: 'Delete it?', text: '', action: 'Delete'}).then((answer) => window.answer = answer);
+        location.hash = '#/machines'";
+    with_component(browser, "dialog", script).await;
+    browser.hides("Delete it?", PAGE_TIMEOUT).await;
+    assert_eq!(browser.run("return answer").await, json!(false));
+    browser.press("Done").await;
 }

@@ -5,14 +5,16 @@ import { h, show, uniqueId } from "./dom.js";
 
 /** @typedef {import("../types").Children} Children */
 
+const currentPage = () => location.hash.split("?")[0];
+
 /**
  * Shows a dialog, and returns the value that its content passes to `close`.
  * @param {string} title
  * @param {(close: (result?: unknown) => void) => Children} content
- * @param {{ wide?: boolean }} [options]
+ * @param {{ wide?: boolean, outlivesPage?: boolean }} [options]
  * @returns {Promise<unknown>}
  */
-export function dialog(title, content, { wide } = {}) {
+export function dialog(title, content, { wide, outlivesPage } = {}) {
   return new Promise((resolve) => {
     const id = uniqueId();
     const element = h("dialog", { "aria-labelledby": id, class: wide && "wide" });
@@ -20,9 +22,16 @@ export function dialog(title, content, { wide } = {}) {
     const close = (result) => {
       // Closing returns the focus to the control that opened the dialog.
       element.close();
+      removeEventListener("hashchange", closeWithPage);
       element.remove();
       resolve(result);
     };
+    const page = currentPage();
+    // After Back, the dialog would act on an item that is no longer shown.
+    const closeWithPage = () => {
+      if (currentPage() !== page) close();
+    };
+    if (!outlivesPage) addEventListener("hashchange", closeWithPage);
     element.addEventListener("close", () => close());
     show(element, h("h2", { id }, title), content(close));
     document.body.append(element);
@@ -54,10 +63,11 @@ export async function confirm({ title, text, action, danger = true }) {
  * @param {...Children} children
  */
 export function reveal(title, secret, ...children) {
-  return dialog(title, (close) => [
+  const content = (/** @type {() => void} */ close) => [
     h("p", {}, "Copy it now. It will not be shown again."),
     copyable(secret),
     children,
     h("div", { class: "actions" }, h("button", { type: "button", class: "main", onclick: () => close() }, "Done")),
-  ]);
+  ];
+  return dialog(title, content, { outlivesPage: true });
 }
