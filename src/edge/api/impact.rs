@@ -44,5 +44,6 @@ async fn preview(
     Body(body): Body<PreviewImpact>,
 ) -> Result<Json<Impact>, OperationError> {
     let dns = DnsConfiguration::of(&options.settings, &view);
-    scan(move || quorumscale_admin::impact::of(&view, &dns, &body.targets).map(Json)).await
+    let policies = options.policies.clone();
+    scan(move || quorumscale_admin::impact::of(&view, &policies.in_force(&view), &dns, &body.targets).map(Json)).await
 }

@@ -5,8 +5,11 @@ use crate::error::OperationError;
 use crate::formats::read_id;
 use ipnet::IpNet;
 use quorumscale_config::duration::display_prometheus;
+use quorumscale_policy::PolicyView;
 use quorumscale_state::people::{assets::AssetId, offboarding};
-use quorumscale_state::{HostHealth, Node, NodeId, Owner, Service, State, User, funnel_domains, trash};
+use quorumscale_state::{
+    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, User, funnel_domains, trash,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,13 +32,18 @@ pub struct Impact {
 }
 
 /// `targets` are `node:ID`, `user:ID`, `svc:NAME` or `domain`.
-pub fn of(view: &State, dns: &DnsConfiguration, targets: &[String]) -> Result<Impact, OperationError> {
+pub fn of(
+    view: &State,
+    policy: &PolicyView,
+    dns: &DnsConfiguration,
+    targets: &[String],
+) -> Result<Impact, OperationError> {
     let mut change = Change::default();
     for target in targets.iter().collect::<BTreeSet<_>>() {
         let unknown = || format!("target {target:?} not found: use node:ID, user:ID, svc:NAME or domain");
         change.add(view, target).ok_or_else(|| OperationError::not_found(unknown()))?;
     }
-    Ok(change.impact(view, dns))
+    Ok(change.impact(view, policy, dns))
 }
 
 #[derive(Default)]
@@ -61,10 +69,10 @@ impl<'v> Change<'v> {
         Some(())
     }
 
-    fn impact(&self, view: &State, dns: &DnsConfiguration) -> Impact {
+    fn impact(&self, view: &State, policy: &PolicyView, dns: &DnsConfiguration) -> Impact {
         let parts = [
             self.owned(view),
-            self.routes(view, dns),
+            self.routes(view, policy, dns),
             self.hosted(view),
             self.lock_keys(view),
             self.shares(view),
@@ -106,7 +114,7 @@ impl<'v> Change<'v> {
         ]
     }
 
-    fn routes(&self, view: &State, dns: &DnsConfiguration) -> Vec<Option<String>> {
+    fn routes(&self, view: &State, policy: &PolicyView, dns: &DnsConfiguration) -> Vec<Option<String>> {
         let is_exit = |route: &IpNet| route.prefix_len() == 0;
         let subnets = self.nodes.values().flat_map(|node| view.effective_routes(node)).filter(|route| !is_exit(route));
         let has_standby = |route: &IpNet| {
@@ -116,20 +124,32 @@ impl<'v> Change<'v> {
         let (kept, lost): (BTreeSet<_>, BTreeSet<_>) = subnets.partition(has_standby);
         let exits = self.nodes.values().filter(|node| view.effective_routes(node).iter().any(is_exit));
         let exits = exits.filter(|node| view.authorized(node.id).is_some());
-        let name_servers = self.name_servers(dns, &lost);
+        let deleted = self.addresses();
+        let is_lost = |ip: &IpAddr| deleted.contains(ip) || lost.iter().any(|subnet| subnet.contains(ip));
+        let name_servers: BTreeSet<_> = name_servers(policy, dns).filter(is_lost).collect();
+        let records = self.records(view, &is_lost);
         vec![
             listing("No other online router serves these subnets", lost),
             listing("Another router serves these subnets", kept),
             listing("Clients of these exit nodes lose internet access", exits.map(|node| &node.given_name)),
             listing("Clients can no longer reach these name servers", name_servers),
+            listing("These DNS records no longer lead anywhere", records),
         ]
     }
 
-    fn name_servers(&self, dns: &DnsConfiguration, lost_subnets: &BTreeSet<IpNet>) -> BTreeSet<IpAddr> {
-        let ip = |text: &str| text.parse::<IpAddr>().or_else(|_| text.parse::<SocketAddr>().map(|it| it.ip())).ok();
-        let deleted = self.addresses();
-        let all = dns.nameservers.iter().chain(dns.split_dns.values().flatten()).filter_map(|it| ip(&it.address));
-        all.filter(|ip| deleted.contains(ip) || lost_subnets.iter().any(|subnet| subnet.contains(ip))).collect()
+    /// Returns the names of the stored records that point to a lost address or a deleted node.
+    fn records<'s>(&self, view: &'s State, is_lost: &dyn Fn(&IpAddr) -> bool) -> BTreeSet<&'s DnsName> {
+        let is_deleted = |target: &DnsName| {
+            let node = target.within(view.base_domain()).and_then(|name| view.node_by_name(name));
+            node.is_some_and(|node| !self.remains(node.id))
+        };
+        let is_broken = |record: &&DnsRecord| match &record.data {
+            RecordData::A(ip) => is_lost(&IpAddr::from(*ip)),
+            RecordData::Aaaa(ip) => is_lost(&IpAddr::from(*ip)),
+            RecordData::Cname(target) => is_deleted(target),
+            RecordData::Txt(_) => false,
+        };
+        view.dns().records.iter().filter(is_broken).map(|record| &record.name).collect()
     }
 
     fn addresses(&self) -> BTreeSet<IpAddr> {
@@ -241,12 +261,19 @@ impl<'v> Change<'v> {
     }
 }
 
+/// Returns the addresses of the tailnet's name servers, and of those in the policy's DNS profiles.
+fn name_servers<'a>(policy: &'a PolicyView, dns: &'a DnsConfiguration) -> impl Iterator<Item = IpAddr> + 'a {
+    let global = dns.nameservers.iter().chain(dns.split_dns.values().flatten()).map(|it| it.address.as_str());
+    let ip = |text: &str| text.parse::<IpAddr>().or_else(|_| text.parse::<SocketAddr>().map(|it| it.ip())).ok();
+    global.chain(policy.profile_name_servers()).filter_map(ip)
+}
+
 fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Returns a sentence that ends with the first few items, or `None` if there are none.
-fn listing(text: &str, items: impl IntoIterator<Item: Display>) -> Option<String> {
+pub(crate) fn listing(text: &str, items: impl IntoIterator<Item: Display>) -> Option<String> {
     let mut items = items.into_iter();
     let mut named: Vec<_> = items.by_ref().take(MAX_NAMED).map(|item| item.to_string()).collect();
     named.extend(Some(items.count()).filter(|more| *more > 0).map(|more| format!("and {more} more")));

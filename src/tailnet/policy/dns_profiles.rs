@@ -24,6 +24,14 @@ impl PolicyView {
         !self.policy.options.dns.targets.is_empty()
     }
 
+    /// Returns the global and split name servers of all profiles.
+    pub fn profile_name_servers(&self) -> impl Iterator<Item = &str> {
+        self.policy.options.dns.profiles.iter().flat_map(|DnsProfile { overrides, .. }| {
+            let split = overrides.split.iter().flatten().flat_map(|(_, servers)| servers);
+            overrides.nameservers.iter().flatten().chain(split).map(String::as_str)
+        })
+    }
+
     pub fn dns_profile(&self, node: NodeId) -> Option<&DnsProfile> {
         let DnsProfiles { profiles, targets } = &self.policy.options.dns;
         let bits = &self.classes.class(self.class_of(node).filter(|_| self.has_dns_profiles())?).traits.bits;

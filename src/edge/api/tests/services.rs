@@ -146,6 +146,22 @@ async fn hosts_without_clients_have_a_reason_and_a_next_step() {
 }
 
 #[tokio::test]
+async fn preview_counts_only_a_healthy_host_as_a_standby() {
+    let world = World::new();
+    world.ok("POST", "/services", json!({"name": "web"})).await;
+    let nodes = [tagged_node(&world, "web-1").await, tagged_node(&world, "web-2").await];
+    for node in nodes {
+        world.come_online(node, &[]).await;
+        world.ok("POST", &format!("/services/web/hosts/{node}/approve"), Value::Null).await;
+        advertise(&world, node, "tcp:80", true).await;
+    }
+    let preview = async || world.ok("POST", "/impact", json!({"targets": ["node:1"]})).await.to_string();
+    assert!(preview().await.contains("These services lose a host: svc:web."));
+    advertise(&world, nodes[1], "tcp:80", false).await;
+    assert!(preview().await.contains("No other healthy host serves these services: svc:web."));
+}
+
+#[tokio::test]
 async fn rebalancing_gives_clients_to_a_standby_host() {
     let world = World::new();
     let alice = world.user("alice").await;
