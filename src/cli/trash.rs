@@ -73,8 +73,11 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
 }
 
 pub(super) async fn restore(context: &mut Context<'_>, targets: &[String]) -> Result<(), Error> {
-    let result = context.client()?.send("restoring", V1::restoreTrash, &json!({ "targets": targets })).await?;
-    context.show(summary("Restored", &result), &result)
+    let result: TrashResult =
+        context.client()?.send("restoring", V1::restoreTrash, &json!({ "targets": targets })).await?;
+    context.show(summary("Restored", &result), &result)?;
+    result.warnings.iter().for_each(|warning| context.warn(warning));
+    Ok(())
 }
 
 async fn purge(context: &mut Context<'_>, targets: &[String]) -> Result<(), Error> {
@@ -93,7 +96,7 @@ async fn purge(context: &mut Context<'_>, targets: &[String]) -> Result<(), Erro
     context.show(summary("Erased", &result), &result)
 }
 
-fn summary(verb: &str, TrashResult { items }: &TrashResult) -> String {
+fn summary(verb: &str, TrashResult { items, .. }: &TrashResult) -> String {
     sanitize(&match items.len() {
         0 => "The trash is empty.".into(),
         1..=MAX_NAMED => format!("{verb} {}", items.join(", ")),

@@ -10,7 +10,7 @@ use crate::route::operation;
 use axum::extract::State;
 use quorumscale_admin::WriteContext;
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::trash::edit;
+use quorumscale_admin::trash::{edit, warnings};
 #[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::trash::{self, TrashEdit, TrashItem};
@@ -75,6 +75,15 @@ struct TrashTargets {
 pub struct TrashResult {
     /// The kind and name of each affected item.
     pub items: Vec<String>,
+    /// The reasons that restored nodes still have no access.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+impl TrashResult {
+    fn erased(items: Vec<String>) -> Json<Self> {
+        Json(Self { items, warnings: Vec::new() })
+    }
 }
 
 impl TrashTargets {
@@ -130,7 +139,8 @@ async fn restore(
     ctx: WriteContext,
     Body(body): Body<TrashTargets>,
 ) -> Result<Json<TrashResult>, OperationError> {
-    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Restore(body.checked()?)).await? }))
+    let items = edit(&options, ctx, TrashEdit::Restore(body.checked()?)).await?;
+    Ok(Json(TrashResult { warnings: warnings(&options.cluster.view(), &items, options.cluster.now()), items }))
 }
 
 async fn purge(
@@ -138,9 +148,9 @@ async fn purge(
     ctx: WriteContext,
     Body(body): Body<TrashTargets>,
 ) -> Result<Json<TrashResult>, OperationError> {
-    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Purge(body.checked()?)).await? }))
+    edit(&options, ctx, TrashEdit::Purge(body.checked()?)).await.map(TrashResult::erased)
 }
 
 async fn empty(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<TrashResult>, OperationError> {
-    Ok(Json(TrashResult { items: edit(&options, ctx, TrashEdit::Empty).await? }))
+    edit(&options, ctx, TrashEdit::Empty).await.map(TrashResult::erased)
 }

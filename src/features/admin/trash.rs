@@ -1,9 +1,11 @@
 //! Restores and purges deleted resources.
 
 use crate::error::{OperationError, unexpected};
+use crate::impact::listing;
 use crate::{Options, WriteContext, edit_feature};
 use quorumscale_state::trash::TrashEdit;
-use quorumscale_state::{Done, FeatureEdit};
+use quorumscale_state::{Denied, Done, FeatureEdit, State, Time};
+use std::collections::BTreeMap;
 
 /// Restores or purges items, and returns the kind and name of each.
 pub async fn edit(options: &Options, ctx: WriteContext, edit: TrashEdit) -> Result<Vec<String>, OperationError> {
@@ -12,4 +14,20 @@ pub async fn edit(options: &Options, ctx: WriteContext, edit: TrashEdit) -> Resu
         Done::Changes(items) => Ok(items),
         other => Err(unexpected(action, &other)),
     }
+}
+
+/// Describes the restored nodes that still have no access, with the next step. `items` is the result of [`edit`].
+pub fn warnings(view: &State, items: &[String], now: Time) -> Vec<String> {
+    let mut by_reason = BTreeMap::<_, Vec<_>>::new();
+    for node in items.iter().filter_map(|item| view.node_by_name(item.strip_prefix("node ")?)) {
+        let reason = match view.authorize(node, now) {
+            Ok(_) => continue,
+            Err(Denied::UserDisabled) => "These nodes have no access until their user is enabled",
+            Err(Denied::AwaitingApproval) => "These nodes have no access until they are approved",
+            Err(Denied::Expired) => "These nodes have expired, and must log in again",
+            Err(Denied::LockedOut) => "These nodes have no access until they are signed for tailnet lock",
+        };
+        by_reason.entry(reason).or_default().push(&node.given_name);
+    }
+    by_reason.into_iter().filter_map(|(reason, names)| listing(reason, names)).collect()
 }

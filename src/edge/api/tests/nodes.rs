@@ -114,6 +114,46 @@ async fn only_a_router_with_access_is_shown_as_serving() {
 }
 
 #[tokio::test]
+async fn preview_lists_the_records_and_profile_name_servers_of_a_node() {
+    let world = World::new();
+    let id = world.join("router", Owner::User(world.user("alice").await)).await;
+    world.come_online(id, &["10.0.0.0/8"]).await;
+    let node = world.ok("POST", "/node/1/approve_routes", json!({"routes": ["10.0.0.0/8"]})).await;
+    let own = node["node"]["ipAddresses"][0].as_str().unwrap();
+    let target = format!("router.{}", world.cluster.view().base_domain());
+    for (name, kind, value) in
+        [("a", "A", own), ("b", "A", "10.0.0.9"), ("c", "CNAME", &target), ("other", "A", "192.0.2.9")]
+    {
+        world.ok("POST", "/dns/records", json!({"name": format!("{name}.test"), "type": kind, "value": value})).await;
+    }
+    let policy = json!({"dns": [{"name": "office", "users": ["alice@"], "split": {"corp.example": ["10.0.0.53"]}}]});
+    world.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
+    let impact = world.ok("POST", "/impact", json!({"targets": ["node:1"]})).await.to_string();
+    assert!(impact.contains("name servers: 10.0.0.53.") && impact.contains(": a.test, b.test, c.test."), "{impact}");
+}
+
+#[tokio::test]
+async fn restore_explains_why_a_node_has_no_access() {
+    let world = World::new();
+    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    for (name, owner) in [("active", alice), ("expired", alice), ("orphan", bob)] {
+        world.join(name, Owner::User(owner)).await;
+    }
+    world.ok("POST", "/node/2/expire", json!({})).await;
+    for id in 1..=3 {
+        world.ok("DELETE", &format!("/node/{id}"), Value::Null).await;
+    }
+    world.ok("POST", &format!("/user/{bob}/disable"), Value::Null).await;
+    let restore = async |targets: Value| world.ok("POST", "/trash/restore", json!({ "targets": targets })).await;
+    assert_eq!(restore(json!(["active"])).await, json!({"items": ["node active"]}));
+    let expected = [
+        "These nodes have expired, and must log in again: expired.",
+        "These nodes have no access until their user is enabled: orphan.",
+    ];
+    assert_eq!(restore(json!(["expired", "orphan"])).await["warnings"], json!(expected));
+}
+
+#[tokio::test]
 async fn rename_changes_node_name() {
     let world = World::new();
     let alice = world.user("alice").await;

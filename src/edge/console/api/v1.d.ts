@@ -2068,6 +2068,7 @@ export interface components {
     };
     TrashResult: {
       items: string[];
+      warnings?: string[];
     };
     Trial: {
       expected: string;

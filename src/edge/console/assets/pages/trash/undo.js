@@ -31,8 +31,9 @@ export async function consequences(targets, subject = "this") {
 
 /** @param {string[]} targets */
 export async function restore(targets) {
-  const { items } = await request("POST", "/trash/restore", { targets });
+  const { items, warnings = [] } = await request("POST", "/trash/restore", { targets });
   notify(`Restored ${items.length === 1 ? items[0] : count(items.length, "item")}.`);
+  if (warnings.length > 0) notify(warnings.join(" "), true);
   resync();
 }
 
