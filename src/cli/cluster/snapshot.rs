@@ -162,14 +162,12 @@ async fn restore(context: &mut Context<'_>, file: &File, source: &SourceArgs) ->
         None => Restore::read(path, &key, target),
     };
     let prepared = prepared.map_err(backup_error)?;
-    let contents = prepared.contents().clone();
+    let (contents, (users, nodes)) = (prepared.contents().clone(), prepared.backup().users_and_nodes());
     context.eprintln(&format!(
-        "{} contains {} users and {} nodes, saved from replica {} at {} (log entry {}).\nReplica {} will become a \
+        "{} contains {users} users and {nodes} nodes, saved from replica {} at {} (log entry {}).\nReplica {} will become a \
          new single-replica cluster in {}, which tolerates no failure until you add replicas. Changes made \
          after the backup are not restored, and replicas of the old cluster cannot join with their existing data.",
         if is_stdin { "The backup".into() } else { path.display().to_string() },
-        contents.count("users"),
-        contents.count("nodes"),
         contents.replica,
         contents.time,
         contents.index,

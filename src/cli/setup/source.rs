@@ -36,13 +36,10 @@ impl RestoreArgs {
         };
         let key = self.encryption.key(context)?;
         let backup = source.read(context, &key).await?;
-        let contents = backup.contents();
+        let (contents, (users, nodes)) = (backup.contents(), backup.users_and_nodes());
         context.eprintln(&format!(
-            "Verified the backup of {} from release {} (users: {}, nodes: {}). Later changes are not in it.",
-            contents.time,
-            contents.release,
-            contents.count("users"),
-            contents.count("nodes")
+            "Verified the backup of {} from release {} (users: {users}, nodes: {nodes}). Later changes are not in it.",
+            contents.time, contents.release
         ));
         Ok(Some(OpenedBackup { backup, key }))
     }

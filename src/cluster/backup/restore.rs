@@ -71,6 +71,15 @@ impl Backup {
         &self.state
     }
 
+    /// Returns the numbers of users and of nodes. Unlike [`Contents::count`], they include the hosted tailnets.
+    #[doc(hidden)]
+    #[allow(clippy::disallowed_types, reason = "a backup covers all tailnets")]
+    pub fn users_and_nodes(&self) -> (usize, usize) {
+        use quorumscale_state::tailnets::AcrossTailnets;
+        let total = |count: fn(&State) -> usize| self.state.all_tailnets().map(count).sum();
+        (total(|tailnet| tailnet.users().count()), total(State::node_count))
+    }
+
     fn renewed(&self, secrets: &Secrets, replica: ReplicaId) -> Result<State, BackupError> {
         let unreadable = |reason: String| BackupError::Unreadable { path: self.path.clone(), reason };
         let keys = self.state.server_keys().ok_or_else(|| unreadable("it has no server keys".into()))?;
@@ -109,6 +118,11 @@ impl Restore {
     /// Returns the summary of the backup.
     pub fn contents(&self) -> &Contents {
         self.backup.contents()
+    }
+
+    #[doc(hidden)]
+    pub fn backup(&self) -> &Backup {
+        &self.backup
     }
 
     /// Creates the data directory atomically and returns the new cluster's ID.
