@@ -214,7 +214,10 @@ async fn tailnets_survive_restores() {
     cluster.refuses(1, &format!("tailnets import {backup} {key}"), "backup of a whole cluster");
     cluster.stop(1).await;
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).unwrap();
-    cluster.cli(1, &format!("cluster snapshot restore {backup} --force {key}"));
+    let output =
+        cluster.run(1, &format!("cluster snapshot restore {backup} --force {key}").split(' ').collect::<Vec<_>>());
+    let summary = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && summary.contains("contains 4 users and 3 nodes"), "{summary}");
     cluster.start_replica(1);
     three.check(&cluster, 1, "restored").await;
 }
@@ -240,6 +243,26 @@ async fn rolling_upgrade_adds_tailnets() {
     }
     three.check(&cluster, 2, "restarted").await;
     cluster.cli(3, "cluster verify");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn suggested_commands_name_the_tailnet() {
+    let cluster = Cluster::start(1).await;
+    cluster.cli(1, "tailnets create lab");
+    let (laptop, key) = (Tailscaled::start().await, key_in(&cluster, "lab"));
+    laptop.join(&cluster.url(1), "laptop", &key, &[]);
+    laptop.prints(&["serve", "--bg", "8000"], "\"quorumscale dns https enable --tailnet lab\"").await;
+
+    cluster.cli(1, "--tailnet lab nodes approve -i laptop --revoke");
+    let warnings = || status(&laptop)["Health"].to_string();
+    eventually("the client shows the command", TIMEOUT, || warnings().contains("--tailnet lab")).await;
+    cluster.cli(1, "--tailnet lab nodes approve -i laptop");
+
+    let _login = laptop.start_up(&cluster.url(1), &["--hostname=laptop", "--force-reauth"]);
+    let requests = || cluster.json(1, &["--tailnet", "lab", "approvals"]);
+    let command =
+        eventually_some("a login waits", TIMEOUT, || Some(requests()[0]["command"].as_str()?.to_owned())).await;
+    assert!(command.starts_with("--tailnet lab auth register ") && command.ends_with(" --user alice"), "{command}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

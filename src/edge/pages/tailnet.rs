@@ -74,7 +74,7 @@ pub async fn select(State(default): State<Arc<Options>>, mut request: Request, n
 
 /// Returns the flag that a command needs to apply to this tailnet, with a leading space.
 pub fn flag(options: &Options) -> String {
-    options.cluster.view().tailnet().map(|tailnet| format!(" --tailnet {}", tailnet.name)).unwrap_or_default()
+    options.cluster.view().tailnet_flag()
 }
 
 /// Returns the URL with which clients log in to this tailnet.

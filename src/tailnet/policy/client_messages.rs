@@ -65,10 +65,8 @@ fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayM
     } else if node.rejected {
         ("Device rejected", "An administrator rejected this device. Contact them if you need access.".into())
     } else if node.awaits_approval {
-        (
-            "Approval pending",
-            format!("Ask an administrator to approve this device: quorumscale nodes approve -i {}", node.id),
-        )
+        let command = format!("quorumscale nodes approve -i {}{}", node.id, state.tailnet_flag());
+        ("Approval pending", format!("Ask an administrator to approve this device: {command}"))
     } else if !state.is_authorized(node) {
         (
             "Account disabled",

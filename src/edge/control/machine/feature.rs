@@ -69,7 +69,8 @@ pub(super) async fn endpoint(
         ("serve" | "funnel", None) => return (StatusCode::NOT_FOUND, "node not found").into_response(),
         (other, _) => return (StatusCode::NOT_IMPLEMENTED, format!("unknown feature {other:?}\n")).into_response(),
     };
-    Json(FeatureResponse { complete: obstacle.is_none(), text: obstacle.unwrap_or_default() }).into_response()
+    let text = super::error_text::in_tailnet(obstacle.as_deref().unwrap_or_default(), &view.tailnet_flag());
+    Json(FeatureResponse { complete: obstacle.is_none(), text }).into_response()
 }
 
 /// Lists the reasons why a node cannot use Funnel, or returns `None` if it can.

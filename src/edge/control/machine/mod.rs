@@ -43,7 +43,7 @@ pub(super) use tka::extra_body_size;
 use super::Options;
 use super::connection::ClientMachine;
 use axum::extract::DefaultBodyLimit;
-use axum::middleware::map_response;
+use axum::middleware::map_response_with_state;
 use axum::routing::{any, get, head, post};
 use axum::{Extension, Router};
 use http::StatusCode;
@@ -112,7 +112,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>, provider: Live<Opti
         .merge(audit_log::router(cluster))
         .merge(tka::router(cluster, options.limits))
         .merge(stateless_routes());
-    request_limiter::limit(routes, cluster).layer(map_response(error_text::bound))
+    request_limiter::limit(routes, cluster).layer(map_response_with_state(cluster.clone(), error_text::prepare))
 }
 
 fn registrations(registrar: Registrar) -> Router {

@@ -34,7 +34,7 @@ pub(super) async fn endpoint(
         Ok(response) => Json(response).into_response(),
         Err(error) => {
             tracing::info!(machine = ?peer.machine_key, ip = %peer.ip, error = %error, "rejected registration");
-            error.into_response_for(version)
+            error.into_response_for(version, &registrar.cluster.view().tailnet_flag())
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Registration errors and their HTTP responses.
 
-use super::error_text::MAX_ERROR;
+use super::error_text::{MAX_ERROR, in_tailnet};
 use super::lookup_limiter::RetryLater;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -59,14 +59,16 @@ impl From<WriteError> for RegisterError {
 
 impl RegisterError {
     /// Converts the error to a response that a client of this version displays.
-    pub fn into_response_for(self, version: CapVer) -> Response {
+    pub fn into_response_for(self, version: CapVer, tailnet_flag: &str) -> Response {
         let text = self.to_string();
         match self {
             RegisterError::Busy { seconds, .. } if version >= FIRST_VERSION_WITH_429 => {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
                 (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response()
             }
-            RegisterError::Refused(_) | RegisterError::BadKey(_) | RegisterError::Busy { .. } => refusal(&text),
+            RegisterError::Refused(_) | RegisterError::BadKey(_) | RegisterError::Busy { .. } => {
+                refusal(&in_tailnet(&text, tailnet_flag))
+            }
             // Omit `Retry-After`. Clients with capability version 147 or later treat it as a rate limit: they hide the
             // actual reason and wait for the full period.
             RegisterError::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, text).into_response(),
@@ -87,7 +89,7 @@ mod tests {
     async fn conflict_is_shown_to_the_user() {
         let text = "an admin expired this node: log in instead";
         let response =
-            RegisterError::from(WriteError::Refused(Refused::Conflict(text.into()))).into_response_for(CapVer(142));
+            RegisterError::from(WriteError::Refused(Refused::Conflict(text.into()))).into_response_for(CapVer(142), "");
         assert_eq!(response.status(), StatusCode::OK);
         let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
         assert_eq!(serde_json::from_slice::<serde_json::Value>(&body).unwrap()["Error"], text);

@@ -55,7 +55,7 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
         .merge(ssh_actions(sessions))
         .merge(certificates(cluster, Default::default(), Certificates::NameServer.into(), Default::default(), limits))
         .merge(super::stateless_routes())
-        .layer(axum::middleware::map_response(super::error_text::bound));
+        .layer(axum::middleware::map_response_with_state(cluster.clone(), super::error_text::prepare));
     super::declared_audit::checked(routes, cluster)
 }
 

@@ -237,6 +237,11 @@ impl State {
         self.tailnet().map_or(DEFAULT_NAME, |tailnet| &tailnet.name)
     }
 
+    /// Returns the flag that a command needs to apply to this tailnet, with a leading space.
+    pub fn tailnet_flag(&self) -> String {
+        self.tailnet().map(|tailnet| format!(" --tailnet {}", tailnet.name)).unwrap_or_default()
+    }
+
     /// Returns false if this tailnet is suspended or in the trash.
     pub fn is_active(&self) -> bool {
         self.tailnet().is_none_or(Tailnet::is_active)

@@ -76,6 +76,15 @@ async fn either_side_ends_an_invitation() {
 }
 
 #[tokio::test]
+async fn diagnosis_suggests_the_full_name_of_a_shared_node() {
+    let pair = Pair::new().await;
+    pair.share().await;
+    let name = pair.lab.world.cluster.view().received_shares().next().unwrap().name.clone();
+    let diagnosis = pair.lab.ok("POST", "/diagnose", json!({"source": "laptop", "destination": "db:22"})).await;
+    assert!(diagnosis.to_string().contains(&format!("Did you mean {name}?")), "{diagnosis}");
+}
+
+#[tokio::test]
 async fn deletions_end_shares() {
     let pair = Pair::new().await;
     pair.share().await;
