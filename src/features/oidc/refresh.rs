@@ -17,7 +17,7 @@
 //! whose refresh is refused therefore keeps their access for `oidc.refresh_grace_period` (24 hours) if any of the
 //! following has happened since their last login or successful refresh:
 //!
-//! - A refresh failed. A response that contained a rotated token may have been lost.
+//! - A refresh failed or was postponed. A response that contained a rotated token may have been lost.
 //! - The leader changed or restarted, or the cluster was restored from a backup.
 //! - `oidc.client_id` changed.
 //! - The refresh is more than 10 minutes overdue.
@@ -71,8 +71,10 @@ enum Attempt {
     Refused(Box<RefusedUser>),
     /// A refusal if the provider works for other users, and otherwise a failure.
     FailedAgain(Box<RefusedUser>),
-    /// No request was sent, because of a rate limit, a new leader, or a change to the user.
-    Skipped,
+    /// The user logged in, or was disabled or deleted, in the meantime.
+    Superseded,
+    /// No request was sent, because the provider is rate-limiting us. The token may expire before its next turn.
+    Postponed,
 }
 
 type Attempts = BTreeMap<UserId, Attempt>;
@@ -166,7 +168,8 @@ impl<'a> Refresher<'a> {
         let (refused, _) = tally(&attempts);
         if refused > 0 || attempts.values().any(|it| matches!(it, Attempt::FailedAgain(_))) {
             let sample = self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused));
-            attempts.extend(self.refresh_all(sample).await);
+            let sampled = self.refresh_all(sample).await.into_iter();
+            attempts.extend(sampled.filter(|(_, attempt)| !matches!(attempt, Attempt::Postponed)));
         }
         // Leave an incomplete round to the next leader.
         if !self.is_current() {
@@ -174,10 +177,8 @@ impl<'a> Refresher<'a> {
         }
 
         let (refused, confirmed) = tally(&attempts);
-        if self.backoff.get().is_some() && refused + confirmed < SAMPLE_SIZE {
-            // Without a whole sample, a mass refusal would look like a single one. The next round repeats it.
-            attempts.retain(|_, attempt| !matches!(attempt, Attempt::Refused(_) | Attempt::FailedAgain(_)));
-        }
+        // Without a whole sample, a mass refusal would look like a single one.
+        let lacks_sample = self.backoff.get().is_some() && refused + confirmed < SAMPLE_SIZE;
         let circumstances = Circumstances {
             now: self.oidc.now(),
             grace_period: self.idp.rules.refresh_grace_period,
@@ -187,12 +188,15 @@ impl<'a> Refresher<'a> {
         for (user, attempt) in attempts {
             match attempt {
                 Attempt::Confirmed => count("confirmed"),
-                Attempt::Failed => self.note_failure(user),
+                Attempt::Failed | Attempt::Postponed => self.note_failure(user),
                 Attempt::FailedAgain(_) if confirmed == 0 => self.note_failure(user),
-                Attempt::Refused(refused) | Attempt::FailedAgain(refused) => {
+                Attempt::Refused(mut refused) | Attempt::FailedAgain(mut refused) => {
+                    if lacks_sample && refused.refusal == Refusal::Token {
+                        refused.refusal = Refusal::DoubtfulToken;
+                    }
                     self.apply_refusal(user, *refused, circumstances).await
                 }
-                Attempt::Skipped => {}
+                Attempt::Superseded => {}
             }
         }
     }
@@ -232,8 +236,11 @@ impl<'a> Refresher<'a> {
             tracing::warn!(%user, issuer = idp.rules.issuer, %error, "failed to refresh user; access is unchanged");
             Attempt::Failed
         };
-        if !self.is_current() || self.backoff.get().is_some() {
-            return Attempt::Skipped;
+        if !self.is_current() {
+            return Attempt::Superseded;
+        }
+        if self.backoff.get().is_some() {
+            return Attempt::Postponed;
         }
         // Some providers accept a token only once, so it has to be the newest one.
         let view = match self.cluster().linearizable().await {
@@ -241,7 +248,7 @@ impl<'a> Refresher<'a> {
             Err(error) => return fail(&error),
         };
         let Some(mut stored) = view.refresh_token(user).map(|token| RefreshToken::clone(token)) else {
-            return Attempt::Skipped;
+            return Attempt::Superseded;
         };
         let Some(secret) = oidc.refresh_tokens.open::<String>(&stored.sealed).map(|(_, it)| Sensitive::new(it)) else {
             return fail(&"the stored token cannot be decrypted");

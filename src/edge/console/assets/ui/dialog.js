@@ -5,16 +5,14 @@ import { h, show, uniqueId } from "./dom.js";
 
 /** @typedef {import("../types").Children} Children */
 
-const currentPage = () => location.hash.split("?")[0];
-
 /**
  * Shows a dialog, and returns the value that its content passes to `close`.
  * @param {string} title
  * @param {(close: (result?: unknown) => void) => Children} content
- * @param {{ wide?: boolean, outlivesPage?: boolean }} [options]
+ * @param {{ wide?: boolean }} [options]
  * @returns {Promise<unknown>}
  */
-export function dialog(title, content, { wide, outlivesPage } = {}) {
+export function dialog(title, content, { wide } = {}) {
   return new Promise((resolve) => {
     const id = uniqueId();
     const element = h("dialog", { "aria-labelledby": id, class: wide && "wide" });
@@ -22,16 +20,9 @@ export function dialog(title, content, { wide, outlivesPage } = {}) {
     const close = (result) => {
       // Closing returns the focus to the control that opened the dialog.
       element.close();
-      removeEventListener("hashchange", closeWithPage);
       element.remove();
       resolve(result);
     };
-    const page = currentPage();
-    // After Back, the dialog would act on an item that is no longer shown.
-    const closeWithPage = () => {
-      if (currentPage() !== page) close();
-    };
-    if (!outlivesPage) addEventListener("hashchange", closeWithPage);
     element.addEventListener("close", () => close());
     show(element, h("h2", { id }, title), content(close));
     document.body.append(element);
@@ -63,11 +54,10 @@ export async function confirm({ title, text, action, danger = true }) {
  * @param {...Children} children
  */
 export function reveal(title, secret, ...children) {
-  const content = (/** @type {() => void} */ close) => [
+  return dialog(title, (close) => [
     h("p", {}, "Copy it now. It will not be shown again."),
     copyable(secret),
     children,
     h("div", { class: "actions" }, h("button", { type: "button", class: "main", onclick: () => close() }, "Done")),
-  ];
-  return dialog(title, content, { outlivesPage: true });
+  ]);
 }

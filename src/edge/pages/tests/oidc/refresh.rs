@@ -124,6 +124,31 @@ async fn rate_limit_ends_the_round() {
 }
 
 #[tokio::test]
+async fn token_that_expires_during_a_pause_gets_a_grace_period() {
+    let world = World::refreshing(|rules| rules).await;
+    let users = [TEAM, ["eve", "fay", "gus", "hal"]].concat();
+    let mut leader = world.lead(&users).await;
+    for name in &users[..2] {
+        world.fake.throttle(true);
+        world.next_hour(&mut leader, &users).await;
+        world.fake.throttle(false);
+        world.fake.revoke(name);
+        leader.run_round().await;
+        assert_eq!(world.status(name), InGrace, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn rate_limit_does_not_hide_a_refusal() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&TEAM).await;
+    world.fake.revoke("ann");
+    world.fake.says_nothing_of_users(429);
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(TEAM.map(|name| world.status(name)), [InGrace, Active, Active, Active]);
+}
+
+#[tokio::test]
 async fn missing_claims_change_nothing() {
     let world = World::refreshing(restricted).await;
     let mut leader = world.lead(&["ann", "admin"]).await;
