@@ -5,6 +5,11 @@ import { h, show, uniqueId } from "./dom.js";
 
 /** @typedef {import("../types").Children} Children */
 
+/** Work in progress, and keys or links that may be shown only once. */
+const IRREPLACEABLE = "[aria-busy], progress, .command, [data-shown-once]";
+
+const currentPage = () => location.hash.split("?")[0];
+
 /**
  * Shows a dialog, and returns the value that its content passes to `close`.
  * @param {string} title
@@ -20,9 +25,16 @@ export function dialog(title, content, { wide } = {}) {
     const close = (result) => {
       // Closing returns the focus to the control that opened the dialog.
       element.close();
+      removeEventListener("hashchange", closeWithPage);
       element.remove();
       resolve(result);
     };
+    const page = currentPage();
+    // After Back, the dialog would act on an item that is no longer shown.
+    const closeWithPage = () => {
+      if (currentPage() !== page && !element.querySelector(IRREPLACEABLE)) close();
+    };
+    addEventListener("hashchange", closeWithPage);
     element.addEventListener("close", () => close());
     show(element, h("h2", { id }, title), content(close));
     document.body.append(element);

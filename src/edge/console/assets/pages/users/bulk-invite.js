@@ -59,7 +59,7 @@ export async function inviteMany() {
   await dialog(
     `Invited ${results.filter(({ url }) => url).length} of ${results.length}`,
     (close) => [
-      pagedTable(["Address", "Result", "Link"], rows, "", 8),
+      h("div", { "data-shown-once": "true" }, pagedTable(["Address", "Result", "Link"], rows, "", 8)),
       h(
         "div",
         { class: "actions" },
