@@ -62,11 +62,8 @@ impl History {
                         backup.state().server_keys().map(|keys| keys.previous_cluster_ids.clone()).unwrap_or_default();
                     let source =
                         history.predecessors.last().map(|id| format!(", restored from {id:.8}")).unwrap_or_default();
-                    history.summary = format!(
-                        "last full copy has users: {}, nodes: {}{source}",
-                        backup.contents().count("users"),
-                        backup.contents().count("nodes")
-                    );
+                    let (users, nodes) = backup.users_and_nodes();
+                    history.summary = format!("last full copy has users: {users}, nodes: {nodes}{source}");
                     break;
                 }
                 Err(error) if is_outage(&error) => return Err(error),
