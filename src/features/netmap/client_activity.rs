@@ -84,7 +84,22 @@ impl ClientActivity {
     /// Requests an HTTP/2 ping. This wakes no task, so a caller outside of the connection must wake its stream.
     pub(super) fn request_ping(&self) -> RequestedPing {
         self.0.wants_ping.store(true, Ordering::Relaxed);
-        RequestedPing { activity: self.0.clone(), received_before: self.0.received.load(Ordering::Relaxed) }
+        RequestedPing { activity: self.0.clone(), received_before: self.received() }
+    }
+
+    /// Waits until the client has sent nothing for a whole `period`.
+    pub(super) async fn silence(&self, period: Duration) {
+        loop {
+            let before = self.received();
+            tokio::time::sleep(period).await;
+            if self.received() == before {
+                return;
+            }
+        }
+    }
+
+    fn received(&self) -> u32 {
+        self.0.received.load(Ordering::Relaxed)
     }
 }
 

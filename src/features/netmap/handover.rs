@@ -8,6 +8,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use quorumscale_cluster::Cluster;
 use quorumscale_state::{NodeId, SessionId, Standing};
+use rand::seq::SliceRandom;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -53,7 +54,9 @@ impl Arrival {
 /// serving, or if most clients don't reach one.
 pub async fn hand_over(hubs: &[Hub], time_limit: Duration) {
     let streams_of = |hub: &Hub| hub.inner.registry.all().into_iter().map(|(stream, _)| stream);
-    let streams: Vec<_> = hubs.iter().flat_map(|hub| streams_of(hub).map(move |stream| (hub, stream))).collect();
+    let mut streams: Vec<_> = hubs.iter().flat_map(|hub| streams_of(hub).map(move |stream| (hub, stream))).collect();
+    // The first clients decide whether the handover continues, so they must not all come from one tailnet or site.
+    streams.shuffle(&mut rand::rng());
     let (started, mut in_transit, mut progress) = (Instant::now(), FuturesUnordered::new(), Progress::default());
     for (position, (hub, stream)) in streams.iter().enumerate() {
         if !hub.inner.registry.of(stream.node).contains(stream) {

@@ -71,7 +71,7 @@ impl StreamSession {
 impl Drop for StreamSession {
     fn drop(&mut self) {
         if let Some(session) = self.inner.remove(self.stream) {
-            self.inner.fail_over_later(session, FAILOVER_DELAY);
+            self.inner.fail_over_later(session, async { tokio::time::sleep(FAILOVER_DELAY).await });
         }
         self.inner.bodies.send_modify(|bodies| *bodies -= 1);
     }
@@ -94,9 +94,11 @@ impl Inner {
     /// Ends a stream so that its client reconnects to another replica. No replica can probe the client in between, so a
     /// router that has hung is recognized by not arriving.
     pub fn send_away(self: &Arc<Self>, stream: StreamId, reason: StreamEnd) {
+        let activity = self.registry.newest(stream.node).map(|it| it.activity).unwrap_or_default();
         self.registry.end(stream, reason);
         if let Some(session) = self.remove(stream) {
-            self.fail_over_later(session, MOVE_DELAY);
+            // On a slow link, the client may still be receiving its map.
+            self.fail_over_later(session, async move { activity.silence(MOVE_DELAY).await });
         }
     }
 
@@ -117,23 +119,30 @@ impl Inner {
 
     /// Lets a standby take over from a client whose stream has ended, unless it is back after `delay`. The node itself
     /// stays online for the grace period.
-    fn fail_over_later(self: &Arc<Self>, session: SessionId, delay: Duration) {
+    fn fail_over_later(self: &Arc<Self>, session: SessionId, delay: impl Future<Output = ()> + Send + 'static) {
         let (view, node) = (self.cluster.view(), session.node);
         if view.node(node).is_none_or(|node| node.approved_routes.is_empty()) && view.advertisement(node).is_none() {
             return;
         }
-        let cluster = self.cluster.clone();
+        let inner = self.clone();
         let others: Vec<_> = view.sessions_of(node).collect();
         self.runtime.spawn_boxed(async move {
-            tokio::time::sleep(delay).await;
-            let view = cluster.view();
-            let has_returned = view.sessions_of(node).any(|open| !others.contains(&open));
-            let is_due = !has_returned && view.is_reached(node) && *cluster.quorum().borrow();
-            if is_due && view.failover_candidates().contains(&node) {
-                drop(view);
+            delay.await;
+            let view = inner.cluster.view();
+            let is_open = view.sessions_of(node).any(|open| open == session);
+            if !is_open || !*inner.quorum.borrow() || !view.failover_candidates().contains(&node) {
+                return;
+            }
+            let (has_returned, is_reached) =
+                (view.sessions_of(node).any(|open| !others.contains(&open)), view.is_reached(node));
+            drop(view);
+            // If either write fails, the grace period applies.
+            if has_returned {
+                // While this session is open, the node counts as reached even if it fails a probe in the new one.
+                _ = inner.reports.report(ClientReport::Close { session }).await;
+            } else if is_reached {
                 tracing::info!(%node, "subnet router or service host has disconnected");
-                // After a failure, the grace period applies.
-                _ = cluster.write(Command::Probed(vec![Probe { session, answered: false }])).await;
+                _ = inner.cluster.write(Command::Probed(vec![Probe { session, answered: false }])).await;
             }
         });
     }
