@@ -42,7 +42,8 @@ async fn debug_ping_finds_the_serving_replica() {
 #[tokio::test(flavor = "multi_thread")]
 async fn hung_router_loses_its_route() {
     const LAN: &str = "10.9.0.0/24";
-    let config = "node: { routes: { ha: { probe_interval: 4s, probe_timeout: 3s } } }\n".into();
+    // The grace period cannot cause a failover within the test's timeouts.
+    let config = "offline_grace: 100s\nnode: { routes: { ha: { probe_interval: 4s, probe_timeout: 3s } } }\n".into();
     let cluster = Cluster::start_with(3, Settings { config, ..Settings::default() }).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -95,6 +96,29 @@ async fn router_that_hangs_before_its_first_probe_loses_its_route() {
     cluster.cli(1, "nodes approve-routes -i second -r 10.9.0.0/24");
     let has_moved = || cluster.nodes(1)[1]["subnetRoutes"][0] == "10.9.0.0/24";
     eventually("the second router takes over", FAILOVER_TIMEOUT, has_moved).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn via_grant_leaves_a_hung_router() {
+    let cluster = Cluster::start(1).await;
+    let policy = serde_json::json!({
+        "tagOwners": {"tag:east": [], "tag:west": []},
+        "grants": [{"src": ["alice@"], "dst": ["10.9.0.0/24"], "ip": ["*"], "via": ["tag:east"]}],
+    });
+    let (laptop, mut routers) = (Tailscaled::start().await, Vec::new());
+    laptop.join(&cluster.url(1), "laptop", &cluster.key_of_new_user("alice"), &["--accept-routes"]);
+    cluster.set_policy(1, &policy.to_string());
+    for (name, tag) in [("primary", "tag:west"), ("first", "tag:east"), ("second", "tag:east")] {
+        let (router, key) = (Tailscaled::start().await, cluster.cli(1, &format!("preauthkeys create --tags {tag}")));
+        router.join(&cluster.url(1), name, &key, &["--advertise-routes=10.9.0.0/24"]);
+        cluster.cli(1, &format!("nodes approve-routes -i {name} -r 10.9.0.0/24"));
+        routers.push(router);
+    }
+    let ping = ["ping", "--tsmp", "-c", "1", "--timeout", "2s", "10.9.0.1"];
+    laptop.prints(&ping, "pong from first ").await;
+    routers[1].freeze();
+    laptop.prints(&ping, "pong from second ").await;
+    cluster.shows_online(1, "first", true, Duration::ZERO).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

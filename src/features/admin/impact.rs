@@ -119,7 +119,7 @@ impl<'v> Change<'v> {
         let subnets = self.nodes.values().flat_map(|node| view.effective_routes(node)).filter(|route| !is_exit(route));
         let has_standby = |route: &IpNet| {
             view.routers(*route)
-                .any(|other| self.remains(other) && view.is_online(other) && view.authorized(other).is_some())
+                .any(|other| self.remains(other) && view.is_reached(other) && view.authorized(other).is_some())
         };
         let (kept, lost): (BTreeSet<_>, BTreeSet<_>) = subnets.partition(has_standby);
         let exits = self.nodes.values().filter(|node| view.effective_routes(node).iter().any(is_exit));

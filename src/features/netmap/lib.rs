@@ -88,6 +88,7 @@ mod registry;
 mod render;
 mod report_batcher;
 mod round_gate;
+mod router_health;
 mod service_audience;
 mod session;
 mod splice;
@@ -271,7 +272,7 @@ impl Hub {
     #[doc(hidden)]
     pub fn set_regional_routers(&self, routers: quorumscale_policy::regional::RegionalRouters) {
         if self.inner.policies.set_regional_routers(routers) {
-            add_to_all(&self.inner, |changes| changes.regional_routers = true);
+            add_to_all(&self.inner, |changes| changes.routers = true);
             self.inner.updates.request_round(Priority::Urgent);
         }
     }
@@ -319,6 +320,7 @@ impl Hub {
             follow(inner.clone(), environment.dns, |changes| (changes.dns, changes.rules) = (true, true)),
         ));
         tasks.spawn(in_lane(None, end_without_quorum(inner.clone())));
+        tasks.spawn(in_lane(None, router_health::follow(inner.clone())));
         tasks.spawn(in_lane(None, trim_caches(inner.clone())));
         Self { inner: Opaque::new(inner), _tasks: Arc::new(tasks) }
     }

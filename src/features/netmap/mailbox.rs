@@ -37,8 +37,8 @@ pub(super) struct PendingChanges {
     pub services: bool,
     /// The client's peers in other tailnets changed.
     pub guests: bool,
-    /// The routers that serve their own regions changed.
-    pub regional_routers: bool,
+    /// Another router may now serve this client's region or `via` grants.
+    pub routers: bool,
     pub dns: bool,
     pub derp_map: bool,
     /// Replicas were added, removed or changed.

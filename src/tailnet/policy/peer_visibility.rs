@@ -86,6 +86,12 @@ impl PolicyView {
         peer.approved_routes.is_empty() && peer.wireguard.is_none() && !self.has_peer_attributes(peer.id)
     }
 
+    /// Returns whether any rule restricts its routes to certain routers.
+    #[doc(hidden)]
+    pub fn has_via(&self) -> bool {
+        self.classes.program.rules.iter().flat_map(|rule| &rule.targets).any(|target| !target.via.is_empty())
+    }
+
     /// Returns how a node appears in its own netmap.
     pub fn own_visibility(&self, state: &State, node: &Node) -> PeerVisibility {
         if node.approved_routes.is_empty() {
@@ -229,13 +235,16 @@ fn is_exit(route: &IpNet) -> bool {
     route.prefix_len() == 0
 }
 
-/// Selects the router for a route among those with one of `tags`. Prefers online routers, then the primary router, then
-/// the lowest ID. An expired router is the last choice, so that the route's traffic doesn't leave the tailnet.
+/// Selects the router for a route among those with one of `tags`. Prefers responsive routers, then online ones, then the
+/// primary router, then the lowest ID. An expired router is the last choice, so that the route's traffic doesn't leave
+/// the tailnet.
 fn first_router(state: &State, route: IpNet, tags: &[Tag]) -> Option<NodeId> {
     let has_tag = |node: &Node| matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)));
     let may_route = |node: &Node| matches!(state.authorize_applied(node), Ok(_) | Err(Denied::Expired));
     let routers = state.routers(route).filter_map(|id| state.node(id)).filter(|node| has_tag(node) && may_route(node));
     let primary = state.primary_router(route);
-    let rank = |node: &Arc<Node>| (node.expired, !state.is_shown_online(node), primary != Some(node.id), node.id);
+    let rank = |node: &Arc<Node>| {
+        (node.expired, !state.is_reached(node.id), !state.is_shown_online(node), primary != Some(node.id), node.id)
+    };
     routers.min_by_key(|node| rank(node)).map(|node| node.id)
 }

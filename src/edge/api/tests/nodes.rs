@@ -124,12 +124,13 @@ async fn preview_lists_the_records_and_profile_name_servers_of_a_node() {
     for (name, kind, value) in
         [("a", "A", own), ("b", "A", "10.0.0.9"), ("c", "CNAME", &target), ("other", "A", "192.0.2.9")]
     {
-        world.ok("POST", "/dns/records", json!({"name": format!("{name}.test"), "type": kind, "value": value})).await;
+        world.ok("POST", "/dns/records", json!({"name": name, "type": kind, "value": value})).await;
     }
     let policy = json!({"dns": [{"name": "office", "users": ["alice@"], "split": {"corp.example": ["10.0.0.53"]}}]});
     world.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
     let impact = world.ok("POST", "/impact", json!({"targets": ["node:1"]})).await.to_string();
-    assert!(impact.contains("name servers: 10.0.0.53.") && impact.contains(": a.test, b.test, c.test."), "{impact}");
+    assert!(impact.contains("name servers: 10.0.0.53."), "{impact}");
+    assert!(impact.contains(": a.example.com, b.example.com, c.example.com."), "{impact}");
 }
 
 #[tokio::test]

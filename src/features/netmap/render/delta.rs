@@ -66,8 +66,8 @@ impl Renderer {
         // When a router goes offline or loses access, another may take over for only some viewers.
         let is_router = |id: &NodeId| state.node(*id).is_some_and(|node| !node.approved_routes.is_empty());
         let router_changed = |(id, change): (&NodeId, &NodeChange)| (change.online || change.key) && is_router(id);
-        let regions_changed = update_regional_routers(&context, changes, sent);
-        if may_differ || changes.tailnet_lock || regions_changed || changes.nodes.iter().any(router_changed) {
+        let choice_changed = update_regional_routers(&context, changes, sent) || changes.routers;
+        if may_differ || changes.tailnet_lock || choice_changed || changes.nodes.iter().any(router_changed) {
             self.add_differing_peers(&context, sent, &mut message);
         }
         if may_differ {

@@ -52,6 +52,18 @@ async fn via_route_leaves_an_expired_router() {
 }
 
 #[tokio::test]
+async fn via_route_follows_probes() {
+    let (tailnet, _streams) = with_via_routers().await;
+    let (mut client, mut view) = (tailnet.open(LAPTOP).await, ClientView::default());
+    wait_for_router(&mut client, &mut view, FIRST).await;
+    let session = tailnet.cluster.view().sessions_of(FIRST).next().unwrap();
+    for (answered, router) in [(false, SECOND), (true, FIRST)] {
+        tailnet.write(Command::Probed(vec![Probe { session, answered }])).await;
+        wait_for_router(&mut client, &mut view, router).await;
+    }
+}
+
+#[tokio::test]
 async fn via_route_skips_a_locked_out_router_until_it_is_signed() {
     let (tailnet, _streams) = with_via_routers().await;
     let (signer, state) = (Signer::new(1), tailnet.cluster.view());
@@ -120,4 +132,29 @@ async fn route_leaves_a_router_that_is_moved_and_does_not_arrive() {
     tokio::time::resume();
     wait_for_router(&mut client, &mut view, SECOND).await;
     assert!(tailnet.cluster.view().is_online(FIRST));
+}
+
+#[tokio::test]
+async fn moved_router_keeps_its_route_while_it_reads_its_map() {
+    let (tailnet, _streams) = with_via_routers().await;
+    let (inner, activity) = (&tailnet.hub.inner, tailnet.hub.inner.registry.newest(FIRST).unwrap().activity);
+    inner.send_away(inner.registry.of(FIRST)[0], StreamEnd::Moved(ReplicaId(2)));
+    tokio::time::pause();
+    for _ in 0..6 {
+        tokio::time::sleep(MOVE_DELAY / 2).await;
+        activity.record();
+    }
+    assert!(tailnet.cluster.view().is_reached(FIRST));
+}
+
+#[tokio::test]
+async fn old_session_does_not_hide_a_router_that_hangs_after_a_move() {
+    let (tailnet, _streams) = with_via_routers().await;
+    let inner = &tailnet.hub.inner;
+    inner.send_away(inner.registry.of(FIRST)[0], StreamEnd::Moved(ReplicaId(2)));
+    let session = SessionId { node: FIRST, replica: ReplicaId(2), incarnation: 2, number: 1 };
+    tailnet.write(Command::Report(vec![ClientReport::Open { session, update: tailnet.update(FIRST) }])).await;
+    tailnet.write(Command::Probed(vec![Probe { session, answered: false }])).await;
+    tailnet.wait_for_sessions(FIRST, |open| open == [session]).await;
+    assert!(!tailnet.cluster.view().is_reached(FIRST));
 }
