@@ -7,11 +7,13 @@ use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
+use axum::Extension;
 use axum::extract::State;
+use quorumscale_admin::LocalSettings;
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::dns::nameservers::configuration::DnsConfiguration;
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::impact::Impact;
+use quorumscale_admin::impact::{self, Impact};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -41,9 +43,15 @@ struct PreviewImpact {
 async fn preview(
     State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
+    local: Option<Extension<LocalSettings>>,
     Body(body): Body<PreviewImpact>,
 ) -> Result<Json<Impact>, OperationError> {
-    let dns = DnsConfiguration::of(&options.settings, &view);
+    let configuration = DnsConfiguration::of(&options.settings, &view);
+    let settings = local.map(|local| local.dns.borrow().clone()).unwrap_or_default();
     let policies = options.policies.clone();
-    scan(move || quorumscale_admin::impact::of(&view, &policies.in_force(&view), &dns, &body.targets).map(Json)).await
+    scan(move || {
+        let dns = impact::Dns { configuration: &configuration, extra_records: &settings.extra_records };
+        impact::of(&view, &policies.in_force(&view), &dns, &body.targets).map(Json)
+    })
+    .await
 }

@@ -5,7 +5,8 @@ use crate::error::OperationError;
 use crate::formats::read_id;
 use ipnet::IpNet;
 use quorumscale_config::duration::display_prometheus;
-use quorumscale_policy::PolicyView;
+use quorumscale_dns::ExtraRecord;
+use quorumscale_policy::{PolicyView, mentions};
 use quorumscale_state::people::{assets::AssetId, offboarding};
 use quorumscale_state::{
     DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, User, funnel_domains, trash,
@@ -31,13 +32,14 @@ pub struct Impact {
     pub retention: Option<String>,
 }
 
+/// The DNS settings that are not part of the state.
+pub struct Dns<'a> {
+    pub configuration: &'a DnsConfiguration,
+    pub extra_records: &'a [ExtraRecord],
+}
+
 /// `targets` are `node:ID`, `user:ID`, `svc:NAME` or `domain`.
-pub fn of(
-    view: &State,
-    policy: &PolicyView,
-    dns: &DnsConfiguration,
-    targets: &[String],
-) -> Result<Impact, OperationError> {
+pub fn of(view: &State, policy: &PolicyView, dns: &Dns, targets: &[String]) -> Result<Impact, OperationError> {
     let mut change = Change::default();
     for target in targets.iter().collect::<BTreeSet<_>>() {
         let unknown = || format!("target {target:?} not found: use node:ID, user:ID, svc:NAME or domain");
@@ -69,7 +71,7 @@ impl<'v> Change<'v> {
         Some(())
     }
 
-    fn impact(&self, view: &State, policy: &PolicyView, dns: &DnsConfiguration) -> Impact {
+    fn impact(&self, view: &State, policy: &PolicyView, dns: &Dns) -> Impact {
         let parts = [
             self.owned(view),
             self.routes(view, policy, dns),
@@ -114,7 +116,7 @@ impl<'v> Change<'v> {
         ]
     }
 
-    fn routes(&self, view: &State, policy: &PolicyView, dns: &DnsConfiguration) -> Vec<Option<String>> {
+    fn routes(&self, view: &State, policy: &PolicyView, dns: &Dns) -> Vec<Option<String>> {
         let is_exit = |route: &IpNet| route.prefix_len() == 0;
         let subnets = self.nodes.values().flat_map(|node| view.effective_routes(node)).filter(|route| !is_exit(route));
         let has_standby = |route: &IpNet| {
@@ -126,8 +128,8 @@ impl<'v> Change<'v> {
         let exits = exits.filter(|node| view.authorized(node.id).is_some());
         let deleted = self.addresses();
         let is_lost = |ip: &IpAddr| deleted.contains(ip) || lost.iter().any(|subnet| subnet.contains(ip));
-        let name_servers: BTreeSet<_> = name_servers(policy, dns).filter(is_lost).collect();
-        let records = self.records(view, &is_lost);
+        let name_servers: BTreeSet<_> = name_servers(policy, dns.configuration).filter(is_lost).collect();
+        let records = self.records(view, dns, &is_lost);
         vec![
             listing("No other online router serves these subnets", lost),
             listing("Another router serves these subnets", kept),
@@ -137,8 +139,8 @@ impl<'v> Change<'v> {
         ]
     }
 
-    /// Returns the names of the stored records that point to a lost address or a deleted node.
-    fn records<'s>(&self, view: &'s State, is_lost: &dyn Fn(&IpAddr) -> bool) -> BTreeSet<&'s DnsName> {
+    /// Returns the names of the records that point to a lost address or a deleted node.
+    fn records<'s>(&self, view: &'s State, dns: &Dns<'s>, is_lost: &dyn Fn(&IpAddr) -> bool) -> BTreeSet<&'s str> {
         let is_deleted = |target: &DnsName| {
             let node = target.within(view.base_domain()).and_then(|name| view.node_by_name(name));
             node.is_some_and(|node| !self.remains(node.id))
@@ -149,7 +151,9 @@ impl<'v> Change<'v> {
             RecordData::Cname(target) => is_deleted(target),
             RecordData::Txt(_) => false,
         };
-        view.dns().records.iter().filter(is_broken).map(|record| &record.name).collect()
+        let stored = view.dns().records.iter().filter(is_broken).map(|record| record.name.as_str());
+        let extra = dns.extra_records.iter().filter(|record| record.value.parse().is_ok_and(|ip| is_lost(&ip)));
+        stored.chain(extra.map(|record| record.name.as_str())).collect()
     }
 
     fn addresses(&self) -> BTreeSet<IpAddr> {
@@ -229,22 +233,21 @@ impl<'v> Change<'v> {
             listing(&text, lines.iter().map(|line| format!("line {line}")))
         };
         let text = view.policy().map_or("", |policy| &policy.text);
-        quorumscale_policy::mentions(text, &matches).into_iter().map(describe).collect()
+        let users: BTreeSet<_> = self.users.iter().flat_map(|user| names_of(user)).collect();
+        let names_user = !users.is_empty() && !mentions(text, &|name| users.contains(name)).is_empty();
+        let inherited = "A new user with the same name or email address would get this access, so edit the policy too.";
+        mentions(text, &matches).into_iter().map(describe).chain([names_user.then(|| inherited.into())]).collect()
     }
 
     /// Returns the names that would match nothing after the change.
     fn names_in_policy(&self, view: &State) -> BTreeSet<String> {
-        let of_user = |user: &User| {
-            let names = [&user.name, &user.email, &user.provider_id].into_iter().filter(|name| !name.is_empty());
-            names.map(|name| if name.contains('@') { name.clone() } else { format!("{name}@") }).collect::<Vec<_>>()
-        };
-        let mut names: BTreeSet<_> = self.users.iter().flat_map(|user| of_user(user)).collect();
+        let mut names: BTreeSet<_> = self.users.iter().flat_map(|user| names_of(user)).collect();
         let mut tags = BTreeSet::new();
         for node in self.nodes.values() {
             match &node.owner {
                 Owner::Tags(own) => tags.extend(own),
                 Owner::User(user) if view.nodes_of_user(*user).any(|other| self.remains(other.id)) => {}
-                Owner::User(user) => names.extend(view.user(*user).into_iter().flat_map(|user| of_user(user))),
+                Owner::User(user) => names.extend(view.user(*user).into_iter().flat_map(|user| names_of(user))),
             }
         }
         for node in view.nodes().filter(|node| self.remains(node.id)) {
@@ -259,6 +262,12 @@ impl<'v> Change<'v> {
         );
         names.iter().map(|name| name.to_lowercase()).collect()
     }
+}
+
+/// Returns the ways in which a policy can name a user, in lowercase.
+fn names_of(user: &User) -> impl Iterator<Item = String> {
+    let names = [&user.name, &user.email, &user.provider_id].into_iter().filter(|name| !name.is_empty());
+    names.map(|name| name.to_lowercase() + if name.contains('@') { "" } else { "@" })
 }
 
 /// Returns the addresses of the tailnet's name servers, and of those in the policy's DNS profiles.

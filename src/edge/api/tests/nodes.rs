@@ -1,7 +1,10 @@
 //! Nodes.
 
 use super::*;
+use quorumscale_api::types::LocalSettings;
+use quorumscale_dns::{DnsSettings, ExtraRecord};
 use quorumscale_state::Endpoint;
+use tokio::sync::watch;
 
 #[tokio::test]
 async fn node_json_matches_headscale() {
@@ -128,9 +131,33 @@ async fn preview_lists_the_records_and_profile_name_servers_of_a_node() {
     }
     let policy = json!({"dns": [{"name": "office", "users": ["alice@"], "split": {"corp.example": ["10.0.0.53"]}}]});
     world.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
+    let extra_records = [("d.example.com", own), ("e.example.com", "192.0.2.9")]
+        .map(|(name, value)| ExtraRecord { name: name.into(), kind: String::new(), value: value.into() })
+        .into();
+    let local = LocalSettings {
+        dns: watch::channel(Arc::new(DnsSettings { extra_records, ..DnsSettings::default() })).1,
+        derp_map: watch::channel(Arc::default()).1,
+        certificate_end: Arc::new(|| None),
+        delegation_problem: watch::channel(None).1,
+        messages: Default::default(),
+    };
+    let world = World { api: world.api.clone().layer(axum::Extension(local)), ..world.clone() };
     let impact = world.ok("POST", "/impact", json!({"targets": ["node:1"]})).await.to_string();
     assert!(impact.contains("name servers: 10.0.0.53."), "{impact}");
-    assert!(impact.contains(": a.example.com, b.example.com, c.example.com."), "{impact}");
+    assert!(impact.contains(": a.example.com, b.example.com, c.example.com, d.example.com."), "{impact}");
+}
+
+#[tokio::test]
+async fn preview_warns_that_a_namesake_would_inherit_access() {
+    let world = World::new();
+    world.join("laptop", Owner::User(world.user("alice").await)).await;
+    world.user("bob").await;
+    let policy = json!({"groups": {"group:ops": ["alice@"]}});
+    world.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
+    for (target, warns) in [("user:1", true), ("user:2", false), ("node:1", false)] {
+        let impact = world.ok("POST", "/impact", json!({"targets": [target]})).await.to_string();
+        assert_eq!(impact.contains("A new user with the same name"), warns, "{target}: {impact}");
+    }
 }
 
 #[tokio::test]
