@@ -45,11 +45,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let (cluster, copy) = recovery.run().await.map_err(|error| Error::message(error.to_string()))?;
     let next = match config.cluster.stateful_set {
         Some(_) => "start this pod, and the others join it".into(),
-        None => format!(
-            "start replica {id}, then add new replicas with unused IDs: \"{0} cluster add ID ADDRESS\", \"{0} cluster \
-             promote ID\"",
-            context.invocation()
-        ),
+        None => format!("start replica {id}, then run \"{} cluster invite\" for each new server", context.invocation()),
     };
     let line =
         format!("Recovered as cluster {cluster}; the previous data was saved in {}. Next: {next}", copy.display());

@@ -113,8 +113,11 @@ fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
         format!("{many} {}", names.join(", "))
     };
     let mut reconnect = format!("Next: start or reconnect {} and check the logs.", named(&unreachable));
-    if !status.pods.is_empty() && !can_write(status) {
-        reconnect += " If their volumes are lost, run \"cluster recover\" in this pod.";
+    if !can_write(status) {
+        reconnect += match status.pods.is_empty() {
+            true => "\nIf they are lost permanently, recover from a survivor; see docs/guides/outages.md.",
+            false => " If their volumes are lost, run \"cluster recover\" in this pod.",
+        };
     }
     let open = format!(
         "Next: allow {} to reach the other replicas. The warnings below name the blocked port.",

@@ -172,7 +172,7 @@ fn status_fails_without_quorum() {
     let output = call("cluster status").at(&fake);
     assert_eq!((output.code, output.err.as_str()), (1, ""));
     let expected = "NO QUORUM: 1 of 3 replicas healthy, nothing can be written\nNext: start or reconnect replicas 2 \
-                    (127.0.0.2:7946), 3 (127.0.0.3:7946) and check the logs.\n";
+                    (127.0.0.2:7946), 3 (127.0.0.3:7946) and check the logs.\nIf they are lost permanently, recover";
     assert!(output.out.starts_with(expected), "{}", output.out);
     assert!(call("cluster status").in_color().at(&fake).out.starts_with("\x1b[91mNO QUORUM"));
     assert_eq!(call("cluster status -o json").at(&fake).code, 1);

@@ -97,6 +97,10 @@ fn fixed_address(deployment: &Deployment, address: &BTreeSet<IpAddr>) -> Risk {
     let (url, depends_on) = (deployment.server_url, owners(deployment, address));
     let remedy = match deployment.virtual_ip {
         Some(ip) => format!("Set server_url to a URL with the virtual IP {ip}; {GUIDE}."),
+        None if deployment.members.len() == 1 => format!(
+            "Add two replicas with \"cluster invite\", and use a virtual IP, a DNS name for all replicas or a load \
+             balancer; {GUIDE}."
+        ),
         None => format!("Use a virtual IP, a DNS name for all replicas or a load balancer; {GUIDE}."),
     };
     let text = match depends_on[..] {
@@ -179,7 +183,7 @@ mod tests {
     #[test]
     fn fixed_address_is_a_risk() {
         assert_risk(risk("http://10.0.0.2", |_| {}), "is the address of replica 2", &[2]);
-        assert_risk(risk("http://10.0.0.1", |d| d.members.truncate(1)), "is the address of replica 1", &[1]);
+        assert_risk(risk("http://10.0.0.1", |d| d.members.truncate(1)), "Add two replicas", &[1]);
         assert_risk(risk("http://10.0.0.50", |_| {}), "cluster.load_balancer", &[]);
         assert_risk(risk("http://10.0.0.1", |d| d.virtual_ip = Some(ip(9))), "with the virtual IP 10.0.0.9", &[1]);
     }
