@@ -1,5 +1,4 @@
-//! Microbenchmarks of the hot paths. Run them with `make bench`, and see `docs/concepts/performance.md` for the
-//! results.
+//! Microbenchmarks of the hot paths. Run them with `make bench`.
 
 mod tailnet;
 

@@ -1,5 +1,5 @@
 //! Measures how the cost of a join, a route approval and a policy change grows with the number of nodes and the size of
-//! the policy. Run it with `make bench`, and see `docs/concepts/performance.md` for the results.
+//! the policy. Run it with `make bench`.
 //!
 //! Each event is measured in two parts. The "applied" column is the time until the active policy reflects the event.
 //! The "fan-out" column is the time to find the nodes that need an update and the peers in each update, assuming that

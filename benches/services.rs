@@ -1,5 +1,5 @@
-//! Measures the cost of 500 services in a tailnet of 10,000 nodes. Run it with `make bench`, and see
-//! `docs/concepts/performance.md` for the results. `BENCH_NODES` changes the size, with one service per 20 nodes.
+//! Measures the cost of 500 services in a tailnet of 10,000 nodes. Run it with `make bench`.
+//! `BENCH_NODES` changes the size, with one service per 20 nodes.
 //!
 //! Every node has a stream on one replica. Each time covers applying the command, finding the affected streams, and
 //! rendering and compressing all of their messages on one thread. It excludes replication and encryption.

@@ -565,6 +565,7 @@ async fn upgrading() {
 async fn pages_without_manual_steps() {
     let names = [
         "CONTRIBUTING.md",
+        "docs/contributing/benchmarks.md",
         "docs/contributing/testing.md",
         "docs/concepts/reliability.md",
         "docs/concepts/security.md",

@@ -1,4 +1,4 @@
-//! Measures the machine list in a large tailnet. See docs/concepts/performance.md.
+//! Measures the machine list in a large tailnet. See docs/contributing/benchmarks.md.
 
 use super::tailnet::Tailnet;
 use crate::console::{open_page, signed_in};
