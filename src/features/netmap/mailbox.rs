@@ -52,7 +52,7 @@ pub(super) struct PendingChanges {
 /// Why a stream ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StreamEnd {
-    /// A newer stream for the same node is sending its first message.
+    /// A newer stream for the same node is sending its first message, or the client has moved to another replica.
     Replaced,
     /// The client should reconnect to this replica instead.
     Moved(quorumscale_state::ReplicaId),

@@ -104,7 +104,8 @@ impl Hub {
         self.inner.ping(self.inner.registry.newest(node)?, time_limit).await
     }
 
-    /// Checks whether a node's client is alive. Returns `None` if it has no open session on this replica.
+    /// Checks whether a node's client is alive. Returns `None` if it has no open session on this replica, or if the
+    /// session is closed in favor of another one.
     ///
     /// A client that has just connected may still be processing its map, and Tailscale's Rust client never requests a
     /// ping's URL. Until a stream has had such a response, the response to an HTTP/2 ping is therefore enough.
@@ -114,8 +115,14 @@ impl Hub {
         // A stream sends nothing while its session is being opened, which takes as long as an election.
         let session = self.inner.cluster.view().sessions_of(node).find(|open| *open == target.session)?;
         let fallback = (!target.mailbox.has_ping_response()).then(|| target.activity.request_ping());
+        let stream = target.stream;
         let outcome = self.inner.ping(target, time_limit).await?;
-        Some(Probe { session, answered: outcome.took.is_some() || fallback.is_some_and(|ping| ping.is_answered()) })
+        let answered = outcome.took.is_some() || fallback.is_some_and(|ping| ping.is_answered());
+        if !answered && self.inner.has_session_elsewhere(session) {
+            self.inner.abandon(stream);
+            return None;
+        }
+        Some(Probe { session, answered })
     }
 
     /// Handles a request for a ping's URL. Returns false if the ping is unknown or was sent to another machine.

@@ -65,6 +65,7 @@ struct StreamEntry {
 
 /// The details needed to ping a client.
 pub(super) struct PingTarget {
+    pub stream: StreamId,
     pub session: SessionId,
     pub mailbox: Arc<Mailbox>,
     /// See [`Hub::open`](super::Hub::open).
@@ -75,6 +76,7 @@ pub(super) struct PingTarget {
 impl PingTarget {
     fn of(entry: &StreamEntry) -> Self {
         Self {
+            stream: entry.stream,
             session: entry.session,
             mailbox: entry.mailbox.clone(),
             host: entry.host.clone(),

@@ -5,7 +5,7 @@ use super::mailbox::{Mailbox, StreamEnd};
 use super::registry::{ClosingSession, RegisteredStream, StreamId};
 use super::{ClientActivity, Inner};
 use quorumscale_cluster::{Unavailable, WriteError};
-use quorumscale_state::{ClientReport, Command, NodeUpdate, Probe, Refused, SessionId};
+use quorumscale_state::{ClientReport, Command, NodeUpdate, Probe, Refused, SessionId, Standing};
 use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,6 +100,26 @@ impl Inner {
             // On a slow link, the client may still be receiving its map.
             self.fail_over_later(session, async move { activity.silence(MOVE_DELAY).await });
         }
+    }
+
+    /// Returns true if the node also has a session on another available replica.
+    pub fn has_session_elsewhere(&self, own: SessionId) -> bool {
+        let view = self.cluster.view();
+        let is_away = |other: &SessionId| view.replica(other.replica).is_some_and(|it| it.standing == Standing::Away);
+        view.sessions_of(own.node).any(|other| other.replica != own.replica && !is_away(&other))
+    }
+
+    /// Ends an unresponsive stream, and closes its session without a grace period.
+    ///
+    /// A client that changes networks leaves a half-open stream behind. The state can mark only one session as
+    /// unresponsive, so the node would count as reached even after it hangs in its new session.
+    pub fn abandon(self: &Arc<Self>, stream: StreamId) {
+        self.registry.end(stream, StreamEnd::Replaced);
+        let Some(session) = self.remove(stream) else { return };
+        let inner = self.clone();
+        self.runtime.spawn_boxed(async move {
+            inner.report_with_retry(|| ClientReport::Close { session }, || true).await;
+        });
     }
 
     /// Ends all streams.

@@ -158,3 +158,20 @@ async fn old_session_does_not_hide_a_router_that_hangs_after_a_move() {
     tailnet.wait_for_sessions(FIRST, |open| open == [session]).await;
     assert!(!tailnet.cluster.view().is_reached(FIRST));
 }
+
+#[tokio::test]
+async fn half_open_stream_does_not_hide_a_hung_router() {
+    let (tailnet, _streams) = with_via_routers().await;
+    let (mut client, mut view) = (tailnet.open(LAPTOP).await, ClientView::default());
+    wait_for_router(&mut client, &mut view, FIRST).await;
+    let probe = async || tailnet.hub.probe(FIRST, Duration::from_millis(1)).await;
+    let failed = probe().await.expect("the only session should stay open");
+    assert!(!failed.answered);
+
+    let session = SessionId { node: FIRST, replica: ReplicaId(2), incarnation: 2, number: 1 };
+    tailnet.write(Command::Report(vec![ClientReport::Open { session, update: tailnet.update(FIRST) }])).await;
+    tailnet.write(Command::Probed(vec![failed, Probe { session, answered: false }])).await;
+    assert!(probe().await.is_none());
+    tailnet.wait_for_sessions(FIRST, |open| open == [session]).await;
+    wait_for_router(&mut client, &mut view, SECOND).await;
+}
