@@ -9,7 +9,7 @@ use quorumscale_dns::ExtraRecord;
 use quorumscale_policy::{PolicyView, mentions};
 use quorumscale_state::people::{assets::AssetId, offboarding};
 use quorumscale_state::{
-    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, User, funnel_domains, trash,
+    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, Tag, User, funnel_domains, trash,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -119,19 +119,24 @@ impl<'v> Change<'v> {
     fn routes(&self, view: &State, policy: &PolicyView, dns: &Dns) -> Vec<Option<String>> {
         let is_exit = |route: &IpNet| route.prefix_len() == 0;
         let subnets = self.nodes.values().flat_map(|node| view.effective_routes(node)).filter(|route| !is_exit(route));
-        let has_standby = |route: &IpNet| {
-            view.routers(*route)
-                .any(|other| self.remains(other) && view.is_reached(other) && view.authorized(other).is_some())
+        let is_standby = |id: NodeId| self.remains(id) && view.is_reached(id) && view.authorized(id).is_some();
+        let (served, lost): (BTreeSet<_>, BTreeSet<_>) = subnets.partition(|it| view.routers(*it).any(is_standby));
+        let loses_via_router = |route: &IpNet| {
+            policy.via_tags(*route).any(|tags| {
+                let tagged = || view.routers(*route).filter(|id| view.node(*id).is_some_and(|it| has_tag(it, tags)));
+                tagged().any(|id| !self.remains(id)) && !tagged().any(is_standby)
+            })
         };
-        let (kept, lost): (BTreeSet<_>, BTreeSet<_>) = subnets.partition(has_standby);
+        let (lost_by_via, kept): (BTreeSet<_>, BTreeSet<_>) = served.into_iter().partition(loses_via_router);
         let exits = self.nodes.values().filter(|node| view.effective_routes(node).iter().any(is_exit));
         let exits = exits.filter(|node| view.authorized(node.id).is_some());
         let deleted = self.addresses();
-        let is_lost = |ip: &IpAddr| deleted.contains(ip) || lost.iter().any(|subnet| subnet.contains(ip));
+        let is_lost = |ip: &IpAddr| deleted.contains(ip) || lost.union(&lost_by_via).any(|subnet| subnet.contains(ip));
         let name_servers: BTreeSet<_> = name_servers(policy, dns.configuration).filter(is_lost).collect();
         let records = self.records(view, dns, &is_lost);
         vec![
             listing("No other online router serves these subnets", lost),
+            listing("No other online router of these subnets has the tag that a grant's \"via\" requires", lost_by_via),
             listing("Another router serves these subnets", kept),
             listing("Clients of these exit nodes lose internet access", exits.map(|node| &node.given_name)),
             listing("Clients can no longer reach these name servers", name_servers),
@@ -226,7 +231,7 @@ impl<'v> Change<'v> {
         let (names, domain) = (self.names_in_policy(view), format!(".{}", view.base_domain()));
         let matches = |name: &str| names.contains(name) || self.renames_domain && name.ends_with(&domain);
         let describe = |(section, lines): (String, BTreeSet<usize>)| {
-            let text = match section.to_lowercase().ends_with("tests") {
+            let text = match is_test(&section) {
                 true => format!("The policy's {section:?} would fail, which blocks policy changes until you edit them"),
                 false => format!("The policy refers to this in {section:?}"),
             };
@@ -234,7 +239,8 @@ impl<'v> Change<'v> {
         };
         let text = view.policy().map_or("", |policy| &policy.text);
         let users: BTreeSet<_> = self.users.iter().flat_map(|user| names_of(user)).collect();
-        let names_user = !users.is_empty() && !mentions(text, &|name| users.contains(name)).is_empty();
+        let names_user = !users.is_empty()
+            && mentions(text, &|name| users.contains(name)).iter().any(|(section, _)| !is_test(section));
         let inherited = "A new user with the same name or email address would get this access, so edit the policy too.";
         mentions(text, &matches).into_iter().map(describe).chain([names_user.then(|| inherited.into())]).collect()
     }
@@ -279,6 +285,14 @@ fn name_servers<'a>(policy: &'a PolicyView, dns: &'a DnsConfiguration) -> impl I
 
 fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+fn has_tag(node: &Node, tags: &[Tag]) -> bool {
+    matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)))
+}
+
+fn is_test(section: &str) -> bool {
+    section.to_lowercase().ends_with("tests")
 }
 
 /// Returns a sentence that ends with the first few items, or `None` if there are none.

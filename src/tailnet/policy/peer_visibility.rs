@@ -92,6 +92,18 @@ impl PolicyView {
         self.classes.program.rules.iter().flat_map(|rule| &rule.targets).any(|target| !target.via.is_empty())
     }
 
+    /// Returns the `via` tags of each rule that covers a subnet.
+    #[doc(hidden)]
+    pub fn via_tags(&self, subnet: IpNet) -> impl Iterator<Item = &[Tag]> {
+        let targets = self.classes.program.rules.iter().flat_map(|rule| &rule.targets);
+        let covers = move |to: &DestinationMatch| match to {
+            DestinationMatch::Everything => true,
+            DestinationMatch::Range(to) => to.overlaps(&Range::from(subnet)),
+            DestinationMatch::Internet | DestinationMatch::Devices => false,
+        };
+        targets.filter(move |target| !target.via.is_empty() && covers(&target.to)).map(|target| &*target.via)
+    }
+
     /// Returns how a node appears in its own netmap.
     pub fn own_visibility(&self, state: &State, node: &Node) -> PeerVisibility {
         if node.approved_routes.is_empty() {

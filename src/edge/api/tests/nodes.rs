@@ -148,11 +148,33 @@ async fn preview_lists_the_records_and_profile_name_servers_of_a_node() {
 }
 
 #[tokio::test]
+async fn preview_counts_only_standbys_that_via_allows() {
+    let world = World::new();
+    let policy = json!({
+        "tagOwners": {"tag:east": [], "tag:west": []},
+        "grants": [{"src": ["*"], "dst": ["10.0.0.0/8"], "ip": ["*"], "via": ["tag:east"]}],
+    });
+    world.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
+    let routes = ["10.0.0.0/8", "192.168.0.0/16"];
+    for (name, tag) in [("first", "tag:east"), ("second", "tag:east"), ("west", "tag:west")] {
+        let id = world.join(name, Owner::Tags([tag.parse().unwrap()].into())).await;
+        world.come_online(id, &routes).await;
+        world.ok("POST", &format!("/node/{id}/approve_routes"), json!({"routes": routes})).await;
+    }
+    for (targets, warns) in [(&["node:1"][..], false), (&["node:3"], false), (&["node:1", "node:2"], true)] {
+        let impact = world.ok("POST", "/impact", json!({"targets": targets})).await.to_string();
+        assert_eq!(impact.contains("requires: 10.0.0.0/8."), warns, "{targets:?}: {impact}");
+        assert_eq!(impact.contains("serves these subnets: 192.168.0.0/16."), warns, "{targets:?}: {impact}");
+    }
+}
+
+#[tokio::test]
 async fn preview_warns_that_a_namesake_would_inherit_access() {
     let world = World::new();
     world.join("laptop", Owner::User(world.user("alice").await)).await;
-    world.user("bob").await;
-    let policy = json!({"groups": {"group:ops": ["alice@"]}});
+    world.join("phone", Owner::User(world.user("bob").await)).await;
+    let policy =
+        json!({"acls": [], "groups": {"group:ops": ["alice@"]}, "tests": [{"src": "bob@", "deny": ["alice@:22"]}]});
     world.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
     for (target, warns) in [("user:1", true), ("user:2", false), ("node:1", false)] {
         let impact = world.ok("POST", "/impact", json!({"targets": [target]})).await.to_string();
