@@ -113,7 +113,10 @@ fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
         format!("{many} {}", names.join(", "))
     };
     let mut reconnect = format!("Next: start or reconnect {} and check the logs.", named(&unreachable));
-    if !can_write(status) {
+    // During an election, nothing can be written although a majority responds.
+    let voters = status.members.iter().filter(|member| votes(member));
+    let (responding, silent): (Vec<_>, Vec<_>) = voters.partition(|member| member.term.is_some());
+    if responding.len() <= silent.len() {
         reconnect += match status.pods.is_empty() {
             true => "\nIf they are lost permanently, recover from a survivor; see docs/guides/outages.md.",
             false => " If their volumes are lost, run \"cluster recover\" in this pod.",

@@ -166,6 +166,14 @@ fn status_fails_if_leader_rejects_writes() {
 }
 
 #[test]
+fn status_does_not_suggest_recovery_during_an_election() {
+    let members = vec![member(1, "candidate", true), member(2, "follower", true), member(3, "follower", false)];
+    let output = call("cluster status").at(&serving(&status(None, 0, members)));
+    assert!(output.out.contains("Next: start or reconnect replica 3"), "{}", output.out);
+    assert!(!output.out.contains("recover"), "{}", output.out);
+}
+
+#[test]
 fn status_fails_without_quorum() {
     let members = vec![member(1, "follower", true), member(2, "follower", false), member(3, "follower", false)];
     let fake = serving(&status(None, 0, members));

@@ -98,8 +98,8 @@ fn fixed_address(deployment: &Deployment, address: &BTreeSet<IpAddr>) -> Risk {
     let remedy = match deployment.virtual_ip {
         Some(ip) => format!("Set server_url to a URL with the virtual IP {ip}; {GUIDE}."),
         None if deployment.members.len() == 1 => format!(
-            "Add two replicas with \"cluster invite\", and use a virtual IP, a DNS name for all replicas or a load \
-             balancer; {GUIDE}."
+            "Add two replicas with \"cluster invite\" or by scaling the StatefulSet. Then use a virtual IP, a DNS name \
+             for all replicas or a load balancer; {GUIDE}."
         ),
         None => format!("Use a virtual IP, a DNS name for all replicas or a load balancer; {GUIDE}."),
     };
