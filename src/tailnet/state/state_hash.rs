@@ -25,20 +25,25 @@ pub struct KindHash {
 impl StateHash {
     /// Adds a stored record to the hash.
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
-        let kind = self.kind(key);
-        kind.records = kind.records.wrapping_add(1);
-        for (sum, part) in kind.sum.iter_mut().zip(hash(key, value)) {
-            *sum = sum.wrapping_add(part);
-        }
+        self.add_hashed(key, KindHash::of_record(key, value));
     }
 
     /// Removes a stored record from the hash.
     pub fn remove(&mut self, key: &[u8], value: &[u8]) {
+        self.remove_hashed(key, KindHash::of_record(key, value));
+    }
+
+    /// Adds a record, given its [`KindHash::of_record`].
+    #[doc(hidden)]
+    pub fn add_hashed(&mut self, key: &[u8], record: KindHash) {
+        self.kind(key).combine(record, u64::wrapping_add);
+    }
+
+    /// Removes a record, given its [`KindHash::of_record`].
+    #[doc(hidden)]
+    pub fn remove_hashed(&mut self, key: &[u8], record: KindHash) {
         let kind = self.kind(key);
-        kind.records = kind.records.wrapping_sub(1);
-        for (sum, part) in kind.sum.iter_mut().zip(hash(key, value)) {
-            *sum = sum.wrapping_sub(part);
-        }
+        kind.combine(record, u64::wrapping_sub);
         if *kind == KindHash::default() {
             Arc::make_mut(&mut self.kinds).remove(&number(key));
         }
@@ -56,9 +61,15 @@ impl StateHash {
 
     /// Returns the names of the tables that differ.
     pub fn differences(&self, other: &Self) -> BTreeSet<&'static str> {
-        let numbers = self.kinds.keys().chain(other.kinds.keys());
-        let different = numbers.filter(|number| self.kinds.get(number) != other.kinds.get(number));
-        different.map(|number| table::kind(&[*number])).collect()
+        self.kinds_unlike(other).map(|(number, _)| table::kind(&[number])).collect()
+    }
+
+    /// Returns the number and this hash's value of each table that differs.
+    #[doc(hidden)]
+    pub fn kinds_unlike<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = (u8, KindHash)> + 'a {
+        let empty = other.kinds.keys().filter(|number| !self.kinds.contains_key(number));
+        let different = self.kinds().filter(|(number, kind)| other.kinds.get(number) != Some(kind));
+        different.chain(empty.map(|number| (*number, KindHash::default())))
     }
 
     fn kind(&mut self, key: &[u8]) -> &mut KindHash {
@@ -69,6 +80,19 @@ impl StateHash {
 impl KindHash {
     pub fn new(records: u64, hash: [u8; 32]) -> Self {
         Self { records, sum: words(&hash) }
+    }
+
+    /// Returns the hash of a table with only this record.
+    #[doc(hidden)]
+    pub fn of_record(key: &[u8], value: &[u8]) -> Self {
+        Self { records: 1, sum: hash(key, value) }
+    }
+
+    fn combine(&mut self, other: Self, operation: impl Fn(u64, u64) -> u64) {
+        self.records = operation(self.records, other.records);
+        for (sum, part) in self.sum.iter_mut().zip(other.sum) {
+            *sum = operation(*sum, part);
+        }
     }
 
     pub fn hash(&self) -> [u8; 32] {
