@@ -3,13 +3,13 @@
 //! A base is named `base-CHAIN`, where `CHAIN` is `CLUSTER-REPLICA-INDEX-TIME`. A segment is named
 //! `segment-CHAIN-NUMBER-INDEX-TIME`, after its last step. Times are in milliseconds since the Unix epoch.
 
-use super::segment::{self, Step};
+use super::replay::{Records, Replay};
+use super::segment::Segment;
 use super::storage::{Storage, is_missing, is_outage};
-use crate::backup::file::{self, Decoded};
 use crate::backup::keeper::on_disk;
-use crate::backup::{Backup, BackupError, BackupSchedule, EncryptionKey, archive};
+use crate::backup::{BackupError, BackupSchedule, EncryptionKey};
 use futures::StreamExt;
-use quorumscale_state::{StateHash, Time};
+use quorumscale_state::Time;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -30,14 +30,6 @@ pub struct Chain {
     pub start: Position,
     pub cluster: String,
     pub replica: u64,
-}
-
-/// The records of a chain up to some point.
-pub struct Replay {
-    base: Decoded,
-    rows: BTreeMap<Vec<u8>, Vec<u8>>,
-    pub hash: StateHash,
-    pub position: Position,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -100,21 +92,21 @@ impl Chain {
     }
 
     /// Applies the first `count` segments to the base, leaving out the steps after `until`. Checks every state hash.
-    pub async fn replay(
+    pub async fn replay<R: Records>(
         &self,
         storage: &Storage,
         key: &EncryptionKey,
         count: u64,
         until: Option<Time>,
         mut progress: impl FnMut(u64),
-    ) -> Result<Replay, ReplayError> {
+    ) -> Result<Replay<R>, ReplayError> {
         let (base, segments) = (storage.location().join(self.base_name()), self.segments(storage).await?);
         let content = match storage.read(&self.base_name()).await {
             Err(error) if is_missing(&error) => return Err(ReplayError::NoBase(base)),
             content => content?,
         };
         let (own_key, start) = (key.clone(), self.start);
-        let mut replay = on_disk(&base, move |path| Replay::start(&content, path, &own_key, start)).await?;
+        let mut replay = on_disk(&base, move |path| Replay::<R>::start(&content, path, &own_key, start)).await?;
         let download = |number| {
             let name = segments.get(&number).map(|end| self.segment_name(number, *end));
             async move { Some(storage.read(&name?).await) }
@@ -132,7 +124,7 @@ impl Chain {
                 _ => return Err(broken("missing")),
             };
             let key = key.clone();
-            let extend = move |path: &Path| replay.extend(segment::open(&content, path, &key)?, until, path);
+            let extend = move |path: &Path| replay.extend(&Segment::open(&content, path, &key)?, until, path);
             replay = on_disk(&base, extend).await.map_err(|_| broken("damaged"))?;
             progress(number);
             if replay.position.index < segments[&number].index {
@@ -160,43 +152,5 @@ impl Chain {
             }
         }
         Ok(())
-    }
-}
-
-impl Replay {
-    fn start(content: &[u8], path: &Path, key: &EncryptionKey, position: Position) -> Result<Self, BackupError> {
-        let (mut rows, mut hash) = (BTreeMap::new(), StateHash::default());
-        let base = file::decode(content, path, key, |key, value| {
-            hash.add(&key, &value);
-            rows.insert(key, value);
-        })?;
-        Ok(Self { base, rows, hash, position })
-    }
-
-    fn extend(mut self, steps: Vec<Step>, until: Option<Time>, path: &Path) -> Result<Self, BackupError> {
-        for step in steps.into_iter().take_while(|step| until.is_none_or(|until| step.time <= until)) {
-            for (key, value) in step.rows {
-                let key = hex::decode(key).unwrap_or_default();
-                if let Some(old) = self.rows.remove(&key) {
-                    self.hash.remove(&key, &old);
-                }
-                if let Some(value) = value {
-                    self.hash.add(&key, value.as_bytes());
-                    self.rows.insert(key, value.into());
-                }
-            }
-            if segment::digest(&self.hash) != step.hash {
-                return Err(BackupError::Damaged { path: path.to_owned(), reason: "a state hash differs".into() });
-            }
-            self.position = Position { index: step.index, time: step.time.max(self.position.time) };
-        }
-        Ok(self)
-    }
-
-    pub fn into_backup(self, location: PathBuf) -> Result<Backup, BackupError> {
-        let (Position { index, time }, rows) = (self.position, Vec::from_iter(self.rows));
-        let manifest = archive::Manifest { index, time: time.to_string(), ..self.base.manifest };
-        let contents = file::contents(&manifest, archive::totals(&rows), self.base.contents.size);
-        Backup::load(location, Decoded { manifest, contents }, rows)
     }
 }

@@ -13,7 +13,7 @@
 //! restarts or changes. It covers `keep` intervals, which is a week by default, but holds at most ten times `keep` full
 //! copies. A directory needs twice `cluster.disk_reserve` of free space.
 //!
-//! Every hour, or more often with a shorter interval, the writer restores its latest copy and changes in memory and
+//! Every hour, or more often with a shorter interval, the writer replays its latest copy and changes, and
 //! compares the state hash. If a file is missing or damaged, it reports a failed backup and saves a new full copy.
 //! `cluster status` shows the latest recoverable time and the last verification.
 
@@ -21,6 +21,7 @@ mod chain;
 mod lineage;
 mod progress;
 mod recovery;
+mod replay;
 mod segment;
 mod storage;
 #[cfg(test)]

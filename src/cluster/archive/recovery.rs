@@ -1,7 +1,8 @@
 //! Finds the backup or the chain that comes closest to a point in time.
 
-use super::chain::{Chain, Position, Replay, ReplayError};
+use super::chain::{Chain, Position, ReplayError};
 use super::lineage::{self, Copies, FullCopy, History};
+use super::replay::{Contents, Replay};
 use super::storage::Storage;
 use crate::backup::{Backup, BackupError, EncryptionKey, names};
 use quorumscale_state::Time;
@@ -142,7 +143,7 @@ impl Candidate {
         key: &EncryptionKey,
         until: Option<Time>,
         report: &mut dyn FnMut(&str),
-    ) -> Result<Replay, ReplayError> {
+    ) -> Result<Replay<Contents>, ReplayError> {
         let Self { chain, segments, .. } = self;
         let location = storage.location();
         report(&format!("Reading the archive in {}, starting at {} ...", location.display(), chain.start.time));

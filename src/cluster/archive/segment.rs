@@ -4,6 +4,7 @@ use crate::backup::envelope::{DecryptingReader, EncryptingWriter};
 use crate::backup::{BackupError, EncryptionKey};
 use quorumscale_state::{Row, State, StateHash, Time};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use std::io;
 use std::path::Path;
 
@@ -50,9 +51,19 @@ pub fn seal(steps: &[Step], key: &EncryptionKey) -> io::Result<Vec<u8>> {
     out.finish()
 }
 
-/// Decrypts a segment. `path` is only used in errors.
-pub fn open(content: &[u8], path: &Path, key: &EncryptionKey) -> Result<Vec<Step>, BackupError> {
-    let json = zstd::decode_all(DecryptingReader::new(content, path, key)?);
-    let steps = json.and_then(|json| Ok(serde_json::from_slice(&json)?));
-    steps.map_err(|error| BackupError::Damaged { path: path.to_owned(), reason: error.to_string() })
+/// A decrypted segment.
+pub struct Segment(Vec<u8>);
+
+impl Segment {
+    /// `path` is only used in errors.
+    pub fn open(content: &[u8], path: &Path, key: &EncryptionKey) -> Result<Self, BackupError> {
+        let json = zstd::decode_all(DecryptingReader::new(content, path, key)?);
+        json.map(Self).map_err(|error| BackupError::Damaged { path: path.to_owned(), reason: error.to_string() })
+    }
+
+    /// Decodes one step at a time. All of a busy segment's rows at once would fragment the heap.
+    pub fn steps(&self) -> serde_json::Result<impl Iterator<Item = serde_json::Result<Step>>> {
+        let steps: Vec<&RawValue> = serde_json::from_slice(&self.0)?;
+        Ok(steps.into_iter().map(|step| serde_json::from_str(step.get())))
+    }
 }

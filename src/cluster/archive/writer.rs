@@ -2,6 +2,7 @@
 
 use super::chain::{Chain, Position, ReplayError};
 use super::progress::Destination;
+use super::replay::Hashes;
 use super::segment::{self, Step};
 use super::storage::{Storage, access, is_outage};
 use crate::Concern;
@@ -256,13 +257,13 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Regularly restores the chain in memory, and then deletes old ones. Returns if the chain is damaged.
+    /// Regularly replays the chain, and then deletes old ones. Returns if the chain is damaged.
     async fn verify(&self, chain: &Chain, key: &EncryptionKey, tip: &watch::Sender<Tip>) {
         let (storage, started) = (self.storage.changes(), Instant::now());
         let interval = (self.schedule.interval / 24).clamp(VERIFY_INTERVAL.0, VERIFY_INTERVAL.1);
         let damage = loop {
             let (count, expected) = tip.borrow().clone();
-            let replayed = chain.replay(&storage, key, count, None, |_| {}).await;
+            let replayed = chain.replay::<Hashes>(&storage, key, count, None, |_| {}).await;
             let (failure, pause) = match replayed.map(|replay| segment::digest(&replay.hash)) {
                 Ok(hash) if hash == expected => {
                     self.update(|it| {
