@@ -36,6 +36,8 @@ impl AuditValues {
 
     pub fn and(mut self, other: Self) -> Self {
         self.0.extend(other.0);
+        // The audit log keeps the result in memory.
+        self.0.shrink_to_fit();
         self
     }
 
