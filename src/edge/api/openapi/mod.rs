@@ -41,7 +41,12 @@ pub struct Version {
 impl Version {
     /// Returns the OpenAPI document.
     pub fn document(&self) -> &'static Value {
-        self.document.get_or_init(|| document::write(self))
+        self.document.get_or_init(|| self.build_document())
+    }
+
+    /// Like [`Self::document`], but without caching it.
+    pub(crate) fn build_document(&self) -> Value {
+        document::write(self)
     }
 }
 

@@ -10,8 +10,30 @@ use axum::response::Response;
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_state::State as View;
 use serde_json::Value;
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, LazyLock};
+
+struct QueryParameter {
+    name: String,
+    is_repeatable: bool,
+}
+
+/// By path and method. They are copied from the OpenAPI document, which takes megabytes to keep.
+static QUERY_PARAMETERS: LazyLock<BTreeMap<String, BTreeMap<String, Vec<QueryParameter>>>> = LazyLock::new(|| {
+    let of_operation = |(method, operation): (&String, &Value)| (method.clone(), query_parameters(operation));
+    let of_path = |methods: &Value| methods.as_object().into_iter().flatten().map(of_operation).collect();
+    let document = VERSION.build_document();
+    let paths = document["paths"].as_object().into_iter().flatten();
+    paths.map(|(path, methods)| (path.clone(), of_path(methods))).collect()
+});
+
+fn query_parameters(operation: &Value) -> Vec<QueryParameter> {
+    let parameters = operation["parameters"].as_array().into_iter().flatten().filter(|it| it["in"] == "query");
+    let read = |it: &Value| {
+        Some(QueryParameter { name: it["name"].as_str()?.into(), is_repeatable: it["schema"]["type"] == "array" })
+    };
+    parameters.filter_map(read).collect()
+}
 
 /// Middleware that rejects requests for another tailnet, and parameters that the operation would ignore.
 pub(crate) async fn check(
@@ -24,7 +46,7 @@ pub(crate) async fn check(
     let segments = segments.map_err(|error| OperationError::bad_request("reading the path").because(error))?;
     let method = if request.method() == Method::HEAD { "get".into() } else { request.method().as_str().to_lowercase() };
     // For other methods, the router responds with 405.
-    if let Some(parameters) = VERSION.document()["paths"][path.as_str()][method]["parameters"].as_array() {
+    if let Some(parameters) = QUERY_PARAMETERS.get(path.as_str()).and_then(|methods| methods.get(&method)) {
         if let Some((_, tailnet)) = segments.iter().find(|(name, _)| *name == "tailnet") {
             check_tailnet(&options, tailnet).await?;
         }
@@ -44,17 +66,16 @@ async fn check_tailnet(options: &Options, tailnet: &str) -> Result<(), Operation
 }
 
 /// Compares a query with the operation's parameters in the OpenAPI document.
-fn check_query(parameters: &[Value], query: &str) -> Result<(), OperationError> {
-    let known = || parameters.iter().filter(|parameter| parameter["in"] == "query");
+fn check_query(parameters: &[QueryParameter], query: &str) -> Result<(), OperationError> {
     let mut seen = BTreeSet::new();
     for (name, _) in form_urlencoded::parse(query.as_bytes()) {
-        let Some(parameter) = known().find(|parameter| parameter["name"] == *name) else {
-            let names: Vec<_> = known().filter_map(|parameter| parameter["name"].as_str()).collect();
+        let Some(parameter) = parameters.iter().find(|parameter| parameter.name == *name) else {
+            let names: Vec<_> = parameters.iter().map(|parameter| parameter.name.as_str()).collect();
             let fix =
                 if names.is_empty() { "this operation has none".into() } else { format!("use {}", names.join(", ")) };
             return Err(OperationError::bad_request(format!("unknown query parameter {name:?}: {fix}")));
         };
-        if parameter["schema"]["type"] != "array" && !seen.insert(name.clone()) {
+        if !parameter.is_repeatable && !seen.insert(name.clone()) {
             return Err(OperationError::bad_request(format!(
                 "the query parameter {name:?} is repeated: send it only once"
             )));
