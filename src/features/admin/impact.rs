@@ -9,7 +9,7 @@ use quorumscale_dns::ExtraRecord;
 use quorumscale_policy::{PolicyView, mentions};
 use quorumscale_state::people::{assets::AssetId, offboarding};
 use quorumscale_state::{
-    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, Tag, User, funnel_domains, trash,
+    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, User, funnel_domains, trash,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -123,7 +123,8 @@ impl<'v> Change<'v> {
         let (served, lost): (BTreeSet<_>, BTreeSet<_>) = subnets.partition(|it| view.routers(*it).any(is_standby));
         let loses_via_router = |route: &IpNet| {
             policy.via_tags(*route).any(|tags| {
-                let tagged = || view.routers(*route).filter(|id| view.node(*id).is_some_and(|it| has_tag(it, tags)));
+                let tagged =
+                    || view.routers(*route).filter(|id| view.node(*id).is_some_and(|it| it.owner.has_any_tag(tags)));
                 tagged().any(|id| !self.remains(id)) && !tagged().any(is_standby)
             })
         };
@@ -285,10 +286,6 @@ fn name_servers<'a>(policy: &'a PolicyView, dns: &'a DnsConfiguration) -> impl I
 
 fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
-
-fn has_tag(node: &Node, tags: &[Tag]) -> bool {
-    matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)))
 }
 
 fn is_test(section: &str) -> bool {

@@ -9,7 +9,7 @@ use super::mailbox::union;
 use super::priority::Priority;
 use super::propagation_timer::PropagationTimer;
 use super::{Inner, lock};
-use quorumscale_state::{Node, NodeChange, NodeId, Owner};
+use quorumscale_state::{Node, NodeChange, NodeId};
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -120,5 +120,5 @@ fn is_infrastructure(node: &Node, now: &Distributed) -> bool {
         || node.ingress
         || node.hostinfo.is_peer_relay()
         || now.view.advertisement(node.id).is_some()
-        || matches!(&node.owner, Owner::Tags(tags) if now.policy.recorder_tags().any(|tag| tags.contains(tag)))
+        || node.owner.has_any_tag(now.policy.recorder_tags())
 }

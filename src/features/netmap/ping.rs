@@ -118,7 +118,7 @@ impl Hub {
         let stream = target.stream;
         let outcome = self.inner.ping(target, time_limit).await?;
         let answered = outcome.took.is_some() || fallback.is_some_and(|ping| ping.is_answered());
-        if !answered && self.inner.has_session_elsewhere(session) {
+        if !answered && self.inner.cluster.view().has_session_elsewhere(session) {
             self.inner.abandon(stream);
             return None;
         }

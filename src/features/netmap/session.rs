@@ -5,7 +5,7 @@ use super::mailbox::{Mailbox, StreamEnd};
 use super::registry::{ClosingSession, RegisteredStream, StreamId};
 use super::{ClientActivity, Inner};
 use quorumscale_cluster::{Unavailable, WriteError};
-use quorumscale_state::{ClientReport, Command, NodeUpdate, Probe, Refused, SessionId, Standing};
+use quorumscale_state::{ClientReport, Command, NodeUpdate, Probe, Refused, SessionId};
 use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,13 +100,6 @@ impl Inner {
             // On a slow link, the client may still be receiving its map.
             self.fail_over_later(session, async move { activity.silence(MOVE_DELAY).await });
         }
-    }
-
-    /// Returns true if the node also has a session on another available replica.
-    pub fn has_session_elsewhere(&self, own: SessionId) -> bool {
-        let view = self.cluster.view();
-        let is_away = |other: &SessionId| view.replica(other.replica).is_some_and(|it| it.standing == Standing::Away);
-        view.sessions_of(own.node).any(|other| other.replica != own.replica && !is_away(&other))
     }
 
     /// Ends an unresponsive stream, and closes its session without a grace period.

@@ -10,7 +10,7 @@ use super::ranges::{INTERNET, Range};
 use super::regional::RegionalRouters;
 use super::view::PolicyView;
 use ipnet::IpNet;
-use quorumscale_state::{Authorized, Denied, Masquerade, Node, NodeId, Owner, State, Tag};
+use quorumscale_state::{Authorized, Denied, Masquerade, Node, NodeId, State, Tag};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
@@ -251,9 +251,11 @@ fn is_exit(route: &IpNet) -> bool {
 /// primary router, then the lowest ID. An expired router is the last choice, so that the route's traffic doesn't leave
 /// the tailnet.
 fn first_router(state: &State, route: IpNet, tags: &[Tag]) -> Option<NodeId> {
-    let has_tag = |node: &Node| matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)));
     let may_route = |node: &Node| matches!(state.authorize_applied(node), Ok(_) | Err(Denied::Expired));
-    let routers = state.routers(route).filter_map(|id| state.node(id)).filter(|node| has_tag(node) && may_route(node));
+    let routers = state
+        .routers(route)
+        .filter_map(|id| state.node(id))
+        .filter(|node| node.owner.has_any_tag(tags) && may_route(node));
     let primary = state.primary_router(route);
     let rank = |node: &Arc<Node>| {
         (node.expired, !state.is_reached(node.id), !state.is_shown_online(node), primary != Some(node.id), node.id)

@@ -95,6 +95,11 @@ impl Owner {
         if let Self::User(user) = self { Some(user) } else { None }
     }
 
+    #[doc(hidden)]
+    pub fn has_any_tag<'t>(&self, tags: impl IntoIterator<Item = &'t Tag>) -> bool {
+        matches!(self, Self::Tags(own) if tags.into_iter().any(|tag| own.contains(tag)))
+    }
+
     /// Returns true if releases before format 8 can read this value.
     pub(super) fn is_plain(&self) -> bool {
         match self {

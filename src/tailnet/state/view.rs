@@ -402,11 +402,18 @@ impl State {
     /// Returns true if the node has a session that is on an available replica and has not failed a probe.
     pub fn is_reached(&self, node: NodeId) -> bool {
         let silent_in = self.node(node).and_then(|node| node.silent_in);
-        let is_away = |session: &SessionId| {
-            let replica = self.replica(session.replica).filter(|known| known.incarnation == session.incarnation);
-            replica.is_some_and(|replica| replica.standing == Standing::Away)
-        };
-        self.sessions_of(node).any(|session| Some(session) != silent_in && !is_away(&session))
+        self.sessions_of(node).any(|session| Some(session) != silent_in && !self.is_away(session))
+    }
+
+    /// Returns true if the session's node also has one on another available replica.
+    #[doc(hidden)]
+    pub fn has_session_elsewhere(&self, own: SessionId) -> bool {
+        self.sessions_of(own.node).any(|other| other.replica != own.replica && !self.is_away(other))
+    }
+
+    fn is_away(&self, session: SessionId) -> bool {
+        let replica = self.replica(session.replica).filter(|known| known.incarnation == session.incarnation);
+        replica.is_some_and(|replica| replica.standing == Standing::Away)
     }
 
     /// Returns the highest command format applied so far. A replica must support it to apply the log.
