@@ -19,6 +19,7 @@
 //! | The replica | The leader |
 //! |---|---|
 //! | Has exited (its port refuses connections, or a new process has announced itself) | Closes the replica's sessions after the offline grace period. Tens of thousands of clients take longer than that to reconnect, so the leader waits up to 130 s as long as at least 16 clients reconnect in each half of the grace period |
+//! | Has exited, and one of its redundant routers or service hosts has reconnected | Closes that node's old session at once, because it would count as proof of life if the node then hung |
 //! | Doesn't respond | Marks the replica as *away* after the grace period, which moves primary routes to other routers and puts the replica last in dial plans. Keeps the replica's sessions for 130 s, because the clients' watchdog times out after 120 s |
 //! | Is lost in either way for two seconds | Marks the sessions of its redundant routers and service hosts as unresponsive, so that standbys on other replicas take over |
 //! | Responds again | Clears those marks and the *away* mark. The replica reopens any closed session whose stream is still connected |
@@ -31,7 +32,9 @@ use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_cluster::{Cluster, PeerContact, Unavailable, WriteError};
 #[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::{Command, Probe, Replica, ReplicaId, SessionId, Standing, State, TailnetId, Time};
+use quorumscale_state::{
+    ClientReport, Command, Probe, Replica, ReplicaId, SessionId, Standing, State, TailnetId, Time,
+};
 use quorumscale_util::boxed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -73,10 +76,10 @@ pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationTo
         for command in due {
             propose(&cluster, command).await;
         }
-        for (id, probes) in watch.failovers(&view, Instant::now()) {
+        for (id, command) in watch.due_in_tailnets(&view, Instant::now()) {
             // A hosted tailnet may have to wait for its quota.
             let tailnet = cluster.tailnets().map_or_else(|| cluster.clone(), |tailnets| tailnets.open(id));
-            boxed::spawn(async move { propose(&tailnet, Command::Probed(probes)).await });
+            boxed::spawn(async move { propose(&tailnet, command).await });
         }
     }
 }
@@ -104,6 +107,8 @@ struct ReplicaWatch {
     lost: BTreeMap<ReplicaRun, LostReplica>,
     /// The sessions that were marked as unresponsive because their replica is lost.
     failed_over: BTreeMap<ReplicaRun, Vec<SessionId>>,
+    /// The sessions on dead replicas that are being closed because their nodes have reconnected.
+    superseded: BTreeSet<SessionId>,
 }
 
 /// Tracks a replica process that has exited or stopped responding.
@@ -138,7 +143,7 @@ enum LossKind {
 
 impl ReplicaWatch {
     fn new(own: ReplicaId, offline_grace: Duration) -> Self {
-        Self { own, offline_grace, lost: BTreeMap::new(), failed_over: BTreeMap::new() }
+        Self { own, offline_grace, lost: BTreeMap::new(), failed_over: BTreeMap::new(), superseded: BTreeSet::new() }
     }
 
     /// Returns the commands that are due. `now` is monotonic time, and `time` is wall-clock time.
@@ -155,6 +160,34 @@ impl ReplicaWatch {
             }
         }
         due
+    }
+
+    /// Returns the commands that are due for the routers and service hosts of each tailnet.
+    fn due_in_tailnets(&mut self, view: &State, now: Instant) -> Vec<(TailnetId, Command)> {
+        let probes = self.failovers(view, now).into_iter().map(|(id, probes)| (id, Command::Probed(probes)));
+        let closes = self.newly_superseded(view).into_iter().map(|(id, closes)| (id, Command::Report(closes)));
+        probes.chain(closes).collect()
+    }
+
+    /// Returns reports that close the sessions which reconnected routers and service hosts have left on dead replicas.
+    fn newly_superseded(&mut self, view: &State) -> BTreeMap<TailnetId, Vec<ClientReport>> {
+        let is_dead = |run: ReplicaRun| self.lost.get(&run).is_some_and(|lost| lost.dead.is_some());
+        let mut superseded = BTreeSet::new();
+        if view.runs_with_sessions().any(is_dead) {
+            for tailnet in view.all_tailnets() {
+                for node in tailnet.failover_candidates() {
+                    if tailnet.sessions_of(node).any(|session| !self.lost.contains_key(&run_of(session))) {
+                        superseded.extend(tailnet.sessions_of(node).filter(|session| is_dead(run_of(*session))));
+                    }
+                }
+            }
+        }
+        let mut closes = BTreeMap::<_, Vec<_>>::new();
+        for &session in superseded.difference(&self.superseded) {
+            closes.entry(TailnetId::of_node(session.node)).or_default().push(ClientReport::Close { session });
+        }
+        self.superseded = superseded;
+        closes
     }
 
     /// Returns the changes to the health of routers and service hosts whose replica was lost or has returned.
@@ -234,9 +267,12 @@ impl ReplicaWatch {
 /// Returns the sessions of the healthy routers and service hosts that are connected only to one replica process.
 fn stranded(view: &State, run: ReplicaRun) -> impl Iterator<Item = SessionId> {
     view.failover_candidates().into_iter().filter(|node| view.is_reached(*node)).filter_map(move |node| {
-        let is_in_run = |session: SessionId| (session.replica, session.incarnation) == run;
-        view.sessions_of(node).last().filter(|_| view.sessions_of(node).all(is_in_run))
+        view.sessions_of(node).last().filter(|_| view.sessions_of(node).all(|session| run_of(session) == run))
     })
+}
+
+fn run_of(session: SessionId) -> ReplicaRun {
+    (session.replica, session.incarnation)
 }
 
 /// Returns whether a replica process appears dead or silent to the leader, or `None` if it is responding.

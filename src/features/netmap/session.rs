@@ -109,6 +109,7 @@ impl Inner {
     pub fn abandon(self: &Arc<Self>, stream: StreamId) {
         self.registry.end(stream, StreamEnd::Replaced);
         let Some(session) = self.remove(stream) else { return };
+        tracing::info!(node = %session.node, "closing an unresponsive stream, because the node has another session");
         let inner = self.clone();
         self.runtime.spawn_boxed(async move {
             inner.report_with_retry(|| ClientReport::Close { session }, || true).await;

@@ -241,3 +241,31 @@ async fn sessions_are_kept_while_clients_reconnect() {
     assert!(returning.iter().chain(&gone[..1]).all(|node| leader.is_online(*node)));
     assert!(!gone[1..].iter().any(|node| leader.is_online(*node)));
 }
+
+#[tokio::test]
+async fn session_on_a_dead_replica_does_not_hide_a_hung_router() {
+    for restarts in [false, true] {
+        let mut leader = Leader::new().await;
+        let (moved, staying, standby) =
+            (leader.router(1, 2).await, leader.router(2, 2).await, leader.router(3, 3).await);
+        leader.open(moved, 1, 10).await;
+        leader.pass(1, &[2, 3]).await;
+        assert!(leader.watch.due_in_tailnets(&leader.cluster.view(), leader.now).is_empty());
+
+        match restarts {
+            true => leader.starts(2, 21).await,
+            false => leader.peer(2).refused = true,
+        }
+        for _ in 0..3 {
+            leader.pass(1, &[3]).await;
+            for (_, command) in leader.watch.due_in_tailnets(&leader.cluster.view(), leader.now) {
+                leader.write(command).await;
+            }
+        }
+        assert!(leader.is_primary(moved) && leader.is_online(staying));
+
+        let session = SessionId { node: moved, replica: ReplicaId(1), incarnation: 10, number: 1 };
+        leader.write(Command::Probed(vec![Probe { session, answered: false }])).await;
+        assert!(leader.is_primary(standby), "restarts: {restarts}");
+    }
+}
