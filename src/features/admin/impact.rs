@@ -121,18 +121,23 @@ impl<'v> Change<'v> {
         let subnets = self.nodes.values().flat_map(|node| view.effective_routes(node)).filter(|route| !is_exit(route));
         let is_standby = |id: NodeId| self.remains(id) && view.is_reached(id) && view.authorized(id).is_some();
         let (served, lost): (BTreeSet<_>, BTreeSet<_>) = subnets.partition(|it| view.routers(*it).any(is_standby));
-        let loses_via_router = |route: &IpNet| {
-            policy.via_tags(*route).any(|tags| {
-                let tagged =
-                    || view.routers(*route).filter(|id| view.node(*id).is_some_and(|it| it.owner.has_any_tag(tags)));
-                tagged().any(|id| !self.remains(id)) && !tagged().any(is_standby)
+        let loses_via_router = |route: IpNet, part: IpNet| {
+            let routers = || view.routers(route).filter_map(|id| view.node(id));
+            routers().filter(|router| !self.remains(router.id)).any(|deleted| {
+                let has_standby = |tags| routers().any(|it| is_standby(it.id) && it.owner.has_any_tag(tags));
+                policy.via_tags(deleted, part).any(|tags| deleted.owner.has_any_tag(tags) && !has_standby(tags))
             })
         };
-        let (lost_by_via, kept): (BTreeSet<_>, BTreeSet<_>) = served.into_iter().partition(loses_via_router);
+        let (lost_by_via, kept): (BTreeSet<_>, BTreeSet<_>) =
+            served.into_iter().partition(|route| loses_via_router(*route, *route));
         let exits = self.nodes.values().filter(|node| view.effective_routes(node).iter().any(is_exit));
         let exits = exits.filter(|node| view.authorized(node.id).is_some());
         let deleted = self.addresses();
-        let is_lost = |ip: &IpAddr| deleted.contains(ip) || lost.union(&lost_by_via).any(|subnet| subnet.contains(ip));
+        let is_lost = |ip: &IpAddr| {
+            deleted.contains(ip)
+                || lost.iter().any(|subnet| subnet.contains(ip))
+                || lost_by_via.iter().any(|subnet| subnet.contains(ip) && loses_via_router(*subnet, (*ip).into()))
+        };
         let name_servers: BTreeSet<_> = name_servers(policy, dns.configuration).filter(is_lost).collect();
         let records = self.records(view, dns, &is_lost);
         vec![

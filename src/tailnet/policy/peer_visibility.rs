@@ -92,15 +92,12 @@ impl PolicyView {
         self.classes.program.rules.iter().flat_map(|rule| &rule.targets).any(|target| !target.via.is_empty())
     }
 
-    /// Returns the `via` tags of each rule that covers a subnet.
+    /// Returns the `via` tags of each rule that covers a part of a router's subnet.
     #[doc(hidden)]
-    pub fn via_tags(&self, subnet: IpNet) -> impl Iterator<Item = &[Tag]> {
+    pub fn via_tags(&self, router: &Node, part: IpNet) -> impl Iterator<Item = &[Tag]> {
         let targets = self.classes.program.rules.iter().flat_map(|rule| &rule.targets);
-        let covers = move |to: &DestinationMatch| match to {
-            DestinationMatch::Everything => true,
-            DestinationMatch::Range(to) => to.overlaps(&Range::from(subnet)),
-            DestinationMatch::Internet | DestinationMatch::Devices => false,
-        };
+        let (range, is_connector) = (Range::from(part), self.policy.is_connector(router));
+        let covers = move |to: &DestinationMatch| covers_subnet(to, &range, is_connector);
         targets.filter(move |target| !target.via.is_empty() && covers(&target.to)).map(|target| &*target.via)
     }
 
@@ -209,17 +206,9 @@ impl PolicyView {
             }
             for target in compiled.targets.iter().filter(|target| target.is_at(&router.bits)) {
                 let covers_route = match &target.to {
-                    DestinationMatch::Everything => true,
-                    DestinationMatch::Range(to) => {
-                        if exit {
-                            target.via_exit_node
-                        } else {
-                            to.overlaps(&range)
-                        }
-                    }
-                    DestinationMatch::Internet => {
-                        exit || peer.device.connector && INTERNET.iter().any(|part| part.covers(&range))
-                    }
+                    to if !exit => covers_subnet(to, &range, peer.device.connector),
+                    DestinationMatch::Everything | DestinationMatch::Internet => true,
+                    DestinationMatch::Range(_) => target.via_exit_node,
                     DestinationMatch::Devices => false,
                 };
                 match (covers_route, target.via.is_empty()) {
@@ -240,6 +229,15 @@ impl PolicyView {
                 compiled.source().is_some_and(sends) && compiled.targets.iter().any(|target| target.is_at(&from.bits))
             });
         access
+    }
+}
+
+fn covers_subnet(to: &DestinationMatch, subnet: &Range, is_connector: bool) -> bool {
+    match to {
+        DestinationMatch::Everything => true,
+        DestinationMatch::Range(to) => to.overlaps(subnet),
+        DestinationMatch::Internet => is_connector && INTERNET.iter().any(|part| part.covers(subnet)),
+        DestinationMatch::Devices => false,
     }
 }
 

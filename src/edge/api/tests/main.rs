@@ -202,17 +202,22 @@ impl World {
 
     /// Brings a node online and advertises its routes.
     pub async fn come_online(&self, node: NodeId, routes: &[&str]) {
+        let routable_ips = routes.iter().map(|route| route.parse().unwrap()).collect();
+        let hostname = self.cluster.view().node(node).unwrap().hostinfo.hostname.clone();
+        self.come_online_with(node, Hostinfo { routable_ips, ..hostinfo(&hostname) }).await;
+    }
+
+    pub async fn come_online_with(&self, node: NodeId, hostinfo: Hostinfo) {
         let incarnation = 7;
         self.cluster.write(Command::ReplicaUp(replica(1, incarnation))).await.unwrap();
         let record = self.cluster.view().node(node).unwrap().clone();
-        let routable_ips = routes.iter().map(|route| route.parse().unwrap()).collect();
         let update = NodeUpdate {
             node,
             node_key: record.node_key,
             cap_ver: CapVer::MIN,
             disco_key: Some(DiscoKey([9; 32])),
             endpoints: None,
-            hostinfo: Some(Hostinfo { routable_ips, ..hostinfo(&record.hostinfo.hostname) }),
+            hostinfo: Some(hostinfo),
         };
         let session = SessionId { node, replica: ReplicaId(1), incarnation, number: node.0 };
         let reported = self.cluster.write(Command::Report(vec![ClientReport::Open { session, update }])).await.unwrap();

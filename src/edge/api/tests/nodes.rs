@@ -294,3 +294,32 @@ async fn backfill_requires_confirmation() {
     assert_eq!(world.error("POST", "/node/backfillips", Value::Null).await, refused);
     assert_eq!(world.ok("POST", "/node/backfillips?confirmed=true", Value::Null).await, json!({"changes": []}));
 }
+
+#[tokio::test]
+async fn preview_lists_only_what_a_via_grant_covers() {
+    let world = World::new();
+    let connector = json!({"name": "app", "connectors": ["tag:east", "tag:west"], "domains": ["app.example"]});
+    let policy = json!({
+        "tagOwners": {"tag:east": [], "tag:west": []},
+        "nodeAttrs": [{"target": ["*"], "app": {"tailscale.com/app-connectors": [connector]}}],
+        "grants": [
+            {"src": ["*"], "dst": ["10.9.9.9"], "ip": ["*"], "via": ["tag:east"]},
+            {"src": ["*"], "dst": ["autogroup:internet"], "ip": ["*"], "via": ["tag:east"]},
+        ],
+    });
+    world.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
+    let routes = ["8.8.8.0/24", "10.0.0.0/8"];
+    for (name, tag) in [("east", "tag:east"), ("west", "tag:west")] {
+        let id = world.join(name, Owner::Tags([tag.parse().unwrap()].into())).await;
+        let (routable_ips, json) =
+            (routes.map(|route| route.parse().unwrap()).into(), r#"{"AppConnector":true}"#.into());
+        world.come_online_with(id, Hostinfo { routable_ips, json, ..hostinfo(name) }).await;
+        world.ok("POST", &format!("/node/{id}/approve_routes"), json!({"routes": routes})).await;
+    }
+    for (name, value) in [("covered", "10.9.9.9"), ("other", "10.0.0.9")] {
+        world.ok("POST", "/dns/records", json!({"name": name, "type": "A", "value": value})).await;
+    }
+    let impact = world.ok("POST", "/impact", json!({"targets": ["node:1"]})).await.to_string();
+    assert!(impact.contains("requires: 8.8.8.0/24, 10.0.0.0/8."), "{impact}");
+    assert!(impact.contains("lead anywhere: covered.example.com."), "{impact}");
+}
