@@ -16,7 +16,7 @@ pub struct Replay<R> {
     pub position: Position,
 }
 
-/// What a replay keeps of its records.
+/// Storage for the records of a replay.
 pub trait Records: Default + Send + 'static {
     /// Stores or deletes a record, and updates their hash.
     fn set(&mut self, key: Vec<u8>, value: Option<Vec<u8>>, hash: &mut StateHash);
