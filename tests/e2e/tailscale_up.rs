@@ -25,6 +25,20 @@ async fn up_joins_with_auth_key() {
     assert_eq!(nodes[0]["ipAddresses"][0], address.trim(), "the address changed");
 }
 
+/// A logout shares a new connection with health reports, whose responses must not make that connection unusable.
+#[tokio::test(flavor = "multi_thread")]
+async fn logout_succeeds_every_time() {
+    let cluster = Cluster::start(3).await;
+    let alice = cluster.create_user(1, "alice");
+    let key = cluster.ok(1, &["preauthkeys", "create", "--reusable", "--user", &alice]);
+    let daemon = Tailscaled::start().await;
+    for round in 1..=10 {
+        daemon.up(&cluster.url(3), &[&format!("--authkey={key}")]).expect("tailscale up succeeds");
+        let logout = daemon.tailscale(&["logout"]);
+        assert!(logout.status.success(), "logout {round}: {}", String::from_utf8_lossy(&logout.stderr));
+    }
+}
+
 /// A container with `TS_AUTHKEY` does this on every start.
 #[tokio::test(flavor = "multi_thread")]
 async fn up_succeeds_after_key_is_deleted() {

@@ -32,6 +32,8 @@ static TIMEOUTS: Timeouts = Timeouts {
     drain: Duration::from_secs(3),
     // Outlasts an election, so that the requests that wait for a leader stay on one replica, which orders them.
     reuse: Duration::from_secs(2),
+    // Long enough for a slow device to send all the requests that waited for one dial.
+    quiet: Duration::from_millis(250),
 };
 
 /// The client of a connection. Added to each request as an extension.
@@ -123,7 +125,7 @@ impl Handler for MachineHandler {
         self.activity.describe(*can_redial, *is_on_virtual_ip);
         // A map request follows a registration immediately.
         if !request.uri().path().ends_with("/machine/register") {
-            self.reuse = Reuse::UntilAnswered;
+            self.reuse = reuse::after_request(self.peer.version);
         }
         request.extensions_mut().insert(self.activity.clone());
         request_id::traced(self.shared.machine.handle(self.peer, request)).boxed()

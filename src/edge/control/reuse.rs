@@ -7,6 +7,11 @@ use super::ViaFormerUrl;
 use http::{Extensions, HeaderMap, Request, header};
 use quorumscale_cluster::{Cluster, calls};
 use quorumscale_config::ServerUrl;
+use quorumscale_http2::Reuse;
+use quorumscale_tailcfg::CapVer;
+
+/// Tailscale 1.90, the first release that retries a request if GOAWAY arrives after it has chosen the connection.
+const RETRIES_AFTER_GOAWAY: CapVer = CapVer(130);
 
 /// A request extension for connections on which this server terminates TLS.
 #[derive(Clone, Copy)]
@@ -47,6 +52,12 @@ pub(super) fn can_redial<B>(request: &Request<B>, transport: Transport, server_u
 
 fn is_go(headers: &HeaderMap) -> bool {
     headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Go-http-client/"))
+}
+
+/// Returns when to retire a connection that has carried a request. An old client fails a request that races with GOAWAY,
+/// and it sends them in bursts: a logout shares its connection with several health reports.
+pub(super) fn after_request(version: CapVer) -> Reuse {
+    if version >= RETRIES_AFTER_GOAWAY { Reuse::UntilAnswered } else { Reuse::UntilQuiet }
 }
 
 /// Returns true if there is a replica to fail over to, and all replicas can pass a client's request on to the one that

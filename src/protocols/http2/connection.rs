@@ -26,6 +26,8 @@ pub struct Timeouts {
     pub drain: Duration,
     /// The age at which a connection is retired, unless its [`Reuse`](super::Reuse) is unlimited.
     pub reuse: Duration,
+    /// How long [`Reuse::UntilQuiet`](super::Reuse::UntilQuiet) waits for another request.
+    pub quiet: Duration,
 }
 
 /// Reading pauses while this much output is buffered, because incoming frames can generate more output.
@@ -92,7 +94,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
                 received => received.is_ready(),
             };
             self.protocol.poll_streams(cx);
-            let retire_at = self.protocol.limit_reuse(self.reuse_deadline).then_some(self.reuse_deadline);
+            let retire_at = self.protocol.limit_reuse(self.reuse_deadline, self.timeouts.quiet);
             let may_write_more = self.protocol.output.len() >= SEND_BUFFER;
             let is_blocked = self.poll_send(cx)?.is_pending();
             if !is_blocked && self.protocol.is_closing() && !self.protocol.has_streams() {

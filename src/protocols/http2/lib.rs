@@ -63,4 +63,6 @@ pub enum Reuse {
     Brief,
     /// When every response has begun, but no later than with [`Reuse::Brief`].
     UntilAnswered,
+    /// Like [`Reuse::UntilAnswered`], but only after [`Timeouts::quiet`] without another request.
+    UntilQuiet,
 }

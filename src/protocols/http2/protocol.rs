@@ -60,6 +60,8 @@ pub struct Protocol<H> {
     is_closing: bool,
     /// Whether the client has been told to start no more requests.
     is_retired: bool,
+    /// Since when every request has had a response. Only tracked for [`Reuse::UntilQuiet`].
+    quiet_since: Option<Instant>,
     /// Output that has not been written to the transport yet.
     pub output: Vec<u8>,
 }
@@ -98,6 +100,7 @@ impl<H: Handler> Protocol<H> {
             received: 0,
             is_closing: false,
             is_retired: false,
+            quiet_since: None,
             output: first.to_vec(),
         };
         protocol.send_settings(&[
@@ -134,23 +137,28 @@ impl<H: Handler> Protocol<H> {
         self.is_retired && !self.has_streams()
     }
 
-    /// Retires the connection if the handler's [`Reuse`] has run out. Returns true if that only needs more time.
-    pub fn limit_reuse(&mut self, deadline: Instant) -> bool {
+    /// Retires the connection if the handler's [`Reuse`] has run out. Otherwise, returns when it will, if ever.
+    pub fn limit_reuse(&mut self, deadline: Instant, quiet: Duration) -> Option<Instant> {
         if self.is_retired || self.is_closing || !self.has_preface() {
-            return false;
+            return None;
         }
         let is_answered = || self.streams.iter().all(|stream| matches!(stream.phase, Phase::Response { .. }));
-        match self.handler.reuse() {
-            Reuse::Unlimited => return false,
-            Reuse::UntilAnswered if is_answered() => {}
-            Reuse::UntilAnswered | Reuse::Brief if Instant::now() < deadline => return true,
-            Reuse::UntilAnswered | Reuse::Brief => {}
+        let due = match self.handler.reuse() {
+            Reuse::Unlimited => return None,
+            Reuse::UntilAnswered if is_answered() => Instant::now(),
+            Reuse::UntilQuiet if is_answered() => {
+                deadline.min(*self.quiet_since.get_or_insert_with(Instant::now) + quiet)
+            }
+            Reuse::UntilAnswered | Reuse::UntilQuiet | Reuse::Brief => deadline,
+        };
+        if Instant::now() < due {
+            return Some(due);
         }
         // With the highest stream ID, requests that are on their way need no retry (RFC 9113, section 6.8).
         let payload = [i32::MAX.to_be_bytes(), (ErrorCode::NoError as u32).to_be_bytes()].concat();
         frame::write(&mut self.output, frame::GOAWAY, 0, 0, &payload);
         self.is_retired = true;
-        false
+        None
     }
 
     /// Sends GOAWAY. During a shutdown, only an error sends it again.
@@ -280,6 +288,7 @@ impl<H: Handler> Protocol<H> {
             return self.reset(id, ErrorCode::RefusedStream);
         }
         self.last_accepted = id;
+        self.quiet_since = None;
         let phase = match head {
             Ok(head) => self.start_request(id, head),
             Err(BadHead::TooLarge) => Phase::refusal(

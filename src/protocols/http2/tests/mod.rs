@@ -30,7 +30,7 @@ use tokio::time::{Instant, timeout};
 const LONG: Duration = Duration::from_secs(60);
 const SHORT: Duration = Duration::from_millis(100);
 const LONG_TIMEOUTS: Timeouts =
-    Timeouts { preface: LONG, body: LONG, ping_interval: LONG, ping: LONG, drain: LONG, reuse: LONG };
+    Timeouts { preface: LONG, body: LONG, ping_interval: LONG, ping: LONG, drain: LONG, reuse: LONG, quiet: LONG };
 
 /// A test handler. `/echo` returns the request's headers and body, `/endless` streams forever, and `/never` hangs.
 #[derive(Clone, Default)]
@@ -440,6 +440,7 @@ async fn retired_connection_lasts_as_long_as_its_requests() {
     for (reuse, request, delay, closes) in [
         (Reuse::UntilAnswered, open(1, "/echo", END_STREAM), Duration::ZERO, true),
         (Reuse::UntilAnswered, open(1, "/never", END_STREAM), SHORT, false),
+        (Reuse::UntilQuiet, open(1, "/echo", END_STREAM), SHORT, true),
         (Reuse::Brief, open(1, "/echo", END_STREAM), SHORT, true),
         (Reuse::Brief, Vec::new(), SHORT, true),
     ] {
@@ -453,6 +454,23 @@ async fn retired_connection_lasts_as_long_as_its_requests() {
         assert!((delay..delay + SHORT).contains(&started.elapsed()), "{reuse:?}");
         assert_eq!(timeout(LONG / 2, served).await.map(|result| result.unwrap().unwrap()).is_ok(), closes);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_request_of_a_burst_postpones_retirement() {
+    let notice = bytes(GOAWAY, 0, 0, &[0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
+    let handler = Echo { reuse: Some(Reuse::UntilQuiet), ..Echo::default() };
+    let (mut io, _served) = serve(&handler, &Timeouts { quiet: SHORT, ..LONG_TIMEOUTS });
+    io.write_all(&client_preface()).await.unwrap();
+    for id in [1, 3, 5, 7] {
+        tokio::time::sleep(SHORT / 2).await;
+        io.write_all(&open(id, "/echo", END_STREAM)).await.unwrap();
+    }
+    let (last_request, mut output) = (Instant::now(), Vec::new());
+    while !output.windows(notice.len()).any(|window| window == notice) {
+        assert_ne!(io.read_buf(&mut output).await.unwrap(), 0);
+    }
+    assert!((SHORT..2 * SHORT).contains(&last_request.elapsed()));
 }
 
 #[test]
