@@ -18,11 +18,13 @@ import (
 	"sync"
 
 	"tailscale.com/control/ts2021"
+	"tailscale.com/health"
 	"tailscale.com/net/netmon"
 	"tailscale.com/net/tsdial"
 	"tailscale.com/tailcfg"
 	"tailscale.com/types/key"
 	"tailscale.com/types/logger"
+	"tailscale.com/util/eventbus"
 	"tailscale.com/util/must"
 )
 
@@ -80,6 +82,7 @@ func main() {
 	options := ts2021.ClientOpts{ServerURL: os.Args[2], Dialer: tsdial.NewDialer(netmon.NewStatic()), Logf: logger.Discard}
 	must.Do(options.ServerPubKey.UnmarshalText([]byte(os.Args[3])))
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: must.Get(url.Parse(options.ServerURL)).Host})
+	bus := eventbus.New()
 	var (
 		mutex   sync.Mutex
 		machine string
@@ -93,6 +96,8 @@ func main() {
 				client.Close()
 			}
 			options.PrivKey = key.NewMachine()
+			// In CI, the client prints a stack trace for every connection that it makes without a tracker.
+			options.HealthTracker = health.NewTracker(bus)
 			machine, client = name, must.Get(ts2021.NewClient(options))
 			proxy.Transport = client.Transport
 		}
