@@ -223,16 +223,19 @@ impl Tsnet<'_> {
             IpAddr::V4(address) => format!("http://{address}/"),
             IpAddr::V6(address) => format!("http://[{address}]/"),
         };
-        let mut last = String::new();
-        for _ in 0..3 {
-            match self.get(&url).await {
+        // Until the peer is in the map, an attempt fails at once without a default route, and takes 30 seconds with one.
+        let started = tokio::time::Instant::now();
+        loop {
+            let error = match self.get(&url).await {
                 Ok(body) => return assert_eq!(body, format!("hello from {name}"), "{url} should be served by {name}"),
-                Err(error) => last = error,
-            }
-            // Until the peer is in the map, a host without a default route fails at once.
+                Err(error) => error,
+            };
+            let waited = started.elapsed();
+            let failure = format!("{} cannot reach {name} at {url} after {waited:.1?}: {error}", self.name);
+            assert!(waited < JOIN_TIMEOUT, "{failure}");
+            eprintln!("{failure}");
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        panic!("{} cannot reach {name} at {url}: {last}", self.name);
     }
 
     /// Returns the node's `state`, `self` and `peers`. See `tsclient`.
