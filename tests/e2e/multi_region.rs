@@ -107,7 +107,7 @@ async fn rolling_upgrade_keeps_elections_working() {
                 assert_eq!(cluster.json(id % 3 + 1, &["users", "list"]).as_array().map(Vec::len), Some(users));
             }
             let killed = cluster.leader(1).await;
-            cluster.kill_leader().await;
+            cluster.fail_over(killed).await;
             cluster.start_replica(killed);
             cluster.healthy().await;
         }

@@ -34,7 +34,7 @@ async fn clients_follow_settings_across_a_failover() {
     assert_eq!(cluster.cli(1, "settings get taildrop.enabled"), "true");
 
     let killed = cluster.leader(1).await;
-    let at = cluster.kill_leader().await;
+    let at = cluster.fail_over(killed).await;
     cluster.cli(at, "settings set taildrop.enabled false devices.latest_version 9.0.0");
     old.omits(NETMAP, "cap/file-sharing").await;
     old.prints(&["status", "--json"], "9.0.0").await;

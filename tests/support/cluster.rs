@@ -402,6 +402,11 @@ impl Cluster {
     /// Kills the leader of a three-replica cluster, waits until writes are accepted again, and returns a survivor.
     pub async fn kill_leader(&mut self) -> u64 {
         let leader = self.leader(1).await;
+        self.fail_over(leader).await
+    }
+
+    /// Like [`Self::kill_leader`], for a caller that has looked up the leader. A second lookup could find another one.
+    pub async fn fail_over(&mut self, leader: u64) -> u64 {
         self.kill(leader);
         let survivor = leader % 3 + 1;
         for id in [survivor, survivor % 3 + 1] {

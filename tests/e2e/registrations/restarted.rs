@@ -28,7 +28,7 @@ async fn restarted_login_survives_failover() {
     cluster.cli(3, "cluster verify");
 
     let leader = cluster.leader(1).await;
-    let at = cluster.kill_leader().await;
+    let at = cluster.fail_over(leader).await;
     let last = first.with_new_node_key();
     assert_eq!(register(&cluster, at, &Machine::new("other"), &key).await, USED);
     assert_eq!(register(&cluster, at, &last, &key).await, "");
