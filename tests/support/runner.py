@@ -64,14 +64,14 @@ def list_tests(executable: str, *options: str) -> list[str]:
     return [line.removesuffix(": test") for line in lines if line.endswith(": test")]
 
 
-def find_tests(filters: list[str], also: list[str]) -> tuple[list[Test], int]:
+def find_tests(filters: list[str], also: list[str], include_ignored: bool) -> tuple[list[Test], int]:
     """Returns the tests to run, and the number of ignored ones. `also` names ignored tests that run anyway."""
     tests, skipped = [], 0
     for message in map(json.loads, sys.stdin):
         if not message.get("executable") or not message["profile"]["test"]:
             continue
         executable, directory = message["executable"], Path(message["manifest_path"]).parent
-        ignored = list_tests(executable, "--ignored")
+        ignored = [] if include_ignored else list_tests(executable, "--ignored")
         for name in list_tests(executable):
             test = Test(message["target"]["name"], executable, directory, name)
             if filters and not any(text in str(test) for text in filters):
@@ -231,6 +231,7 @@ def main() -> None:
     parser.add_argument("filters", nargs="*", help="run only the tests whose program or name contains one of these")
     parser.add_argument("--jobs", type=int, default=MAX_LONG_JOBS + CORES, help="the maximum number of concurrent tests")
     parser.add_argument("--also", default="", help="the function names of ignored tests to run")
+    parser.add_argument("--include-ignored", action="store_true", help="run ignored tests too, each in its own process")
     parser.add_argument("--durations", type=Path, required=True, help="the file that remembers how long each test took")
     parser.add_argument("--update-estimates", action="store_true", help=f"afterward, rewrite {ESTIMATES.name} from that file")
     options = parser.parse_args()
@@ -240,14 +241,15 @@ def main() -> None:
         signal.signal(number, lambda *_: sys.exit("interrupted"))
 
     started = time.monotonic()
-    tests, ignored = find_tests(options.filters, options.also.split())
+    tests, ignored = find_tests(options.filters, options.also.split(), options.include_ignored)
     if not tests:
         sys.exit(f"error: no test matches {' '.join(options.filters)!r}, except for {ignored} ignored ones (see --also)")
     durations = json.loads(ESTIMATES.read_text())
     if options.durations.exists():
         durations |= json.loads(options.durations.read_text())
-    # Only a test that has its own process can be timed.
-    failures = run(tests, durations, options.jobs, 1 if options.update_estimates else BATCH_SIZE)
+    # Only a test that has its own process can be timed, and ignored tests are slow but have no estimates.
+    batch_size = 1 if options.update_estimates or options.include_ignored else BATCH_SIZE
+    failures = run(tests, durations, options.jobs, batch_size)
     options.durations.write_text(json.dumps(durations))
     if options.update_estimates:
         names = sorted(durations if options.filters else map(str, tests))
