@@ -2,7 +2,7 @@
 # make down       stops them and keeps their data in run/
 # make clean      stops them and deletes run/
 # make build      builds target/release/quorumscale
-# make test       runs the unit and end-to-end tests
+# make test       runs the unit and end-to-end tests; ALL=1 adds the heavy ones (tests/support/heavy-tests)
 # make check-all  runs the slow suites, which test packages and third-party software (tools/suites)
 # make chaos      injects faults into three replicas for SECONDS=60 and checks that no write was lost, then runs drills
 #                 that measure the traffic of stock clients; also takes ONLY=random, drills or lasting, REPLICAS=5, SEED=n
@@ -38,7 +38,7 @@ build:
 
 test:
 	@tools/check test
-	@tools/test
+	@tools/test $(if $(ALL),,--heavy skip)
 
 check-all:
 	@tools/check test

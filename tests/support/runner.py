@@ -39,6 +39,7 @@ RUN_ALONE = {
 NO_DEADLINES = ("state_rules ", "quorumscale_policy ", "quorumscale_simulation runner::", "quorumscale_simulation world::")
 # The seconds that each test takes, except for quick ones. They only affect the order, so they needn't be current.
 ESTIMATES = Path(__file__).with_name("durations.json")
+HEAVY_TESTS = Path(__file__).with_name("heavy-tests")
 # Quick tests are over before they could make another test miss a deadline.
 QUICK_SECONDS = 0.5
 # Creating a process and a network namespace takes longer than most quick tests do.
@@ -81,6 +82,13 @@ def find_tests(filters: list[str], also: list[str], include_ignored: bool) -> tu
             else:
                 tests.append(test)
     return tests, skipped
+
+
+def split_heavy(tests: list[Test], listing: Path) -> tuple[list[Test], list[Test]]:
+    """Returns the tests that the file doesn't list, and those that it does."""
+    lines = [line for line in listing.read_text().splitlines() if line and not line.startswith("#")]
+    heavy = [test for test in tests if any(line in str(test) for line in lines)]
+    return [test for test in tests if test not in heavy], heavy
 
 
 def isolate() -> list[str]:
@@ -232,6 +240,8 @@ def main() -> None:
     parser.add_argument("--jobs", type=int, default=MAX_LONG_JOBS + CORES, help="the maximum number of concurrent tests")
     parser.add_argument("--also", default="", help="the function names of ignored tests to run")
     parser.add_argument("--include-ignored", action="store_true", help="run ignored tests too, each in its own process")
+    parser.add_argument("--heavy", choices=["skip", "only"], help="skip the heavy tests, or run only them")
+    parser.add_argument("--heavy-list", type=Path, default=HEAVY_TESTS, help="the file that lists the heavy tests")
     parser.add_argument("--durations", type=Path, required=True, help="the file that remembers how long each test took")
     parser.add_argument("--update-estimates", action="store_true", help=f"afterward, rewrite {ESTIMATES.name} from that file")
     options = parser.parse_args()
@@ -242,6 +252,8 @@ def main() -> None:
 
     started = time.monotonic()
     tests, ignored = find_tests(options.filters, options.also.split(), options.include_ignored)
+    light, heavy = split_heavy(tests, options.heavy_list)
+    tests = {"skip": light, "only": heavy}.get(options.heavy, tests)
     if not tests:
         sys.exit(f"error: no test matches {' '.join(options.filters)!r}, except for {ignored} ignored ones (see --also)")
     durations = json.loads(ESTIMATES.read_text())
@@ -252,7 +264,7 @@ def main() -> None:
     failures = run(tests, durations, options.jobs, batch_size)
     options.durations.write_text(json.dumps(durations))
     if options.update_estimates:
-        names = sorted(durations if options.filters else map(str, tests))
+        names = sorted(durations if options.filters or options.heavy else map(str, tests))
         slow = {name: math.ceil(durations[name]) for name in names if durations[name] >= QUICK_SECONDS}
         ESTIMATES.write_text(json.dumps(slow, indent=0) + "\n")
     # Thousands of lines can follow a failure, so its message is repeated here.
@@ -265,6 +277,8 @@ def main() -> None:
     for name in failures:
         print(f"test {name.partition(' ')[2]} ... FAILED")
     counts = f"{len(tests) - len(failures)} passed; {len(failures)} failed; {ignored} ignored"
+    if options.heavy == "skip":
+        print(f"\n{len(heavy)} heavy tests did not run. To include them: make test ALL=1")
     print(f"\ntest result: {'FAILED' if failures else 'ok'}. {counts}; finished in {time.monotonic() - started:.0f}s")
     if failures:
         sys.exit("error: some tests failed. To run one again, use: tools/test NAME")
