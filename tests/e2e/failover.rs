@@ -63,11 +63,13 @@ async fn writes_resume_after_leader_transfer() {
                         done.push(Instant::now());
                     }
                 }
+                // If writes never resume, the last gap has no write at its end.
+                done.push(Instant::now());
                 let mut gaps: Vec<_> = done.windows(2).map(|pair| pair[1] - pair[0]).collect();
                 gaps.sort();
                 // On a busy machine, writes that the transfer doesn't affect are slow too.
                 match gaps[..] {
-                    [.., unaffected, _, longest] => longest - unaffected,
+                    [.., third_longest, _, longest] => longest - third_longest.min(gaps[gaps.len() * 3 / 4]),
                     _ => Duration::MAX,
                 }
             }
