@@ -11,7 +11,6 @@ import Provider from "oidc-provider";
 // Account overrides, set with POST /people/ID?groups=a,b or ?disabled. POST /people/all?disabled
 // disables every account.
 const changes = new Map();
-const isDisabled = (id) => [id, "all"].some((key) => changes.get(key)?.has("disabled"));
 
 const server = http.createServer();
 server.listen(Number(process.argv[2] ?? 0), "127.0.0.1", () => {
@@ -51,8 +50,7 @@ function createProvider(issuer) {
     features: { devInteractions: { enabled: false } },
     interactions: { url: (_, interaction) => `/interaction/${interaction.uid}` },
     pkce: { required: () => false },
-    // Issued access tokens stay valid, so that a refresh in progress cannot fail halfway and earn a grace period.
-    findAccount: (_, id, token) => (isDisabled(id) && token?.kind !== "AccessToken" ? undefined : { accountId: id, claims: () => claimsFor(id) }),
+    findAccount: (_, id) => ([id, "all"].some((key) => changes.get(key)?.has("disabled")) ? undefined : { accountId: id, claims: () => claimsFor(id) }),
     loadExistingGrant: async (ctx) => {
       const grant = new ctx.oidc.provider.Grant({ clientId: ctx.oidc.client.clientId, accountId: ctx.oidc.session.accountId });
       grant.addOIDCScope("openid email profile groups");

@@ -118,6 +118,11 @@ impl ProviderError {
         matches!(self, Self::BadResponse { endpoint: "token", status: 500, .. })
     }
 
+    /// Returns true if UserInfo rejected an access token, as it does once the user has been disabled.
+    pub(super) fn is_user_info_refusal(&self) -> bool {
+        matches!(self, Self::BadResponse { endpoint: "UserInfo", status: 401 | 403, .. })
+    }
+
     /// Returns true if the error is transient.
     fn is_transient(&self) -> bool {
         match self {

@@ -10,6 +10,7 @@
 //! | `invalid_grant` for many users at once | The users keep their access, and the cluster reports a warning. |
 //! | Another code that can be about the user, such as `access_denied` | The user gets a grace period. |
 //! | Status 500 repeatedly, while other users are confirmed | The user gets a grace period. |
+//! | New tokens, but status 401 or 403 from UserInfo | Nothing changes. The next token request shows whether the user was just disabled. |
 //! | Status 429 | Nothing changes. The round ends, and the next one waits for `Retry-After`. |
 //! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries every minute. |
 //!
@@ -17,7 +18,8 @@
 //! whose refresh is refused therefore keeps their access for `oidc.refresh_grace_period` (24 hours) if any of the
 //! following has happened since their last login or successful refresh:
 //!
-//! - A refresh failed or was postponed. A response that contained a rotated token may have been lost.
+//! - A refresh failed or was postponed. A response that contained a rotated token may have been lost, and an outage of
+//!   UserInfo prevents the login that would replace an expired token.
 //! - The leader changed or restarted, or the cluster was restored from a backup.
 //! - `oidc.client_id` changed.
 //! - The refresh is more than 10 minutes overdue.
@@ -56,7 +58,7 @@ pub struct Refresher<'a> {
     interval: Duration,
     leadership: watch::Receiver<bool>,
     /// Tokens that the provider may have replaced or expired without our knowledge: those from before this term, which
-    /// includes a restored backup, and those whose last refresh failed.
+    /// includes a restored backup, and those whose last refresh failed. A newer login's token is not in doubt.
     doubtful: BTreeMap<UserId, Arc<RefreshToken>>,
     /// The delay that the provider asked for in this round. Logins count toward the same rate limit, so further
     /// refreshes would lock people out.
@@ -66,15 +68,17 @@ pub struct Refresher<'a> {
 /// The result of refreshing one user.
 enum Attempt {
     Confirmed,
-    /// There was no usable response. The user keeps their access.
-    Failed,
+    /// There was no usable response for this token. The user keeps their access.
+    Failed(Arc<RefreshToken>),
+    /// The provider accepted the token, but refused to return the user's claims. The token is not in doubt.
+    ClaimsWithheld,
     Refused(Box<RefusedUser>),
     /// A refusal if the provider works for other users, and otherwise a failure.
     FailedAgain(Box<RefusedUser>),
     /// The user logged in, or was disabled or deleted, in the meantime.
     Superseded,
     /// No request was sent, because the provider is rate-limiting us. The token may expire before its next turn.
-    Postponed,
+    Postponed(Arc<RefreshToken>),
 }
 
 type Attempts = BTreeMap<UserId, Attempt>;
@@ -169,7 +173,7 @@ impl<'a> Refresher<'a> {
         if refused > 0 || attempts.values().any(|it| matches!(it, Attempt::FailedAgain(_))) {
             let sample = self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused));
             let sampled = self.refresh_all(sample).await.into_iter();
-            attempts.extend(sampled.filter(|(_, attempt)| !matches!(attempt, Attempt::Postponed)));
+            attempts.extend(sampled.filter(|(_, attempt)| !matches!(attempt, Attempt::Postponed(_))));
         }
         // Leave an incomplete round to the next leader.
         if !self.is_current() {
@@ -188,8 +192,12 @@ impl<'a> Refresher<'a> {
         for (user, attempt) in attempts {
             match attempt {
                 Attempt::Confirmed => count("confirmed"),
-                Attempt::Failed | Attempt::Postponed => self.note_failure(user),
-                Attempt::FailedAgain(_) if confirmed == 0 => self.note_failure(user),
+                Attempt::ClaimsWithheld => {
+                    count("failed");
+                    self.doubtful.remove(&user);
+                }
+                Attempt::Failed(token) | Attempt::Postponed(token) => self.note_failure(user, token),
+                Attempt::FailedAgain(failed) if confirmed == 0 => self.note_failure(user, failed.token.into()),
                 Attempt::Refused(mut refused) | Attempt::FailedAgain(mut refused) => {
                     if lacks_sample && refused.refusal == Refusal::Token {
                         refused.refusal = Refusal::DoubtfulToken;
@@ -201,12 +209,13 @@ impl<'a> Refresher<'a> {
         }
     }
 
-    /// Returns users to check after a refusal, least recently confirmed first. Users who were confirmed in this round
-    /// qualify too, because the provider may have started to refuse everyone in the middle of it.
+    /// Returns users to check after a refusal, least recently confirmed first. Users whose token was accepted in this
+    /// round qualify too, because the provider may have started to refuse everyone in the middle of it.
     fn sample(&self, attempts: &Attempts, size: usize) -> Vec<UserId> {
         let view = self.cluster().view();
         let is_in_good_standing = |(user, token): &(UserId, &Arc<RefreshToken>)| {
-            token.grace.is_none() && matches!(attempts.get(user), None | Some(Attempt::Confirmed))
+            token.grace.is_none()
+                && matches!(attempts.get(user), None | Some(Attempt::Confirmed | Attempt::ClaimsWithheld))
         };
         let mut candidates: Vec<_> = tokens_of(&view, self.idp).filter(is_in_good_standing).collect();
         candidates.sort_by_key(|(_, token)| token.refreshed);
@@ -232,26 +241,26 @@ impl<'a> Refresher<'a> {
 
     async fn refresh(&self, user: UserId) -> Attempt {
         let Self { oidc, idp, .. } = *self;
-        let fail = |error: &dyn std::fmt::Display| {
+        let fail = |token: &RefreshToken, error: &dyn std::fmt::Display| {
             tracing::warn!(%user, issuer = idp.rules.issuer, %error, "failed to refresh user; access is unchanged");
-            Attempt::Failed
+            Attempt::Failed(token.clone().into())
         };
-        if !self.is_current() {
+        let Some(known) = self.cluster().view().refresh_token(user).cloned().filter(|_| self.is_current()) else {
             return Attempt::Superseded;
-        }
+        };
         if self.backoff.get().is_some() {
-            return Attempt::Postponed;
+            return Attempt::Postponed(known);
         }
         // Some providers accept a token only once, so it has to be the newest one.
         let view = match self.cluster().linearizable().await {
             Ok(view) => view,
-            Err(error) => return fail(&error),
+            Err(error) => return fail(&known, &error),
         };
         let Some(mut stored) = view.refresh_token(user).map(|token| RefreshToken::clone(token)) else {
             return Attempt::Superseded;
         };
         let Some(secret) = oidc.refresh_tokens.open::<String>(&stored.sealed).map(|(_, it)| Sensitive::new(it)) else {
-            return fail(&"the stored token cannot be decrypted");
+            return fail(&stored, &"the stored token cannot be decrypted");
         };
         let back_off = |error: &ProviderError| {
             if let ProviderError::RateLimited { retry_after, .. } = error {
@@ -262,15 +271,15 @@ impl<'a> Refresher<'a> {
             Ok(tokens) => tokens,
             Err(error)
                 if error.is_internal_error()
-                    && self.doubtful.contains_key(&user)
+                    && self.is_doubtful(user, &stored)
                     && !idp.rules.refresh_grace_period.is_zero() =>
             {
-                fail(&error);
+                fail(&stored, &error);
                 let (refusal, reason) = (Refusal::DoubtfulToken, error.to_string());
                 return Attempt::FailedAgain(Box::new(RefusedUser { token: stored, refusal, reason, claims: None }));
             }
             Err(error) => {
-                let Some(refusal) = self.classify(user, &stored, &error) else { return fail(&error) };
+                let Some(refusal) = self.classify(user, &stored, &error) else { return fail(&stored, &error) };
                 let reason = error.to_string();
                 return Attempt::Refused(Box::new(RefusedUser { token: stored, refusal, reason, claims: None }));
             }
@@ -279,18 +288,27 @@ impl<'a> Refresher<'a> {
         let is_rotated = !tokens.refresh_token.is_empty() && tokens.refresh_token != secret;
         let next = if is_rotated { &tokens.refresh_token } else { &secret };
         let Some(next) = oidc.seal_refresh_token(idp, &stored.subject, next) else {
-            return fail(&"the new token is too large");
+            return fail(&stored, &"the new token is too large");
         };
         if is_rotated {
             // The old token is no longer valid, and everything below can fail or be slow.
             let rotated = RefreshToken { sealed: next.sealed.clone(), ..stored.clone() };
-            self.store(user, &stored, Some(rotated.clone()), |known| known.access.clone()).await;
+            // A failure usually means that a login has replaced the token.
+            if !self.store(user, &stored, Some(rotated.clone()), |known| known.access.clone()).await
+                && self.cluster().view().refresh_token(user).is_some_and(|it| it.sealed == stored.sealed)
+            {
+                return fail(&stored, &"the new token was not stored");
+            }
             stored = rotated;
         }
         let claims = idp.provider.refreshed_claims(&idp.client(), &tokens, &stored.subject, oidc.now()).await;
         let claims = match claims.inspect_err(back_off) {
             Ok(claims) => claims,
-            Err(error) => return fail(&error),
+            Err(error) if error.is_user_info_refusal() => {
+                tracing::warn!(%user, issuer = idp.rules.issuer, %error, "UserInfo was refused; access is unchanged");
+                return Attempt::ClaimsWithheld;
+            }
+            Err(error) => return fail(&stored, &error),
         };
         if let Err(denied) = access_rules::check_known_claims(&claims, &idp.rules) {
             let (refusal, reason) = (Refusal::Claims, denied.name().into());
@@ -307,16 +325,17 @@ impl<'a> Refresher<'a> {
         if is_other_client && matches!(error, ProviderError::Refused(_)) || error.may_be_revocation() {
             return Some(Refusal::DoubtfulToken);
         }
-        let is_doubtful = self.doubtful.get(&user).is_some_and(|doubtful| doubtful.sealed == token.sealed)
-            || token.refreshed + self.interval + OVERDUE < self.oidc.now();
+        let is_doubtful = self.is_doubtful(user, token) || token.refreshed + self.interval + OVERDUE < self.oidc.now();
         error.is_invalid_grant().then_some(if is_doubtful { Refusal::DoubtfulToken } else { Refusal::Token })
     }
 
-    fn note_failure(&mut self, user: UserId) {
+    fn is_doubtful(&self, user: UserId, token: &RefreshToken) -> bool {
+        self.doubtful.get(&user).is_some_and(|doubtful| doubtful.sealed == token.sealed)
+    }
+
+    fn note_failure(&mut self, user: UserId, token: Arc<RefreshToken>) {
         count("failed");
-        if let Some(token) = self.cluster().view().refresh_token(user) {
-            self.doubtful.insert(user, token.clone());
-        }
+        self.doubtful.insert(user, token);
     }
 
     async fn apply_refusal(&mut self, user: UserId, refused: RefusedUser, circumstances: Circumstances) {
@@ -335,7 +354,7 @@ impl<'a> Refresher<'a> {
         };
         if !self.cluster().supports(STRICT_ACCESS_FORMAT) {
             tracing::warn!(%user, reason, "refresh was rejected; the user keeps access until all replicas are upgraded");
-            return self.note_failure(user);
+            return self.note_failure(user, token.into());
         }
         count("deferred");
         let next = RefreshToken { grace: Some(grace), ..token.clone() };

@@ -64,6 +64,8 @@ struct Inner {
     loses_responses: bool,
     /// The number of token requests that were rejected by a rate limit, while there is one.
     throttled: Option<usize>,
+    /// The number of refreshes after which all users are disabled.
+    refreshes_left: Option<usize>,
 }
 
 impl Inner {
@@ -105,6 +107,7 @@ impl Fake {
             refresh_error: "invalid_grant",
             loses_responses: false,
             throttled: None,
+            refreshes_left: None,
         };
         let shared = Arc::new(Shared { issuer: issuer.clone(), inner: Mutex::new(inner) });
         let router = Router::new()
@@ -213,6 +216,11 @@ impl Fake {
         self.inner().refresh_tokens.retain(|_, owner| owner != subject);
     }
 
+    /// Disables all users right after the token request of the `count`th refresh from now.
+    pub fn revoke_all_after(&self, count: usize) {
+        self.inner().refreshes_left = Some(count);
+    }
+
     pub fn set_refresh_error(&self, code: &'static str) {
         self.inner().refresh_error = code;
     }
@@ -314,6 +322,11 @@ async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(fo
     if let Some(used) = form.get("refresh_token") {
         let Some(subject) = inner.refresh_tokens.remove(used) else { return refuse(inner.refresh_error) };
         let next = inner.issue_refresh_token(&subject);
+        inner.refreshes_left = inner.refreshes_left.map(|left| left - 1);
+        if inner.refreshes_left.take_if(|left| *left == 0).is_some() {
+            inner.refresh_tokens.clear();
+            inner.user_info = Some(Err(StatusCode::UNAUTHORIZED));
+        }
         if inner.loses_responses {
             return StatusCode::GATEWAY_TIMEOUT.into_response();
         }

@@ -3,6 +3,7 @@
 use super::*;
 use quorumscale_oidc::testing::{RefreshHealth, Refresher};
 use quorumscale_policy::client_messages::MessageSettings;
+use std::task::Poll;
 
 const HOUR: Duration = Duration::from_secs(3600);
 const TEAM: [&str; 4] = ["ann", "bob", "cat", "dan"];
@@ -187,6 +188,72 @@ async fn rotated_token_outlives_failure() {
     world.fake.says_of_users(json!({ "sub": "ann", "groups": ["operators"] }));
     leader.run_round().await;
     assert_eq!((world.status("ann"), world.access("ann").0), (Active, Role::Admin));
+}
+
+#[tokio::test]
+async fn only_an_outage_of_user_info_earns_a_grace_period() {
+    // A provider responds with 401 or 403 if it disabled the user between the two requests.
+    for (status, delay, expected) in [
+        (401, Duration::ZERO, Disabled),
+        (403, Duration::ZERO, Disabled),
+        (401, HOUR, InGrace),
+        (429, Duration::ZERO, InGrace),
+        (500, Duration::ZERO, InGrace),
+    ] {
+        for has_new_leader in [false, true] {
+            let world = World::refreshing(|rules| rules).await;
+            let mut leader = world.lead(&["ann"]).await;
+            if has_new_leader {
+                leader = world.elect().await;
+            }
+            // Without an address in the ID token, the refresh depends on UserInfo.
+            world.fake.set_account(json!({ "sub": "ann" }));
+            world.fake.says_nothing_of_users(status);
+            world.age(&["ann"], delay).await;
+            world.next_hour(&mut leader, &["ann"]).await;
+            assert_eq!(world.status("ann"), Active);
+            world.fake.revoke("ann");
+            leader.run_round().await;
+            assert_eq!(world.status("ann"), expected, "status {status} for {delay:?}, new leader: {has_new_leader}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn mass_refusal_can_start_at_any_point_of_a_round() {
+    for accepted in 1..=TEAM.len() {
+        let world = World::refreshing(|rules| rules).await;
+        let mut leader = world.lead(&TEAM).await;
+        TEAM.iter().for_each(|name| world.fake.set_account(json!({ "sub": name })));
+        world.fake.revoke_all_after(accepted);
+        for _ in 0..2 {
+            world.next_hour(&mut leader, &TEAM).await;
+        }
+        assert_eq!(TEAM.map(|name| world.status(name)), [InGrace; 4], "after {accepted} token requests");
+        assert!(world.warnings().contains("refused 4 users at once"), "{}", world.warnings());
+    }
+}
+
+#[tokio::test]
+async fn failed_refresh_casts_no_doubt_on_a_newer_login() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&["ann"]).await;
+    world.age(&["ann"], HOUR).await;
+    world.fake.lose_responses(true);
+    let requests = world.fake.redeemed();
+    {
+        // The round advances only while it is polled, so the login completes before it sees the failure.
+        let mut round = std::pin::pin!(leader.run_round());
+        while world.fake.redeemed() == requests {
+            assert!(std::future::poll_fn(|context| Poll::Ready(round.as_mut().poll(context).is_pending())).await);
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        assert_eq!(world.sign_in("ann", json!({})).await.status, 302);
+        round.await;
+    }
+    world.fake.revoke("ann");
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(world.status("ann"), Disabled);
 }
 
 #[tokio::test]
