@@ -54,9 +54,23 @@ pub fn give_back() {
     }
 }
 
-/// Periodically returns freed memory to the operating system. An idle replica would keep it, because
-/// allocators only purge while they allocate. Never returns.
+/// Returns freed memory to the operating system, sooner than the allocators would. Never returns.
 pub async fn give_back_regularly() {
+    tokio::join!(give_back_after_long_work(), give_back_periodically());
+}
+
+/// mimalloc waits for a second, however much has been freed. On a fast machine, several large computations fit into that
+/// time, and their memory would add up.
+pub(crate) async fn give_back_after_long_work() {
+    loop {
+        quorumscale_util::work::long_work_ended().await;
+        // SAFETY: as in `give_back`. Trimming the system allocator too would make RocksDB wait.
+        let _ = boxed::spawn_blocking(|| unsafe { libmimalloc_sys::mi_collect(true) }).await;
+    }
+}
+
+/// An idle replica would keep its freed memory, because allocators only purge while they allocate.
+async fn give_back_periodically() {
     // By then, a healthy cluster has a leader.
     tokio::time::sleep(Duration::from_secs(10)).await;
     quorumscale_util::idle_threads::set_cleanup(|| {

@@ -17,7 +17,7 @@ pub mod steps;
 pub use account::{Account, Usage, count_refusal};
 pub use lane::inherit;
 pub(crate) use lane::inherit_boxed;
-pub use slow::{SlowLock, at_low_priority, blocking};
+pub use slow::{SlowLock, at_low_priority, blocking, long_work_ended};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

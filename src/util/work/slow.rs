@@ -5,10 +5,27 @@ use super::{Account, cpu_time, lock, steps};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 /// How long a thread waits for a lock before it hands its other tasks over.
 const SHORT_WAIT: Duration = Duration::from_millis(1);
+/// The CPU time in which a computation can allocate tens of megabytes.
+const LONG: Duration = Duration::from_millis(100);
+
+static LONG_WORK_ENDED: Notify = Notify::const_new();
+
+/// Waits until a long computation has ended since the previous call. Only one task may use this.
+pub async fn long_work_ended() {
+    LONG_WORK_ENDED.notified().await;
+}
+
+fn report_if_long(work: &mut dyn FnMut()) {
+    let started = cpu_time();
+    work();
+    if cpu_time().saturating_sub(started) >= LONG {
+        LONG_WORK_ENDED.notify_one();
+    }
+}
 
 /// Runs `work` on this thread. If that is an async worker, another thread takes over its tasks.
 pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
@@ -20,7 +37,7 @@ pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
 fn hand_over(work: &mut dyn FnMut()) {
     steps::skip();
     let has_workers = Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
-    if has_workers { tokio::task::block_in_place(work) } else { work() }
+    if has_workers { tokio::task::block_in_place(|| report_if_long(work)) } else { report_if_long(work) }
 }
 
 /// Runs a hosted tailnet's expensive work with the CPU time that nothing else needs, and charges its quota. The default
@@ -35,7 +52,7 @@ fn lower(work: &mut (dyn FnMut() + Send)) {
     let Some(account) = Account::current() else { return hand_over(work) };
     let lowered = || {
         lower_priority();
-        account.charging(|| if account.is_busy() { yielding(work) } else { work() });
+        account.charging(|| if account.is_busy() { yielding(|| report_if_long(work)) } else { report_if_long(work) });
         account.charge_expensive(cpu_time());
     };
     std::thread::scope(|scope| scope.spawn(lowered).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic));
