@@ -162,8 +162,11 @@ async fn csp_allows_only_own_style_and_script() {
         let hash = base64::engine::general_purpose::STANDARD.encode(sha2::Sha256::digest(inside(name)));
         assert!(policy.contains(&format!("{name}-src 'sha256-{hash}'")), "{name}");
     }
+    // The key is random base64, which can contain two slashes.
+    let key = world.cluster.view().login(&id).unwrap().machine_key.short();
+    assert!(page.text.contains(&key), "{}", page.text);
     assert!(
-        !page.text.contains("style=") && !page.text.contains("//"),
+        !page.text.contains("style=") && !page.text.replace(&key, "").contains("//"),
         "the page must have no inline styles or external resources"
     );
     assert_eq!(page.headers["cache-control"], "no-store");
