@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 
 pub struct Process {
     child: Child,
@@ -55,4 +56,20 @@ fn signal(pid: u32, name: &str) {
     // Use the shell builtin, since not every machine has a `kill` binary.
     let status = Command::new("sh").args(["-c", &format!("kill -{name} {pid}")]).status();
     assert!(status.is_ok_and(|s| s.success()), "failed to send SIG{name} to process {pid}");
+    // The other threads run on until the one that takes the signal is scheduled, which can be late on a busy machine.
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while name == "STOP" && is_running(pid) {
+        assert!(Instant::now() < deadline, "process {pid} should stop");
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
+/// Returns false once a thread has stopped, because the kernel then stops all others, or if the process has exited.
+fn is_running(pid: u32) -> bool {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let state = |thread: std::fs::DirEntry| {
+        std::fs::read_to_string(thread.path().join("stat")).ok()?.rsplit_once(") ")?.1.chars().next()
+    };
+    let states: String = threads.filter_map(state).collect();
+    !states.contains(['T', 't']) && states.contains(['R', 'S', 'D'])
 }

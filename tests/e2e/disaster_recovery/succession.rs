@@ -52,10 +52,14 @@ async fn old_cluster_steps_aside_only_for_a_successor_that_has_served() {
     machines.ok(2, "users create bob");
     new.signal("STOP");
     old.signal("CONT");
-    eventually("the old cluster wins the address back", TIMEOUT, || machines.has_address(1, virtual_ip)).await;
+    let has_stepped_aside = || old.output().contains("a restored cluster has taken over");
+    eventually("the old cluster wins the address back", TIMEOUT, || {
+        assert!(!has_stepped_aside(), "the two clusters met too early: {}", old.output());
+        machines.has_address(1, virtual_ip)
+    })
+    .await;
     new.signal("CONT");
-    eventually("the old cluster steps aside", TIMEOUT, || old.output().contains("a restored cluster has taken over"))
-        .await;
+    eventually("the old cluster steps aside", TIMEOUT, has_stepped_aside).await;
     reconnects(&machines, 2, &client).await;
     assert!(!machines.has_address(1, virtual_ip));
 }
