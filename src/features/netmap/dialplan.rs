@@ -3,7 +3,7 @@
 
 use arc_swap::ArcSwapOption;
 use quorumscale_state::{NodeId, Replica, ReplicaId, Standing, State};
-use quorumscale_tailcfg::{ControlDialPlan, ControlIpCandidate};
+use quorumscale_tailcfg::{CapVer, ControlDialPlan, ControlIpCandidate};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
@@ -13,6 +13,11 @@ const STEP_SECONDS: f64 = 0.3;
 const STEP_WITHIN_SECONDS: f64 = 0.1;
 /// Long enough for a slow network. Other candidates do not wait for it.
 const TIMEOUT_SECONDS: f64 = 10.0;
+
+/// The first version that receives priorities: Tailscale 1.90 and the Rust client, which needs them to dial in order.
+/// If the candidate with the highest priority is dead, a Go client before 1.88.3 waits for all of its other dials. By
+/// then, the replicas that responded may have closed their unused connections. All 1.88 releases report one version.
+const FIRST_WITH_PRIORITIES: CapVer = CapVer(130);
 
 /// The host of the client's login URL. Without this entry, a client that cannot reach the listed addresses would wait
 /// for their timeouts before every request.
@@ -41,12 +46,18 @@ impl DialPlans {
     /// others depends on the node ID, so a failed replica's clients spread evenly. Replicas that are shutting down or
     /// out of contact with the leader are last, since a client may still be able to reach them. Withdrawn replicas are
     /// left out.
-    pub fn of(&self, state: &State, node: NodeId) -> Option<ControlDialPlan> {
-        self.starting_with(state, node, self.own)
+    pub fn of(&self, state: &State, node: NodeId, version: CapVer) -> Option<ControlDialPlan> {
+        self.starting_with(state, node, version, self.own)
     }
 
     /// Returns a dial plan in which `first` precedes the other replicas.
-    pub fn starting_with(&self, state: &State, node: NodeId, first: Option<ReplicaId>) -> Option<ControlDialPlan> {
+    pub fn starting_with(
+        &self,
+        state: &State,
+        node: NodeId,
+        version: CapVer,
+        first: Option<ReplicaId>,
+    ) -> Option<ControlDialPlan> {
         let replicas: Vec<&Replica> =
             state.replicas().map(|r| &**r).filter(|replica| !replica.client_addresses.is_empty()).collect();
         replicas.iter().flat_map(|replica| &replica.client_addresses).nth(1)?;
@@ -61,14 +72,18 @@ impl DialPlans {
             Standing::Away => 2,
         });
         let hosts = ordered.into_iter().map(|replica| replica.client_addresses.as_slice());
-        Some(staggered(
+        let mut candidates = staggered(
             virtual_ip.as_ref().map(std::slice::from_ref).into_iter().chain(hosts).chain([&[LOGIN_HOST][..]]),
-        ))
+        );
+        if version >= FIRST_WITH_PRIORITIES {
+            candidates.iter_mut().rev().zip(0..).for_each(|(candidate, priority)| candidate.priority = priority);
+        }
+        Some(ControlDialPlan { candidates })
     }
 }
 
-/// Returns a plan that dials the addresses of one host after another.
-fn staggered<'a>(hosts: impl Iterator<Item = &'a [IpAddr]>) -> ControlDialPlan {
+/// Returns candidates of equal priority that dial the addresses of one host after another.
+fn staggered<'a>(hosts: impl Iterator<Item = &'a [IpAddr]>) -> Vec<ControlIpCandidate> {
     let mut candidates = Vec::new();
     for (i, addresses) in hosts.enumerate() {
         candidates.extend(addresses.iter().enumerate().map(|(j, ip)| ControlIpCandidate {
@@ -79,8 +94,7 @@ fn staggered<'a>(hosts: impl Iterator<Item = &'a [IpAddr]>) -> ControlDialPlan {
             priority: 0,
         }));
     }
-    candidates.iter_mut().rev().zip(0..).for_each(|(candidate, priority)| candidate.priority = priority);
-    ControlDialPlan { candidates }
+    candidates
 }
 
 /// Returns the `n`th permutation of `items`. Any `items.len()!` consecutive values of `n` yield each order once, so
@@ -121,7 +135,7 @@ mod tests {
     }
 
     fn order_of(plans: &DialPlans, cluster: &Cluster, node: u64) -> Vec<u8> {
-        let mut plan = plans.of(&cluster.view(), NodeId(node)).unwrap();
+        let mut plan = plans.of(&cluster.view(), NodeId(node), FIRST_WITH_PRIORITIES).unwrap();
         assert!(plan.candidates.is_sorted_by_key(|candidate| candidate.dial_start_delay_sec));
         assert!(plan.candidates.is_sorted_by(|a, b| a.priority > b.priority));
         assert_eq!(plan.candidates.pop().unwrap().ip, LOGIN_HOST);

@@ -306,7 +306,7 @@ impl Stream {
             StreamEnd::NodeGone => renderer.deleted_node(&view, self.sent.as_ref()?)?,
             StreamEnd::Moved(to) => {
                 self.activity.request_close();
-                renderer.redirection(&view, self.session.stream.node, to)?
+                renderer.redirection(&view, self.session.stream.node, self.options.cap_ver, to)?
             }
             StreamEnd::Replaced | StreamEnd::Stopping => return None,
         };

@@ -13,7 +13,7 @@ pub struct ControlDialPlan {
 }
 
 /// `tailcfg.ControlIPCandidate`. The Go client dials all candidates concurrently, each after its delay, and ignores
-/// priorities. The Rust client tries them in descending order of priority.
+/// priorities from 1.88.3 on. The Rust client tries them in descending order of priority.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ControlIpCandidate {
     /// The unspecified address makes the Go client dial the host of its login URL. The Rust client skips it.

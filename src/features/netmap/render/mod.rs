@@ -48,8 +48,8 @@ use quorumscale_policy::sharing::Guest;
 use quorumscale_policy::{
     Attributes, CompiledPolicies, DISABLE_HYBRID, NetworkOptions, PacketFilter, PeerVisibility, PolicyView,
 };
-use quorumscale_state::{Node, NodeId, Service, State};
-use quorumscale_tailcfg::DerpMap;
+use quorumscale_state::{Node, NodeId, ReplicaId, Service, State};
+use quorumscale_tailcfg::{CapVer, DerpMap};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use service_catalog::CatalogCache;
@@ -169,8 +169,8 @@ impl Renderer {
     }
 
     /// Renders a dial plan that sends a client to another replica.
-    pub fn redirection(&self, state: &State, node: NodeId, to: quorumscale_state::ReplicaId) -> Option<MessageDraft> {
-        let dial_plan = Some(self.dial_plans.starting_with(state, node, Some(to))?);
+    pub fn redirection(&self, state: &State, node: NodeId, version: CapVer, to: ReplicaId) -> Option<MessageDraft> {
+        let dial_plan = Some(self.dial_plans.starting_with(state, node, version, Some(to))?);
         Some(MessageDraft::of_change(&message::Message { dial_plan, ..Default::default() }))
     }
 

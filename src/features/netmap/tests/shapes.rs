@@ -1,6 +1,7 @@
 //! Tests the message sent for each kind of change.
 
 use super::*;
+use crate::mailbox::StreamEnd;
 use quorumscale_tailcfg::{DerpNode, DerpRegion};
 use serde_json::json;
 
@@ -520,6 +521,30 @@ async fn replicas_are_relays_and_dial_candidates() {
         "a retired region is still served"
     );
     assert_eq!(message["ControlDialPlan"], json!({ "Candidates": [] }), "a single address clears the dial plan");
+}
+
+#[tokio::test]
+async fn old_clients_get_dial_plans_without_priorities() {
+    for (version, expected) in [(CapVer::MIN, [0; 4]), (CapVer(125), [0; 4]), (CapVer(130), [3, 2, 1, 0])] {
+        let tailnet = Tailnet::new(LONG).await;
+        let node = tailnet.node("a").await;
+        for id in [1, 2] {
+            tailnet.write(Command::ReplicaUp(replica(id, &tailnet.cluster))).await;
+        }
+        let options = StreamOptions { cap_ver: version, zstd: true, keep_alive: true, omit_peers: false };
+        let mut client = tailnet.open_with(node, options).await;
+        let mut next_priorities = async || loop {
+            if let Some(candidates) = client.next().await["ControlDialPlan"]["Candidates"].as_array() {
+                break candidates.iter().map(|candidate| candidate["Priority"].as_u64().unwrap()).collect::<Vec<_>>();
+            }
+        };
+        assert_eq!(next_priorities().await, expected[1..], "the full map of {version:?}");
+        tailnet.write(Command::ReplicaUp(replica(3, &tailnet.cluster))).await;
+        assert_eq!(next_priorities().await, expected, "a change for {version:?}");
+        let inner = &tailnet.hub.inner;
+        inner.send_away(inner.registry.of(node)[0], StreamEnd::Moved(ReplicaId(2)));
+        assert_eq!(next_priorities().await, expected, "the redirection of {version:?}");
+    }
 }
 
 #[tokio::test]
