@@ -31,6 +31,8 @@ pub struct Reference {
     /// The log entries that each machine has written and not applied yet.
     mirrors: BTreeMap<MachineId, BTreeMap<u64, Arc<[u8]>>>,
     seen: BTreeMap<MachineId, Seen>,
+    /// The highest term and ID of any leader so far. openraft allows several leaders in a term, and orders them by ID.
+    newest_leader: (u64, MachineId),
     checks: u64,
 }
 
@@ -179,9 +181,14 @@ impl Reference {
         let begins = leads.is_some() && leads != seen.leads;
         seen.leads = leads;
         // Delayed votes can still elect a leader that has already been superseded.
-        let newest = self.seen.iter().filter(|(other, _)| **other != id).all(|(_, seen)| seen.term <= term);
-        if begins && newest && last < self.applied() {
-            return Err(format!("replica {id} became leader at log index {last}, but {} is committed", self.applied()));
+        if begins && (term, id) >= self.newest_leader {
+            self.newest_leader = (term, id);
+            let committed = self.applied();
+            if last < committed {
+                return Err(format!(
+                    "replica {id} leads term {term} from log index {last}, but {committed} is committed"
+                ));
+            }
         }
         Ok(())
     }
