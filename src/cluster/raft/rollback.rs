@@ -85,7 +85,8 @@ impl RollbackGuard {
         let has_quorum = |status: &&wire::StatusResponse| {
             status.quorum_age_ms.is_some_and(|age| Duration::from_millis(age) < TIMEOUT)
         };
-        let leader = responses.values().flatten().filter(has_quorum).max_by_key(|status| status.term);
+        // Of several leaders in one term, the one with the highest ID has superseded the others.
+        let leader = responses.values().flatten().filter(has_quorum).max_by_key(|status| (status.term, status.id));
         findings.target = findings.target.or(leader.and_then(|leader| leader.committed));
         if is_complete && findings.target.is_some_and(|target| *self.node.feed().applied().borrow() >= target) {
             *findings = Findings::default();

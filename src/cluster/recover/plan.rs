@@ -2,6 +2,7 @@
 
 use crate::peer_monitor::ProbeResult;
 use crate::store::StoreContents;
+use crate::wire;
 use quorumscale_state::ReplicaId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,8 +24,7 @@ pub struct RecoveryPlan {
     pub members: Vec<Survivor>,
     /// Whether the members that are alive form a quorum, including this replica.
     pub has_quorum: bool,
-    /// The member with the longest log. If this is not `replica`, it is the better one to recover
-    /// from.
+    /// The member with the most recent log. If this is not `replica`, it is the better one to recover from.
     pub best: u64,
 }
 
@@ -71,7 +71,12 @@ impl RecoveryPlan {
         let alive: BTreeSet<u64> = members.iter().filter(|member| member.alive).map(|member| member.id).collect();
         let configs = contents.membership.get_joint_config();
         let majority = |config: &BTreeSet<u64>| config.intersection(&alive).count() > config.len() / 2;
-        let reach = |member: &&Survivor| (member.last_term, member.last_index, member.id == own.0);
+        // A term can have several leaders, so only whole log IDs show which log is the most recent.
+        let last_log = |id: u64| match responses.get(&ReplicaId(id)) {
+            _ if id == own.0 => contents.last,
+            response => wire::from_wire(response?.as_ref().ok()?.last_log.as_ref()),
+        };
+        let reach = |member: &&Survivor| (last_log(member.id), member.last_index, member.id == own.0);
         let last = contents.last.map_or(0, |id| id.index);
         Self {
             replica: own.0,
@@ -162,7 +167,6 @@ const QUORUM_AGE_MS: u64 = 5000;
 mod tests {
     use super::*;
     use crate::raft::types::{LogId, Membership};
-    use crate::wire;
     use openraft::BasicNode;
 
     fn contents(voters: &[u64], term: u64, index: u64, committed: u64) -> StoreContents {
@@ -217,6 +221,19 @@ mod tests {
         assert!(refusal.contains("replica 2 (m2:7946) has a more recent log, up to entry 101 of term 4"), "{refusal}");
         let equal = vec![has(2, 4, 100), gone(3), gone(4), gone(5)];
         assert_eq!(plan(&five, equal).refusal(), None, "an equally recent log is sufficient");
+    }
+
+    #[test]
+    fn longer_log_of_a_superseded_leader_is_not_the_best() {
+        let id = |replica, index| wire::LogId { term: 4, replica, index };
+        let (superseded, newest) = (id(1, 120), id(2, 100));
+        for (ours, theirs, best) in [(superseded, newest, 2), (newest, superseded, 1)] {
+            let five = StoreContents { last: Some(LogId::from(&ours)), ..contents(&[1, 2, 3, 4, 5], 4, 100, 97) };
+            let (other, response) = has(2, 4, 100);
+            let response = response.map(|response| wire::StatusResponse { last_log: Some(theirs), ..response });
+            let plan = plan(&five, vec![(other, response), gone(3), gone(4), gone(5)]);
+            assert_eq!((plan.best, plan.refusal().is_some()), (best, best != 1));
+        }
     }
 
     #[test]
