@@ -106,9 +106,9 @@ fn describe(plan: &RecoveryPlan, style: TableStyle) -> String {
     let (id, last) = (plan.replica, plan.committed + plan.uncertain);
     text += &format!(
         "\nPlan: replica {id} becomes a new single-replica cluster, which tolerates no failure until you add \
-         replicas.\nKept: all changes up to log entry {last}. Entries up to {} are known to be committed; the {} \
-         after that may not have been acknowledged.\nLost: any changes that the other replicas acknowledged after \
-         entry {last}. The survivors cannot detect whether there were any.\nRetired: the IDs of the other replicas. \
+         replicas.\nKept: all changes up to log entry {last}. Entries up to {0} are known to be committed; the {1} \
+         after that may not have been acknowledged.\nLost: any changes after entry {0} that only the other \
+         replicas received. The survivors cannot detect whether there were any.\nRetired: the IDs of the other replicas. \
          If one of them returns, it is rejected and shuts down.\n",
         plan.committed, plan.uncertain
     );

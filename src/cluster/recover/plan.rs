@@ -105,9 +105,12 @@ impl RecoveryPlan {
             ));
         }
         let best = others.iter().find(|member| member.id == self.best)?;
+        // Without the reason, the entry numbers would appear to contradict the refusal.
+        let looks_ahead = self.members.iter().any(|it| it.id == self.replica && it.last_index >= best.last_index);
+        let reason = if looks_ahead { " (this replica's last entries are from an earlier leader)" } else { "" };
         Some(format!(
-            "replica {} ({}) has a more recent log, up to entry {} of term {}: stop that replica and run this command \
-             there",
+            "replica {} ({}) has a more recent log, up to entry {} of term {}{reason}: stop that replica and run this \
+             command there",
             best.id,
             best.address,
             best.last_index.unwrap_or(0),
@@ -218,7 +221,7 @@ mod tests {
         assert_eq!(plan(&five, behind).refusal(), None);
         let ahead = vec![has(2, 4, 101), gone(3), gone(4), gone(5)];
         let refusal = plan(&five, ahead).refusal().unwrap();
-        assert!(refusal.contains("replica 2 (m2:7946) has a more recent log, up to entry 101 of term 4"), "{refusal}");
+        assert!(refusal.contains("replica 2 (m2:7946) has a more recent log, up to entry 101 of term 4:"), "{refusal}");
         let equal = vec![has(2, 4, 100), gone(3), gone(4), gone(5)];
         assert_eq!(plan(&five, equal).refusal(), None, "an equally recent log is sufficient");
     }
@@ -232,7 +235,8 @@ mod tests {
             let (other, response) = has(2, 4, 100);
             let response = response.map(|response| wire::StatusResponse { last_log: Some(theirs), ..response });
             let plan = plan(&five, vec![(other, response), gone(3), gone(4), gone(5)]);
-            assert_eq!((plan.best, plan.refusal().is_some()), (best, best != 1));
+            let is_explained = plan.refusal().map(|refusal| refusal.contains("from an earlier leader"));
+            assert_eq!((plan.best, is_explained), (best, (best != 1).then_some(true)));
         }
     }
 
