@@ -170,17 +170,20 @@ impl<'a> Refresher<'a> {
         due.shuffle(&mut rand::rng());
         let mut attempts = self.refresh_all(due.into_iter().map(|(user, _)| user).collect()).await;
         let (refused, _) = tally(&attempts);
+        let mut sampled = Attempts::new();
         if refused > 0 || attempts.values().any(|it| matches!(it, Attempt::FailedAgain(_))) {
-            let sample = self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused));
-            let sampled = self.refresh_all(sample).await.into_iter();
-            attempts.extend(sampled.filter(|(_, attempt)| !matches!(attempt, Attempt::Postponed(_))));
+            sampled = self.refresh_all(self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused))).await;
         }
+        // A token that is accepted after the refusals shows that the provider works, even if UserInfo then refuses it.
+        let accepted = sampled.values().filter(|it| matches!(it, Attempt::ClaimsWithheld)).count();
+        attempts.extend(sampled.into_iter().filter(|(_, attempt)| !matches!(attempt, Attempt::Postponed(_))));
         // Leave an incomplete round to the next leader.
         if !self.is_current() {
             return;
         }
 
         let (refused, confirmed) = tally(&attempts);
+        let confirmed = confirmed + accepted;
         // Without a whole sample, a mass refusal would look like a single one.
         let lacks_sample = self.backoff.get().is_some() && refused + confirmed < SAMPLE_SIZE;
         let circumstances = Circumstances {

@@ -235,6 +235,20 @@ async fn mass_refusal_can_start_at_any_point_of_a_round() {
 }
 
 #[tokio::test]
+async fn accepted_tokens_rule_out_a_mass_refusal_even_without_claims() {
+    let world = World::refreshing(|rules| rules).await;
+    let leavers = ["eve", "fay", "gus"];
+    let everyone = [TEAM.as_slice(), &leavers].concat();
+    let mut leader = world.lead(&everyone).await;
+    TEAM.iter().for_each(|name| world.fake.set_account(json!({ "sub": name })));
+    world.fake.says_nothing_of_users(403);
+    leavers.iter().for_each(|name| world.fake.revoke(name));
+    world.next_hour(&mut leader, &everyone).await;
+    assert_eq!(leavers.map(|name| world.status(name)), [Disabled; 3]);
+    assert_eq!(TEAM.map(|name| world.status(name)), [Active; 4]);
+}
+
+#[tokio::test]
 async fn failed_refresh_casts_no_doubt_on_a_newer_login() {
     let world = World::refreshing(|rules| rules).await;
     let mut leader = world.lead(&["ann"]).await;
