@@ -2,8 +2,8 @@
 //!
 //! A client keeps the first address that accepts its TCP connection, whatever the response, and tries the next one after
 //! 300 ms. The listener cannot simply close, because it also serves the outage console, health checks and possibly the
-//! relay. It ignores connection attempts for part of every two seconds instead. One of a client's quick retries then
-//! goes elsewhere, while anyone who wants this replica gets through with TCP's retransmission after one second.
+//! relay. It ignores connection attempts for part of the time instead. One of a client's retries then goes elsewhere,
+//! while anyone who wants this replica gets through with TCP's retransmission after one second.
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;
@@ -13,9 +13,12 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 
-/// Just under and just over the time until TCP's first retransmission.
+/// Just under the time until TCP's first retransmission.
 const CLOSED: Duration = Duration::from_millis(900);
-const OPEN: Duration = Duration::from_millis(1100);
+/// Long enough for that retransmission. Clients before 1.90 retry a rejected upgrade only after their 10-second timeout,
+/// so a cycle that divides 10 seconds would let every retry through. With this one, the third attempt is deflected at
+/// the latest.
+const OPEN: Duration = Duration::from_millis(1420);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
@@ -75,6 +78,26 @@ fn require_ttl(socket: impl AsFd, ttl: libc::c_int) {
 mod tests {
     use super::*;
     use std::pin::pin;
+
+    /// Returns true if an attempt is ignored, given the milliseconds since the first cycle began.
+    fn is_ignored(time: u128) -> bool {
+        time % (CLOSED + OPEN).as_millis() < CLOSED.as_millis()
+    }
+
+    #[test]
+    fn retries_of_old_clients_do_not_lock_onto_the_cycle() {
+        for start in 0..(CLOSED + OPEN).as_millis() {
+            for backoff in 0..=180 {
+                let mut attempts = (0..3).map(|attempt| start + attempt * (10_000 + backoff));
+                assert!(attempts.any(is_ignored), "first attempt at {start} ms, backoff of {backoff} ms");
+            }
+        }
+    }
+
+    #[test]
+    fn retransmission_always_gets_through() {
+        assert!((0..CLOSED.as_millis()).all(|start| !is_ignored(start + 1000)));
+    }
 
     #[tokio::test]
     async fn attempt_is_delayed_but_not_refused() {
