@@ -85,9 +85,7 @@ impl BackupScheduler {
             }
             let responses = self.prober.probe_all().await;
             let planner = planner.get_or_insert_with(|| Planner::new(self.node.id()));
-            if schedule.borrow_and_update().has_changed() {
-                planner.forget_attempts();
-            }
+            planner.begin_round(schedule.borrow_and_update().has_changed());
             if let Some(id) = planner.next(&responses, Instant::now(), self.clocks.now()) {
                 tracing::info!("a backup is due: asking replica {id} to save it");
                 if let Err(reason) = self.request_save(id).await {
@@ -115,6 +113,8 @@ impl BackupScheduler {
 struct Planner {
     own: ReplicaId,
     members: BTreeMap<ReplicaId, Member>,
+    /// Whether the previous round was the first with the current schedule.
+    was_rescheduled: bool,
 }
 
 struct Member {
@@ -128,7 +128,7 @@ struct Member {
 
 impl Planner {
     fn new(own: ReplicaId) -> Self {
-        Self { own, members: BTreeMap::new() }
+        Self { own, members: BTreeMap::new(), was_rescheduled: false }
     }
 
     /// Returns the replica that should save a backup now, if one is due.
@@ -170,9 +170,13 @@ impl Planner {
         Some(chosen)
     }
 
-    /// Allows an immediate retry on every replica, because the settings may have been corrected.
-    fn forget_attempts(&mut self) {
-        self.members.values_mut().for_each(|member| member.requested_at = None);
+    /// Allows an immediate retry on every replica after a change of the schedule, which may have been a correction. The
+    /// next round does so too, because a replica that adopts the schedule after our request cancels that backup.
+    fn begin_round(&mut self, is_rescheduled: bool) {
+        if is_rescheduled || self.was_rescheduled {
+            self.members.values_mut().for_each(|member| member.requested_at = None);
+        }
+        self.was_rescheduled = is_rescheduled;
     }
 
     fn note(&mut self, responses: &ProbeResults, now: Instant) {
@@ -309,8 +313,19 @@ mod tests {
         assert!(planner.next(&report("the storage is down"), now, NOW).is_none());
         assert!(planner.next(&report(""), now, NOW).is_some(), "the storage is back");
         assert!(planner.next(&report("access denied"), now, NOW).is_none());
-        planner.forget_attempts();
+        planner.begin_round(true);
         assert!(planner.next(&report("access denied"), now, NOW).is_some(), "the settings changed");
+    }
+
+    #[test]
+    fn request_that_a_new_schedule_canceled_is_repeated_once() {
+        let responses = ProbeResults::from([(ReplicaId(1), response(Some(backups(None))))]);
+        let mut planner = Planner::new(ReplicaId(1));
+        let requests = [true, false, false].map(|is_rescheduled| {
+            planner.begin_round(is_rescheduled);
+            planner.next(&responses, Instant::now(), NOW).is_some()
+        });
+        assert_eq!(requests, [true, true, false]);
     }
 
     #[test]
