@@ -23,7 +23,10 @@ pub async fn is_counted(net: &Tailnet, from: &Client, to: &Client, path: &str) -
 pub async fn conditions_are_reported(net: &Tailnet) {
     let text = net.cli("connectivity hotel");
     assert!(text.contains("UDP:         blocked") && text.contains("Allow outbound UDP"), "{text}");
-    let home = net.until(2, "connectivity home", |node| node["hours"].to_string().contains(r#""online"]"#)).await;
+    // The slot in which the node joined is "partly" if a sample fell between its registration and its first session.
+    let is_seen =
+        |node: &Value| [r#""online"]"#, r#""partly"]"#].iter().any(|end| node["hours"].to_string().contains(end));
+    let home = net.until(2, "connectivity home", is_seen).await;
     assert_eq!((&home["node"]["nat"], &home["node"]["udp"]), (&"hard".into(), &true.into()));
     assert!(home["relays"][0]["latencyMs"].is_number() && home["relays"][0]["name"] != "", "{home:#}");
     // Nobody has looked at this node, so its replica took the sample.
