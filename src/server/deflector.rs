@@ -2,8 +2,8 @@
 //!
 //! A client keeps the first address that accepts its TCP connection, whatever the response, and tries the next one after
 //! 300 ms. The listener cannot simply close, because it also serves the outage console, health checks and possibly the
-//! relay. It ignores connection attempts for part of the time instead. One of a client's retries then goes elsewhere,
-//! while anyone who wants this replica gets through with TCP's retransmission after one second.
+//! relay. It ignores connection attempts for part of the time instead. A client's retry then goes to another address.
+//! A direct connection to this replica still succeeds, because TCP retransmits the SYN after one second.
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;
