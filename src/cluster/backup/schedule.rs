@@ -85,7 +85,9 @@ impl BackupScheduler {
             }
             let responses = self.prober.probe_all().await;
             let planner = planner.get_or_insert_with(|| Planner::new(self.node.id()));
-            planner.begin_round(schedule.borrow_and_update().has_changed());
+            if schedule.borrow_and_update().has_changed() {
+                planner.forget_attempts();
+            }
             if let Some(id) = planner.next(&responses, Instant::now(), self.clocks.now()) {
                 tracing::info!("a backup is due: asking replica {id} to save it");
                 if let Err(reason) = self.request_save(id).await {
@@ -113,8 +115,6 @@ impl BackupScheduler {
 struct Planner {
     own: ReplicaId,
     members: BTreeMap<ReplicaId, Member>,
-    /// Whether the previous round was the first with the current schedule.
-    was_rescheduled: bool,
 }
 
 struct Member {
@@ -122,13 +122,20 @@ struct Member {
     last_seen: Instant,
     /// The member's last report, or `None` if it hasn't responded to this leader yet.
     last_report: Option<Option<wire::Backups>>,
-    /// When the member was last asked to save a backup.
-    requested_at: Option<Instant>,
+    last_attempt: Option<Attempt>,
+}
+
+/// A request for a backup.
+#[derive(Clone, Copy)]
+struct Attempt {
+    requested_at: Instant,
+    /// Whether it repeats a request that the replica lost.
+    is_retry: bool,
 }
 
 impl Planner {
     fn new(own: ReplicaId) -> Self {
-        Self { own, members: BTreeMap::new(), was_rescheduled: false }
+        Self { own, members: BTreeMap::new() }
     }
 
     /// Returns the replica that should save a backup now, if one is due.
@@ -154,42 +161,43 @@ impl Planner {
         if newest.is_some_and(|newest| time < newest + interval) {
             return None;
         }
-        // If a replica was asked before and there is no new backup, its attempt failed.
-        let is_cooling_down = |id: &ReplicaId| {
-            let requested_at = self.members.get(id).and_then(|member| member.requested_at);
-            requested_at.is_some_and(|requested_at| now.duration_since(requested_at) < grace)
+        let recent_attempt = |id: &ReplicaId| {
+            let attempt = self.members.get(id)?.last_attempt;
+            attempt.filter(|attempt| now.duration_since(attempt.requested_at) < grace)
         };
-        let eligible = eligible.into_iter().filter(|(id, ..)| !is_cooling_down(id));
+        // A replica with neither a new backup nor a problem has lost the request: it restarted, its schedule changed,
+        // or the request never arrived. Retry only once, because the backup may be what makes it restart.
+        let eligible = eligible.into_iter().filter(|(id, _, backups)| {
+            recent_attempt(id).is_none_or(|attempt| backups.problem.is_empty() && !attempt.is_retry)
+        });
         let (chosen, ..) = eligible.min_by_key(|(id, response, backups)| {
+            let is_retry = recent_attempt(id).is_some();
             let has_newest = newest.is_some() && last(backups) == newest;
             // Avoid the leader, which is busier. Prefer the same replica as last time, so that the files are easy to
             // find.
-            (!response.problems.is_empty(), *id == self.own, !backups.problem.is_empty(), !has_newest, *id)
+            (is_retry, !response.problems.is_empty(), *id == self.own, !backups.problem.is_empty(), !has_newest, *id)
         })?;
-        self.members.get_mut(&chosen)?.requested_at = Some(now);
+        let attempt = Attempt { requested_at: now, is_retry: recent_attempt(&chosen).is_some() };
+        self.members.get_mut(&chosen)?.last_attempt = Some(attempt);
         Some(chosen)
     }
 
-    /// Allows an immediate retry on every replica after a change of the schedule, which may have been a correction. The
-    /// next round does so too, because a replica that adopts the schedule after our request cancels that backup.
-    fn begin_round(&mut self, is_rescheduled: bool) {
-        if is_rescheduled || self.was_rescheduled {
-            self.members.values_mut().for_each(|member| member.requested_at = None);
-        }
-        self.was_rescheduled = is_rescheduled;
+    /// Allows an immediate retry on every replica, because the settings may have been corrected.
+    fn forget_attempts(&mut self) {
+        self.members.values_mut().for_each(|member| member.last_attempt = None);
     }
 
     fn note(&mut self, responses: &ProbeResults, now: Instant) {
         self.members.retain(|id, _| responses.contains_key(id));
         for (id, response) in responses {
             let member =
-                self.members.entry(*id).or_insert(Member { last_seen: now, last_report: None, requested_at: None });
+                self.members.entry(*id).or_insert(Member { last_seen: now, last_report: None, last_attempt: None });
             if let Ok(response) = response {
                 let has_problem = |report: &wire::Backups| !report.problem.is_empty();
                 let had_problem = member.last_report.iter().flatten().any(has_problem);
                 if had_problem && !response.backups.iter().any(has_problem) {
                     // The storage is back, so there is no reason to wait.
-                    member.requested_at = None;
+                    member.last_attempt = None;
                 }
                 (member.last_seen, member.last_report) = (now, Some(response.backups.clone()));
             }
@@ -293,7 +301,9 @@ mod tests {
         responses.insert(ReplicaId(3), response(Some(wire::Backups { busy: true, ..backups(None) })));
         assert_eq!(next(&responses, NOW), None);
 
-        let (responses, started_at) = (three([None; 3]), Instant::now());
+        let failing = wire::Backups { problem: "the storage is down".into(), ..backups(None) };
+        let responses: ProbeResults = (1..=3).map(|id| (ReplicaId(id), response(Some(failing.clone())))).collect();
+        let started_at = Instant::now();
         let mut planner = Planner::new(ReplicaId(1));
         let mut at = |minutes: u64| {
             let passed = Duration::from_secs(60 * minutes);
@@ -313,19 +323,22 @@ mod tests {
         assert!(planner.next(&report("the storage is down"), now, NOW).is_none());
         assert!(planner.next(&report(""), now, NOW).is_some(), "the storage is back");
         assert!(planner.next(&report("access denied"), now, NOW).is_none());
-        planner.begin_round(true);
+        planner.forget_attempts();
         assert!(planner.next(&report("access denied"), now, NOW).is_some(), "the settings changed");
     }
 
     #[test]
-    fn request_that_a_new_schedule_canceled_is_repeated_once() {
-        let responses = ProbeResults::from([(ReplicaId(1), response(Some(backups(None))))]);
-        let mut planner = Planner::new(ReplicaId(1));
-        let requests = [true, false, false].map(|is_rescheduled| {
-            planner.begin_round(is_rescheduled);
-            planner.next(&responses, Instant::now(), NOW).is_some()
-        });
-        assert_eq!(requests, [true, true, false]);
+    fn lost_request_is_repeated_once() {
+        let requests = |responses: &ProbeResults, seconds: &[u64]| -> Vec<u64> {
+            let (mut planner, started_at) = (Planner::new(ReplicaId(1)), Instant::now());
+            let at = |second: &u64| planner.next(responses, started_at + Duration::from_secs(*second), NOW);
+            seconds.iter().map(at).map(|id| id.map_or(0, |id| id.0)).collect()
+        };
+        let mut responses = three([None; 3]);
+        assert_eq!(requests(&responses, &[0, 5, 10, 15, 20, 25, 30]), [2, 3, 1, 2, 3, 1, 0], "the others go first");
+        // Only a follower saves backups.
+        responses.extend([1, 3].map(|id| (ReplicaId(id), response(None))));
+        assert_eq!(requests(&responses, &[0, 5, 10, 364, 365, 370, 375]), [2, 2, 0, 0, 2, 2, 0]);
     }
 
     #[test]
