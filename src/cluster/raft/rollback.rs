@@ -82,12 +82,7 @@ impl RollbackGuard {
         if !findings.is_rolled_back {
             return;
         }
-        let has_quorum = |status: &&wire::StatusResponse| {
-            status.quorum_age_ms.is_some_and(|age| Duration::from_millis(age) < TIMEOUT)
-        };
-        // Of several leaders in one term, the one with the highest ID has superseded the others.
-        let leader = responses.values().flatten().filter(has_quorum).max_by_key(|status| (status.term, status.id));
-        findings.target = findings.target.or(leader.and_then(|leader| leader.committed));
+        findings.target = findings.target.or(newest_leader(responses).and_then(|leader| leader.committed));
         if is_complete && findings.target.is_some_and(|target| *self.node.feed().applied().borrow() >= target) {
             *findings = Findings::default();
             self.node.raft().runtime_config().elect(true);
@@ -124,5 +119,31 @@ impl RollbackGuard {
 
     fn findings(&self) -> MutexGuard<'_, Findings> {
         self.findings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns the leader to catch up with. A superseded leader reports a quorum for a while, but lacks the newest entries.
+fn newest_leader(responses: &ProbeResults) -> Option<&wire::StatusResponse> {
+    let has_quorum =
+        |status: &&wire::StatusResponse| status.quorum_age_ms.is_some_and(|age| Duration::from_millis(age) < TIMEOUT);
+    // Of several leaders in one term, the one with the highest ID has superseded the others.
+    responses.values().flatten().filter(has_quorum).max_by_key(|status| (status.term, status.id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn superseded_leader_is_not_the_target() {
+        let newest = |leaders: &[(u64, u64, Option<u64>)]| {
+            let responses = leaders.iter().map(|&(id, term, quorum_age_ms)| {
+                (ReplicaId(id), Ok(wire::StatusResponse { id, term, quorum_age_ms, ..Default::default() }))
+            });
+            newest_leader(&responses.collect()).map(|leader| leader.id)
+        };
+        assert_eq!(newest(&[(1, 5, Some(0)), (2, 4, Some(0))]), Some(1));
+        assert_eq!(newest(&[(1, 4, Some(0)), (2, 4, Some(0)), (3, 4, None)]), Some(2));
+        assert_eq!(newest(&[(1, 4, None), (2, 5, Some(60_000))]), None, "no leader has a quorum");
     }
 }
