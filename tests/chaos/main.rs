@@ -190,7 +190,9 @@ fn number(name: &str) -> Result<Option<u64>, String> {
 async fn run(settings: Settings) -> bool {
     let capabilities = sandbox::capabilities(settings.distance);
     let has_traffic = capabilities.network && Traffic::is_possible();
-    if !has_traffic {
+    if settings.distance.is_some() {
+        println!("  (skipping traffic: CHAOS_DISTANCE is set)");
+    } else if !has_traffic {
         println!("  (skipping traffic: it needs network namespaces, /dev/net/tun and the stock clients)");
     }
     if settings.has_random_faults && !inject_random_faults(&settings, capabilities, has_traffic).await {
