@@ -182,15 +182,10 @@ async fn invalid_role_or_owner_is_rejected() {
 #[tokio::test]
 async fn key_check_avoids_slow_hashing() {
     let network = Network::new().await;
-    // A busy machine slows most requests down, but not the fastest one.
-    let mut fastest = Duration::MAX;
-    for _ in 0..200 {
-        let started = std::time::Instant::now();
-        assert_eq!(network.call(&network.admin, "GET", "/health", Value::Null).await.status, 200);
-        fastest = fastest.min(started.elapsed());
-    }
-    // The limit covers a whole request in a debug build. bcrypt alone would take 50 to 100 ms.
-    assert!(fastest < Duration::from_millis(10), "{fastest:?}");
+    // Every request verifies its key, and bcrypt would take 50 to 100 ms.
+    let view = network.world.cluster.view();
+    assert_eq!(view.api_keys().map(|key| key.hash.slow().is_some()).collect::<Vec<_>>(), [false, false]);
+    assert_eq!(network.call(&network.admin, "GET", "/health", Value::Null).await.status, 200);
 }
 
 #[tokio::test]
