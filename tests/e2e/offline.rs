@@ -104,3 +104,31 @@ async fn hosted_tailnet_has_alerts_a_preview_and_a_wake_button() {
     browser.press("List absent machines").await;
     browser.shows("1 absent machine", TIMEOUT).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make check-all"]
+async fn idle_hosted_tailnets_send_alerts_and_retry_mail() {
+    let cluster =
+        Cluster::start_with(1, Settings { config: "offline_grace: 1s\n".into(), ..Settings::default() }).await;
+    let (alerts, invitations, mut nas) =
+        (MailServer::start().await, MailServer::start().await, Tailscaled::start().await);
+    let cli = |tailnet: &str, line: &str| cluster.cli(1, &format!("--tailnet {tailnet} {line}"));
+    for (tailnet, server) in [("acme", &alerts), ("globex", &invitations)] {
+        cluster.cli(1, &format!("tailnets create {tailnet}"));
+        cli(tailnet, &server.setup);
+    }
+    nas.join(&cluster.url(1), "nas", &cli("acme", "preauthkeys create --tags tag:nas"), &[]);
+    cli(
+        "acme",
+        "settings set node.offline_alerts.nodes nas node.offline_alerts.delay 90s node.offline_alerts.emails a@example.com",
+    );
+    nas.power_off();
+    let busy = invitations.slots.acquire_many(3).await;
+    cli("globex", "users invite bob --email bob@example.com");
+
+    // An idle tailnet stops within 75 seconds. Any further command would start it again.
+    tokio::time::sleep(Duration::from_secs(80)).await;
+    drop(busy);
+    let delivered = || [alerts.count("nas is offline"), invitations.count("TO:<bob@")];
+    eventually("the alert and the invitation arrive", Duration::from_secs(120), || delivered() == [1, 1]).await;
+}

@@ -1,7 +1,8 @@
 //! Starts a hosted tailnet's components when it is used, and stops them when it is idle.
 //!
 //! A tailnet runs on a replica while its clients or admins use that replica. It also runs on the leader after each
-//! change, and while it has deliveries or logins to refresh. Otherwise it is only data.
+//! change, and while it has work that waits for a timer, such as a delivery or an offline alert. Otherwise it is only
+//! data.
 
 mod site;
 
@@ -126,7 +127,11 @@ impl Sites {
         let mut running = self.running();
         running.retain(|id, (site, last_use)| {
             view.hosted(*id).is_some_and(|state| {
-                last_use.elapsed() < IDLE || site.hub.is_in_use() || is_leader && state.has_background_work()
+                // Some tasks clean up after their work has left the state, so that work counts as a use.
+                if is_leader && state.has_background_work() {
+                    *last_use = Instant::now();
+                }
+                last_use.elapsed() < IDLE || site.hub.is_in_use()
             })
         });
         if view.has_hosted() {

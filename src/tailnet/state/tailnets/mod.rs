@@ -266,12 +266,19 @@ impl State {
         self.tailnet().map_or("/console/".into(), |tailnet| format!("/console/?tailnet={}", tailnet.id))
     }
 
-    /// Returns true if the leader has work in this tailnet that no further change would trigger.
+    /// Returns true if the leader has work in this tailnet that no further change would trigger. A hosted
+    /// tailnet's tasks stop when it is idle, so every task that waits for a timer needs a condition here.
     pub fn has_background_work(&self) -> bool {
+        use crate::setting_names::{NODE_CLEANUP_OWNERS, NODE_OFFLINE_ALERTS_NODES};
+        let has_entries =
+            |key| matches!(self.stored_setting(key), Some(crate::settings::StoredValue::Json(list)) if list != "[]");
         self.is_active()
             && (self.webhooks_including_deleted().any(|webhook| self.webhook_queue(webhook.id).pending() > 0)
                 || self.pending_log_entries().next().is_some()
-                || self.refresh_tokens().next().is_some())
+                || self.refresh_tokens().next().is_some()
+                || crate::outbox::waiting(self).next().is_some()
+                || self.challenged_names().next().is_some()
+                || [NODE_OFFLINE_ALERTS_NODES, NODE_CLEANUP_OWNERS].into_iter().any(has_entries))
     }
 
     /// Returns when this tailnet is purged, if it is in the trash.
