@@ -38,23 +38,17 @@ pub async fn start(
         async move {
             let (loader, is_complete) = match preloaded {
                 Some((_, loader, is_complete)) => (loader, is_complete),
-                None => switch(loader(&section, &data_dir, cluster), &sender).await,
+                None => {
+                    let mut loader = loader(&section, &data_dir, cluster);
+                    let is_complete = quorumscale_derp::load_and_publish(&mut loader, &sender).await;
+                    (loader, is_complete)
+                }
             };
             quorumscale_derp::keep_current(loader, section.update_every, is_complete, sender).await;
         }
     };
     spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.derp.clone(), run));
     Ok(receiver)
-}
-
-/// Loads and publishes the map from a new set of sources. Returns the loader, and whether all sources were read.
-async fn switch(mut loader: MapLoader, map: &watch::Sender<Arc<DerpMap>>) -> (MapLoader, bool) {
-    let loaded = loader.load().await;
-    // A mistyped URL must not leave clients without any relays.
-    if loaded.failed.is_empty() || !loaded.map.regions.is_empty() {
-        map.send_replace(Arc::new(loaded.map));
-    }
-    (loader, loaded.failed.is_empty())
 }
 
 fn loader(section: &Derp, data_dir: &Path, cluster: Cluster) -> MapLoader {

@@ -45,6 +45,7 @@ pub use http::router;
 pub use listen::{serve_relay, serve_shared_relay};
 pub use map::{
     LoadedMap, MapError, MapLoader, MapSource, MapSources, Mistake, NodeError, ParseError, check_map, keep_current,
+    load_and_publish,
 };
 pub use mesh::{RelayUser, relay_residents, relay_users, run_mesh};
 pub use port_sharing::PortSharing;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::io::AsyncReadExt;
 
 pub use parse::{Mistake, NodeError, ParseError};
-pub use update::keep_current;
+pub use update::{keep_current, load_and_publish};
 
 /// The maximum size of a map. Tailscale's default map is about 30 KiB.
 const MAX_MAP: usize = 4 * 1024 * 1024;

@@ -247,6 +247,20 @@ async fn map_is_reloaded_periodically() {
 }
 
 #[tokio::test]
+async fn unreadable_new_source_never_empties_the_map() {
+    let loader = |server: &Server| MapLoader::new(MapSources { urls: vec![server.url.clone()], paths: vec![] });
+    let (old, new) = (Server::start(JSON).await, Server::start(JSON).await);
+    let (publish, map) = watch::channel(Arc::new(loader(&old).load().await.map));
+    let mut loader = loader(&new);
+    new.set(StatusCode::NOT_FOUND, "");
+    assert!(!load_and_publish(&mut loader, &publish).await);
+    assert_eq!(regions(&map.borrow()), [1, 2]);
+    new.set(StatusCode::OK, r#"{"Regions":{}}"#);
+    assert!(load_and_publish(&mut loader, &publish).await);
+    assert!(map.borrow().regions.is_empty(), "a valid map may be empty");
+}
+
+#[tokio::test]
 async fn fetch_errors_include_the_cause() {
     let server = Server::start(JSON).await;
     let http = HttpClient::new(RequestLimits { body: 100, ..FETCH });

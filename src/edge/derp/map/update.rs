@@ -46,8 +46,12 @@ pub async fn keep_current(
 }
 
 /// Loads the map, and publishes it if it has changed. Returns whether all sources could be read.
-pub(super) async fn load_and_publish(loader: &mut MapLoader, map: &watch::Sender<Arc<DerpMap>>) -> bool {
+pub async fn load_and_publish(loader: &mut MapLoader, map: &watch::Sender<Arc<DerpMap>>) -> bool {
     let loaded = loader.load().await;
+    // A mistyped URL must not leave clients without any relays.
+    if loaded.map.regions.is_empty() && !loaded.failed.is_empty() {
+        return false;
+    }
     map.send_if_modified(|current| {
         let changed = **current != loaded.map;
         if changed {
