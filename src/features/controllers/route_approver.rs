@@ -11,17 +11,28 @@ use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::{Batch, Change, Command, Node, NodeId, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+
+/// The delay before retrying after the cluster failed to accept a write.
+const RETRY: Duration = Duration::from_secs(1);
 
 /// Approves routes whenever this replica is the leader, until `stop` is canceled.
 pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: CancellationToken) {
     let mut leadership = cluster.leadership();
     let mut batches = cluster.changes();
     let mut before = cluster.view();
-    if cluster.is_leader() {
-        approve_routes_of(&cluster, &policies, announcing(&before)).await;
-    }
+    let (mut pending, mut due) = (BTreeSet::from_iter(announcing(&before)), Instant::now());
     loop {
+        if !cluster.is_leader() {
+            pending.clear();
+        } else if due <= Instant::now()
+            && let Err(error) = approve_routes_of(&cluster, &policies, &mut pending).await
+        {
+            tracing::debug!(%error, "failed to auto-approve routes; retrying");
+            due = Instant::now() + RETRY;
+        }
         let nodes = tokio::select! {
             batch = batches.recv() => match batch {
                 Some(FeedEvent::Batch(batch)) => {
@@ -39,11 +50,10 @@ pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: Cancel
                 Ok(()) => announcing(&cluster.view()),
                 Err(_) => return,
             },
+            () = tokio::time::sleep_until(due), if !pending.is_empty() => continue,
             () = stop.cancelled() => return,
         };
-        if cluster.is_leader() {
-            approve_routes_of(&cluster, &policies, nodes).await;
-        }
+        pending.extend(nodes);
     }
 }
 
@@ -77,14 +87,19 @@ fn touched(before: &State, batch: &Batch) -> Vec<NodeId> {
     changed.filter(differs).chain(of_users.flatten()).collect()
 }
 
-async fn approve_routes_of(cluster: &Cluster, policies: &CompiledPolicies, nodes: Vec<NodeId>) {
+/// Checks the pending nodes, and removes each one once it needs no further write.
+async fn approve_routes_of(
+    cluster: &Cluster,
+    policies: &CompiledPolicies,
+    pending: &mut BTreeSet<NodeId>,
+) -> Result<(), Unavailable> {
     let command = |view: &State, id: NodeId| {
         let node = view.node(id)?;
         let (routes, owner) = (missing(policies, view, node), node.owner.clone());
         let policy_version = view.policy_version();
         (!routes.is_empty()).then_some(Command::ApproveRoutes { id, owner, routes, policy_version })
     };
-    for id in nodes {
+    while let Some(id) = pending.pop_first() {
         // Most nodes announce no routes, so skip the linearizable read for them.
         if command(&cluster.view(), id).is_none() {
             continue;
@@ -92,12 +107,15 @@ async fn approve_routes_of(cluster: &Cluster, policies: &CompiledPolicies, nodes
         let decide = |view: &Arc<State>| command(view, id).ok_or(NotApproved::NothingMissing);
         let error = match cluster.write_optimistic(&RequestContext::default(), decide).await {
             Ok(Ok(_)) | Err(NotApproved::NothingMissing) => continue,
-            Ok(Err(error)) => error,
-            Err(NotApproved::Unavailable(error)) => WriteError::Unavailable(error),
+            Ok(Err(WriteError::Refused(error))) => error,
+            Ok(Err(WriteError::Unavailable(error))) | Err(NotApproved::Unavailable(error)) => {
+                pending.insert(id);
+                return Err(error);
+            }
         };
-        // A missed approval is retried after the next election, when the new leader checks all nodes.
         tracing::warn!(node = %id, %error, "failed to auto-approve routes");
     }
+    Ok(())
 }
 
 /// The reason that an approval was not written.
@@ -131,6 +149,17 @@ mod tests {
 
     const POLICY: &str = r#"{"tagOwners": {"tag:r": []},
         "autoApprovers": {"routes": {"10.0.0.0/8": ["tag:r"]}, "exitNode": ["tag:r"]}}"#;
+
+    fn cluster() -> Cluster {
+        Cluster::in_memory(Settings {
+            prefix_v4: None,
+            prefix_v6: None,
+            allocation: Allocation::Sequential,
+            base_domain: String::new(),
+            node_expiry: Duration::ZERO,
+            ephemeral_timeout: Duration::ZERO,
+        })
+    }
 
     async fn register(cluster: &Cluster) {
         let hash = SecretHash::of("k");
@@ -175,14 +204,7 @@ mod tests {
     #[tokio::test]
     async fn approves_on_announcement_and_policy_change() {
         for policy_first in [true, false] {
-            let cluster = Cluster::in_memory(Settings {
-                prefix_v4: None,
-                prefix_v6: None,
-                allocation: Allocation::Sequential,
-                base_domain: String::new(),
-                node_expiry: std::time::Duration::ZERO,
-                ephemeral_timeout: std::time::Duration::ZERO,
-            });
+            let cluster = cluster();
             let stop = CancellationToken::new();
             tokio::spawn(run(cluster.clone(), Arc::default(), stop.clone()));
             if policy_first {
@@ -195,5 +217,21 @@ mod tests {
             assert_eq!(approved(&cluster).await, ["0.0.0.0/0", "10.1.0.0/16", "::/0"]);
             stop.cancel();
         }
+    }
+
+    #[tokio::test]
+    async fn failed_approval_is_retried() {
+        let cluster = cluster();
+        set_policy(&cluster).await;
+        register(&cluster).await;
+        cluster.set_quorum(false);
+        tokio::spawn(run(cluster.clone(), Arc::default(), CancellationToken::new()));
+        // This read fails after the same delay as the approver's.
+        assert!(cluster.linearizable().await.is_err());
+        tokio::time::sleep(RETRY / 2).await;
+        assert!(cluster.view().nodes().all(|node| node.approved_routes.is_empty()));
+        cluster.set_quorum(true);
+        let routes = tokio::time::timeout(60 * RETRY, approved(&cluster)).await.expect("a retry");
+        assert_eq!(routes, ["0.0.0.0/0", "10.1.0.0/16", "::/0"]);
     }
 }
