@@ -3,7 +3,7 @@
 
 use super::directory::SavedBackup;
 use super::file::{self, Decoded};
-use super::names::BackupNames;
+use super::names::{self, BackupNames};
 use super::{BackupError, EncryptionKey};
 use bytes::{Buf, Bytes};
 use quorumscale_s3::{S3Client, S3Location, S3Url};
@@ -11,6 +11,7 @@ use quorumscale_util::boxed;
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// The maximum number of objects to download when searching for a valid backup. After a key change, none of the old
@@ -86,9 +87,9 @@ impl BackupBucket {
     }
 
     /// Deletes all backups except the newest `keep` and the one that was just `saved`.
-    pub async fn rotate(&self, keep: usize, saved: &str) -> Result<(), BackupError> {
+    pub async fn rotate(&self, keep: usize, interval: Duration, saved: &str) -> Result<(), BackupError> {
         let names = self.list().await?;
-        for name in names[..names.len().saturating_sub(keep)].iter().filter(|name| *name != saved) {
+        for name in outdated(&names, keep, interval).iter().filter(|name| *name != saved) {
             self.client.delete(&self.prefix, name).await?;
             tracing::info!("deleted the backup {}: cluster.backup.keep is {keep}", self.prefix.join(name));
         }
@@ -112,6 +113,26 @@ impl BackupBucket {
             self.key = Some(key.clone());
         }
     }
+}
+
+/// Returns the names that are older than the newest `keep` backups. `sorted` starts with the oldest one.
+///
+/// An upload that could not be read back stays in the bucket, and is repeated every few minutes. Uploads within one
+/// `interval` therefore count once, or an hour of retries would displace a week of backups.
+fn outdated(sorted: &[String], keep: usize, interval: Duration) -> &[String] {
+    // Names have a resolution of one second.
+    let spacing = (interval / 10 * 9).saturating_sub(Duration::from_secs(1));
+    let (mut count, mut last_counted) = (0, None);
+    for (position, name) in sorted.iter().enumerate().rev() {
+        if count == keep {
+            return &sorted[..=position];
+        }
+        let Some(time) = names::parse(name).and_then(|(_, time)| names::parse_timestamp(time)) else { continue };
+        if last_counted.is_none_or(|last| time + spacing <= last) {
+            (count, last_counted) = (count + 1, Some(time));
+        }
+    }
+    &[]
 }
 
 /// Downloads and verifies a backup, and collects its records in `R`. Nothing is written to disk.

@@ -138,11 +138,12 @@ impl Keeper {
     }
 
     async fn save_to_bucket(&mut self, now: Time) -> Result<(), BackupError> {
-        let (name, key, keep) = (self.names.at(now), self.schedule.key.load()?, self.schedule.keep);
+        let (name, key) = (self.names.at(now), self.schedule.key.load()?);
+        let BackupSchedule { keep, interval, .. } = self.schedule;
         let file = self.write(&self.source.options().data_dir.join(OUTGOING), &name, key.clone()).await?;
         let Some(bucket) = self.bucket()? else { return Ok(()) };
         log(&bucket.store(&name, &file.path, &key).await?);
-        bucket.rotate(keep, &name).await
+        bucket.rotate(keep, interval, &name).await
     }
 
     fn bucket(&mut self) -> Result<Option<&mut BackupBucket>, BackupError> {

@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+const HOUR: Duration = Duration::from_secs(3600);
+
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Fault {
     #[default]
@@ -142,9 +144,25 @@ async fn retention_spares_other_clusters() {
         s3.store(cluster, hour).await.unwrap();
     }
     s3.storage.lock().unwrap().objects.insert("vpn/quorumscale-aaaa-manual.snapshot".into(), Bytes::new());
-    s3.bucket("aaaa").rotate(2, &name("aaaa", 3)).await.unwrap();
+    s3.bucket("aaaa").rotate(2, HOUR, &name("aaaa", 3)).await.unwrap();
     let expected = [name("aaaa", 2), name("aaaa", 3), "quorumscale-aaaa-manual.snapshot".into(), name("bbbb", 0)];
     assert_eq!(s3.names(), expected);
+}
+
+#[tokio::test]
+async fn retried_uploads_do_not_displace_older_backups() {
+    let s3 = Fixture::start().await;
+    // The uploads of the fourth day are retries whose read-back failed.
+    for hour in [0, 24, 48, 72, 73, 74, 75] {
+        s3.store("aaaa", hour).await.unwrap();
+    }
+    s3.bucket("aaaa").rotate(3, 24 * HOUR, &name("aaaa", 75)).await.unwrap();
+    assert_eq!(s3.names(), [24, 48, 72, 73, 74, 75].map(|hour| name("aaaa", hour)));
+    for hour in [99, 123] {
+        s3.store("aaaa", hour).await.unwrap();
+    }
+    s3.bucket("aaaa").rotate(3, 24 * HOUR, &name("aaaa", 123)).await.unwrap();
+    assert_eq!(s3.names(), [75, 99, 123].map(|hour| name("aaaa", hour)));
 }
 
 #[tokio::test]
@@ -202,7 +220,7 @@ async fn any_one_request_may_fail_on_a_bucket_that_forbids_overwrites() {
                 fixture.store("a", hour).await.unwrap();
             }
         }
-        fixture.bucket("a").rotate(1, &name("a", 2)).await.unwrap();
+        fixture.bucket("a").rotate(1, HOUR, &name("a", 2)).await.unwrap();
         assert_eq!(fixture.names(), [name("a", 2)], "{hiccup:?}");
         assert!(fixture.bucket("a").newest(&key(1)).await.unwrap().is_some(), "{hiccup:?}");
         let restored = crate::archive::recover(&storage, &key(1), None, None, &mut |_| ()).await.unwrap();

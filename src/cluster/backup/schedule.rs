@@ -166,7 +166,7 @@ impl Planner {
             attempt.filter(|attempt| now.duration_since(attempt.requested_at) < grace)
         };
         // A replica with neither a new backup nor a problem has lost the request: it restarted, its schedule changed,
-        // or the request never arrived. Retry only once, because the backup may be what makes it restart.
+        // or the request never arrived. Retry only once, because the backup may have caused the restart.
         let eligible = eligible.into_iter().filter(|(id, _, backups)| {
             recent_attempt(id).is_none_or(|attempt| backups.problem.is_empty() && !attempt.is_retry)
         });
