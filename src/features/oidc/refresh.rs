@@ -21,7 +21,7 @@
 //! - A refresh failed or was postponed. A response that contained a rotated token may have been lost, and an outage of
 //!   UserInfo prevents the login that would replace an expired token.
 //! - The leader changed or restarted, or the cluster was restored from a backup.
-//! - `oidc.client_id` changed.
+//! - The identity provider settings changed, which cancels the refreshes in progress.
 //! - The refresh is more than 10 minutes overdue.
 
 use super::claims::Claims;
@@ -35,7 +35,7 @@ use quorumscale_state::{
 };
 use quorumscale_util::sensitive::Sensitive;
 use rand::seq::SliceRandom;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -142,7 +142,7 @@ impl<'a> Refresher<'a> {
         Ok(Self { oidc, idp, interval, leadership, doubtful, backoff: OnceLock::new() })
     }
 
-    /// Waits for the next round, or returns false as soon as the term ends. Rounds are never canceled, because that
+    /// Waits for the next round, or returns false as soon as the term ends. That doesn't cancel a round, which
     /// could lose a rotated token.
     async fn wait_for_next_round(&mut self) -> bool {
         let pause = self
@@ -169,21 +169,24 @@ impl<'a> Refresher<'a> {
         // Rounds can end early, so a fixed order might never reach the last users.
         due.shuffle(&mut rand::rng());
         let mut attempts = self.refresh_all(due.into_iter().map(|(user, _)| user).collect()).await;
+        let mut accepted = BTreeSet::new();
         let (refused, _) = tally(&attempts);
-        let mut sampled = Attempts::new();
         if refused > 0 || attempts.values().any(|it| matches!(it, Attempt::FailedAgain(_))) {
-            sampled = self.refresh_all(self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused))).await;
+            self.check_sample(SAMPLE_SIZE.saturating_sub(refused), &mut attempts, &mut accepted).await;
+            // Users without claims never close the circuit breaker, so check enough of them before it opens.
+            let (now_refused, confirmed) = tally(&attempts);
+            if now_refused == refused && attempts.values().any(|it| matches!(it, Attempt::ClaimsWithheld)) {
+                let missing = refused.saturating_sub(confirmed + accepted.len());
+                self.check_sample(missing, &mut attempts, &mut accepted).await;
+            }
         }
-        // A token that is accepted after the refusals shows that the provider works, even if UserInfo then refuses it.
-        let accepted = sampled.values().filter(|it| matches!(it, Attempt::ClaimsWithheld)).count();
-        attempts.extend(sampled.into_iter().filter(|(_, attempt)| !matches!(attempt, Attempt::Postponed(_))));
         // Leave an incomplete round to the next leader.
         if !self.is_current() {
             return;
         }
 
         let (refused, confirmed) = tally(&attempts);
-        let confirmed = confirmed + accepted;
+        let confirmed = confirmed + accepted.len();
         // Without a whole sample, a mass refusal would look like a single one.
         let lacks_sample = self.backoff.get().is_some() && refused + confirmed < SAMPLE_SIZE;
         let circumstances = Circumstances {
@@ -212,13 +215,29 @@ impl<'a> Refresher<'a> {
         }
     }
 
+    /// Refreshes up to `size` further users. Adds those whose claims are withheld to `accepted`: a token that is accepted
+    /// after the refusals shows that the provider works, even if UserInfo then refuses it.
+    async fn check_sample(&self, size: usize, attempts: &mut Attempts, accepted: &mut BTreeSet<UserId>) {
+        let sampled = self.refresh_all(self.sample(attempts, accepted, size)).await;
+        accepted.extend(sampled.iter().filter(|(_, it)| matches!(it, Attempt::ClaimsWithheld)).map(|(user, _)| *user));
+        attempts.extend(sampled.into_iter().filter(|(_, attempt)| !matches!(attempt, Attempt::Postponed(_))));
+    }
+
     /// Returns users to check after a refusal, least recently confirmed first. Users whose token was accepted in this
     /// round qualify too, because the provider may have started to refuse everyone in the middle of it.
-    fn sample(&self, attempts: &Attempts, size: usize) -> Vec<UserId> {
+    fn sample(&self, attempts: &Attempts, accepted: &BTreeSet<UserId>, size: usize) -> Vec<UserId> {
         let view = self.cluster().view();
+        // Only users with claims can show that the `allowed_*` lists are correct.
+        let needs_claims = attempts.values().any(
+            |it| matches!(it, Attempt::Refused(user) if user.refusal == Refusal::Claims && user.token.grace.is_none()),
+        );
         let is_in_good_standing = |(user, token): &(UserId, &Arc<RefreshToken>)| {
             token.grace.is_none()
-                && matches!(attempts.get(user), None | Some(Attempt::Confirmed | Attempt::ClaimsWithheld))
+                && match attempts.get(user) {
+                    None | Some(Attempt::Confirmed) => true,
+                    Some(Attempt::ClaimsWithheld) => !needs_claims && !accepted.contains(user),
+                    Some(_) => false,
+                }
         };
         let mut candidates: Vec<_> = tokens_of(&view, self.idp).filter(is_in_good_standing).collect();
         candidates.sort_by_key(|(_, token)| token.refreshed);

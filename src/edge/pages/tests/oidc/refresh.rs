@@ -236,16 +236,33 @@ async fn mass_refusal_can_start_at_any_point_of_a_round() {
 
 #[tokio::test]
 async fn accepted_tokens_rule_out_a_mass_refusal_even_without_claims() {
-    let world = World::refreshing(|rules| rules).await;
-    let leavers = ["eve", "fay", "gus"];
-    let everyone = [TEAM.as_slice(), &leavers].concat();
+    // The last case has more leavers than a sample has users.
+    for count in [3, 6, 11] {
+        let names: Vec<_> = (0..=2 * count).map(|number| format!("user{number}")).collect();
+        let everyone: Vec<_> = names.iter().map(String::as_str).collect();
+        let (leavers, others) = everyone.split_at(count);
+        let world = World::refreshing(|rules| rules).await;
+        let mut leader = world.lead(&everyone).await;
+        others.iter().for_each(|name| world.fake.set_account(json!({ "sub": name })));
+        world.fake.says_nothing_of_users(403);
+        leavers.iter().for_each(|name| world.fake.revoke(name));
+        world.next_hour(&mut leader, &everyone).await;
+        assert!(leavers.iter().all(|name| world.status(name) == Disabled), "{count} leavers");
+        assert!(others.iter().all(|name| world.status(name) == Active), "{count} leavers");
+    }
+}
+
+#[tokio::test]
+async fn users_without_claims_do_not_vouch_for_the_allowed_lists() {
+    let world = World::refreshing(restricted).await;
+    let refused = ["eve", "fay", "gus"];
+    let everyone = [TEAM.as_slice(), &refused].concat();
     let mut leader = world.lead(&everyone).await;
     TEAM.iter().for_each(|name| world.fake.set_account(json!({ "sub": name })));
     world.fake.says_nothing_of_users(403);
-    leavers.iter().for_each(|name| world.fake.revoke(name));
+    refused.iter().for_each(|name| world.fake.set_account(world.account(name, &json!({ "groups": ["other"] }))));
     world.next_hour(&mut leader, &everyone).await;
-    assert_eq!(leavers.map(|name| world.status(name)), [Disabled; 3]);
-    assert_eq!(TEAM.map(|name| world.status(name)), [Active; 4]);
+    assert_eq!(refused.map(|name| world.status(name)), [InGrace; 3]);
 }
 
 #[tokio::test]
