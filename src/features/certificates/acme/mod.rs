@@ -199,7 +199,10 @@ impl Acme {
                 let now = self.cluster.now();
                 let failures = record.trouble.as_ref().map_or(0, |trouble| trouble.failures) + 1;
                 let end = record.issued.as_ref().map(|issued| issued.not_after);
-                let next = schedule::retry(now, failures, end, retry_delay, rand::random());
+                // An admin may have corrected the settings while this attempt used the old ones.
+                let is_outdated = attempt.https != self.https.get() && retry_delay.is_none();
+                let next =
+                    if is_outdated { now } else { schedule::retry(now, failures, end, retry_delay, rand::random()) };
                 CertificateStep::Failed { reason, next, ends_order }
             }
         };

@@ -143,6 +143,19 @@ async fn headscale_certificate_is_reused() {
     assert!(acme.served.get().is_some());
 }
 
+#[tokio::test]
+async fn correction_during_an_attempt_skips_the_backoff() {
+    for is_corrected in [false, true] {
+        let (directory, orders) = failing_ca(false).await;
+        let mut acme = acme_at(&directory, AcmeChallenge::TlsAlpn);
+        // The settings change once the CA has received the order.
+        acme.https = Live::new(move || Https { for_nodes: is_corrected && !orders.is_empty(), ..Https::default() });
+        acme.attempt(&acme.record()).await;
+        assert!(acme.record().trouble.is_some());
+        assert_eq!(is_due(&acme.record(), Time(0), acme.cluster.now()), is_corrected);
+    }
+}
+
 /// Starts a CA that fails every order. Returns its directory URL and the orders that it receives. `replaces` controls
 /// whether an order may replace a certificate.
 async fn failing_ca(replaces: bool) -> (String, UnboundedReceiver<Value>) {
