@@ -66,7 +66,7 @@ impl ClockKeeper {
             return None;
         }
         let view = self.node.feed().view();
-        let now = self.clocks.agreed(self.node.members().len())?;
+        let now = self.clocks.agreed(&self.node.voters())?;
         let (at, before) = std::mem::replace(&mut self.last_reading, (Instant::now(), now));
         if now.since(before) > at.elapsed() + CLOCK_PULSE {
             tracing::warn!(

@@ -2,7 +2,7 @@
 //! expire keys and nodes. Replicas therefore exchange their clock readings, and keep their time near the median.
 
 use quorumscale_state::{ReplicaId, Time};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -65,12 +65,12 @@ impl PeerClocks {
         }
     }
 
-    /// Returns [`Self::now`] if the clocks of more than half of the `members` agree with it.
-    pub fn agreed(&self, members: usize) -> Option<Time> {
+    /// Returns [`Self::now`] if the clocks of more than half of the `voters` agree with it. Call it on a voter.
+    pub fn agreed(&self, voters: &BTreeSet<ReplicaId>) -> Option<Time> {
         let now = self.now();
         let is_close = |time: &Time| time.since(now).max(now.since(*time)) <= 2 * MAX_SKEW;
-        let agreeing = self.readings().into_iter().chain([self.own()]).filter(is_close).count();
-        (2 * agreeing > members).then_some(now)
+        let agreeing = self.readings(|id| voters.contains(id)).into_iter().chain([self.own()]).filter(is_close).count();
+        (2 * agreeing > voters.len()).then_some(now)
     }
 
     /// Describes the local clock's skew if it exceeds `MAX_SKEW`.
@@ -91,7 +91,7 @@ impl PeerClocks {
     /// Returns the median of all known clocks (the lower of the middle two), or `None` if no other
     /// clock is known.
     fn median(&self, own: Time) -> Option<Time> {
-        let mut all = self.readings();
+        let mut all = self.readings(|_| true);
         if all.is_empty() {
             return None;
         }
@@ -100,12 +100,18 @@ impl PeerClocks {
         all.get((all.len() - 1) / 2).copied()
     }
 
-    /// Estimates the current time on each replica that has responded recently.
-    fn readings(&self) -> Vec<Time> {
+    /// Estimates the current time on each of the selected replicas that has responded recently.
+    fn readings(&self, is_selected: impl Fn(&ReplicaId) -> bool) -> Vec<Time> {
         let now = Instant::now();
         let recent = |sample: &&ClockSample| now.saturating_duration_since(sample.at) < RECENT;
         let estimate = |sample: &ClockSample| sample.time + now.saturating_duration_since(sample.at);
-        self.peers().values().filter(recent).map(estimate).collect()
+        self.peers()
+            .iter()
+            .filter(|(id, _)| is_selected(id))
+            .map(|(_, sample)| sample)
+            .filter(recent)
+            .map(estimate)
+            .collect()
     }
 
     fn peers(&self) -> std::sync::MutexGuard<'_, BTreeMap<ReplicaId, ClockSample>> {
@@ -147,9 +153,11 @@ mod tests {
 
     #[tokio::test]
     async fn one_clock_of_three_is_not_an_agreement() {
-        assert_eq!(clocks(0, &[-HOUR]).agreed(3), None);
-        assert_eq!(clocks(0, &[]).agreed(3), None);
-        assert!(clocks(HOUR, &[0, 0]).agreed(3).is_some() && clocks(0, &[]).agreed(1).is_some());
+        let voters = |count| (1..=count).map(ReplicaId).collect();
+        assert_eq!(clocks(0, &[-HOUR]).agreed(&voters(3)), None);
+        assert_eq!(clocks(0, &[]).agreed(&voters(3)), None);
+        assert!(clocks(HOUR, &[0, 0]).agreed(&voters(3)).is_some() && clocks(0, &[]).agreed(&voters(1)).is_some());
+        assert_eq!(clocks(0, &[HOUR, -HOUR, 0]).agreed(&voters(3)), None, "replica 4 is a learner");
     }
 
     #[tokio::test]

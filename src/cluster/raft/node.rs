@@ -116,6 +116,11 @@ impl RaftNode {
         Self::members_of(&self.raft.metrics().borrow_watched())
     }
 
+    /// Returns the members that count toward a majority. A learner may have been dead since its join failed.
+    pub fn voters(&self) -> BTreeSet<ReplicaId> {
+        self.members().into_iter().filter_map(|(id, (_, votes))| votes.then_some(id)).collect()
+    }
+
     /// Returns the members in a copy of the metrics, for callers that need a consistent picture.
     pub fn members_of(metrics: &Metrics) -> BTreeMap<ReplicaId, (String, bool)> {
         let stored = &metrics.membership_config;

@@ -100,8 +100,8 @@ impl RollbackGuard {
     }
 
     fn last_resort(&self, responses: &ProbeResults) -> Option<LogId> {
-        let voters = self.node.members().into_iter().filter(|(_, (_, votes))| *votes);
-        let statuses: Vec<_> = voters.map(|(id, _)| responses.get(&id)?.as_ref().ok()).collect::<Option<_>>()?;
+        let voters = self.node.voters().into_iter();
+        let statuses: Vec<_> = voters.map(|id| responses.get(&id)?.as_ref().ok()).collect::<Option<_>>()?;
         let intact = statuses.iter().filter(|status| !status.rolled_back).count();
         let newest = statuses.iter().filter_map(|status| wire::from_wire(status.last_log.as_ref())).max();
         newest.filter(|_| 2 * intact <= statuses.len())

@@ -58,6 +58,13 @@ impl Cluster {
         self.replica.node.members().into_iter().map(|(id, (address, _))| (id, address)).collect()
     }
 
+    /// Returns true if `replicas` include more than half of the voters.
+    #[doc(hidden)]
+    pub fn is_majority(&self, replicas: &[ReplicaId]) -> bool {
+        let voters = self.replica.node.voters();
+        2 * voters.iter().filter(|id| replicas.contains(id)).count() > voters.len()
+    }
+
     /// Asks a member for its status. Returns true if this run of it responds, is up to date and can serve clients.
     pub async fn serves_clients(&self, run: LeaseHolder) -> bool {
         let Some(address) = self.replica.node.address(run.replica) else { return false };

@@ -308,6 +308,7 @@ async fn autopilot_follows_its_settings() {
     let rules = Autopilot { dead_server_last_contact_threshold: Duration::from_secs(1), ..Autopilot::default() };
     cluster.add_silent(ReplicaId(2));
     eventually("the learner is a member", || cluster.peer_addresses().len() == 2).await;
+    assert!(cluster.is_majority(&[ReplicaId(1)]) && !cluster.is_majority(&[ReplicaId(2)]), "only voters count");
     cluster.set_autopilot(Autopilot { cleanup_dead_servers: true, ..rules });
     eventually("the dead learner is removed", || cluster.peer_addresses().len() == 1).await;
 

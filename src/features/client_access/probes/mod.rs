@@ -106,9 +106,10 @@ async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
         return None;
     }
     let members = cluster.peer_addresses();
-    let reports: Vec<_> = members.iter().filter_map(|(id, _)| recent_report(cluster, *id)).collect();
+    let (reporters, reports): (Vec<_>, Vec<_>) =
+        members.iter().filter_map(|(id, _)| Some((*id, recent_report(cluster, *id)?))).unzip();
     // To a leader that was paused or cut off, every other replica looks silent.
-    if 2 * reports.len() <= members.len() {
+    if !cluster.is_majority(&reporters) {
         return None;
     }
     for record in view.replicas() {
@@ -129,5 +130,6 @@ async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
             break;
         }
     }
-    decision::warning(&reports)
+    // A single voter's failed probes only show that its learners are down.
+    decision::warning(&reports).filter(|_| reports.len() > 1)
 }
