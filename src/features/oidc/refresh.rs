@@ -221,16 +221,16 @@ impl<'a> Refresher<'a> {
         let sampled = self.refresh_all(self.sample(attempts, accepted, size)).await;
         accepted.extend(sampled.iter().filter(|(_, it)| matches!(it, Attempt::ClaimsWithheld)).map(|(user, _)| *user));
         attempts.extend(sampled.into_iter().filter(|(_, attempt)| !matches!(attempt, Attempt::Postponed(_))));
+        if has_refused_claims(attempts) {
+            accepted.clear();
+        }
     }
 
     /// Returns users to check after a refusal, least recently confirmed first. Users whose token was accepted in this
     /// round qualify too, because the provider may have started to refuse everyone in the middle of it.
     fn sample(&self, attempts: &Attempts, accepted: &BTreeSet<UserId>, size: usize) -> Vec<UserId> {
         let view = self.cluster().view();
-        // Only users with claims can show that the `allowed_*` lists are correct.
-        let needs_claims = attempts.values().any(
-            |it| matches!(it, Attempt::Refused(user) if user.refusal == Refusal::Claims && user.token.grace.is_none()),
-        );
+        let needs_claims = has_refused_claims(attempts);
         let is_in_good_standing = |(user, token): &(UserId, &Arc<RefreshToken>)| {
             token.grace.is_none()
                 && match attempts.get(user) {
@@ -419,6 +419,13 @@ pub(super) fn tokens_of<'s>(
 ) -> impl Iterator<Item = (UserId, &'s Arc<RefreshToken>)> {
     let is_enabled = |id: UserId| state.user(id).is_some_and(|user| !user.is_disabled());
     state.refresh_tokens().filter(move |(user, token)| token.issuer == idp.rules.issuer && is_enabled(*user))
+}
+
+/// Returns true if a user's claims newly violate the `allowed_*` lists. Only users with claims can show that the lists
+/// are correct.
+fn has_refused_claims(attempts: &Attempts) -> bool {
+    let is_new = |user: &RefusedUser| user.refusal == Refusal::Claims && user.token.grace.is_none();
+    attempts.values().any(|it| matches!(it, Attempt::Refused(user) if is_new(user)))
 }
 
 /// Counts the new refusals and the confirmations. Repeated refusals are not evidence of a provider fault.

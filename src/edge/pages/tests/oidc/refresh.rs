@@ -254,15 +254,17 @@ async fn accepted_tokens_rule_out_a_mass_refusal_even_without_claims() {
 
 #[tokio::test]
 async fn users_without_claims_do_not_vouch_for_the_allowed_lists() {
-    let world = World::refreshing(restricted).await;
     let refused = ["eve", "fay", "gus"];
     let everyone = [TEAM.as_slice(), &refused].concat();
-    let mut leader = world.lead(&everyone).await;
-    TEAM.iter().for_each(|name| world.fake.set_account(json!({ "sub": name })));
-    world.fake.says_nothing_of_users(403);
-    refused.iter().for_each(|name| world.fake.set_account(world.account(name, &json!({ "groups": ["other"] }))));
-    world.next_hour(&mut leader, &everyone).await;
-    assert_eq!(refused.map(|name| world.status(name)), [InGrace; 3]);
+    for due in [everyone.as_slice(), &refused] {
+        let world = World::refreshing(restricted).await;
+        let mut leader = world.lead(&everyone).await;
+        TEAM.iter().for_each(|name| world.fake.set_account(json!({ "sub": name })));
+        world.fake.says_nothing_of_users(403);
+        refused.iter().for_each(|name| world.fake.set_account(world.account(name, &json!({ "groups": ["other"] }))));
+        world.next_hour(&mut leader, due).await;
+        assert_eq!(refused.map(|name| world.status(name)), [InGrace; 3], "due: {due:?}");
+    }
 }
 
 #[tokio::test]
