@@ -131,7 +131,7 @@ impl Sites {
                 if is_leader && state.has_background_work() {
                     *last_use = Instant::now();
                 }
-                last_use.elapsed() < IDLE || site.hub.is_in_use()
+                last_use.elapsed() < IDLE || site.is_busy()
             })
         });
         if view.has_hosted() {

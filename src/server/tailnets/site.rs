@@ -209,6 +209,12 @@ impl Site {
         })
     }
 
+    /// Returns true if stopping the tailnet would cut off clients, or lose work that exists only in memory.
+    pub fn is_busy(&self) -> bool {
+        let cluster = &self.control.cluster;
+        self.hub.is_in_use() || !cluster.outdated_nodes().is_empty() || cluster.reported(Concern::DnsProvider).is_some()
+    }
+
     pub fn machine(&self) -> Router {
         let start =
             || quorumscale_control::machine_router(&self.control, self.issuer.clone(), self.dns_provider.clone());
