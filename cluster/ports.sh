@@ -21,10 +21,11 @@ socket_inode() {
   # Listening TCP sockets are in state 0A, and bound UDP sockets in state 07.
   local state=0A
   [ "$protocol" = udp ] && state=07
-  cat "/proc/net/$protocol" "/proc/net/${protocol}6" 2>/dev/null | awk \
+  # Read all input and tolerate a missing IPv6 table: with pipefail, a failure of cat would hide the match.
+  { cat "/proc/net/$protocol" "/proc/net/${protocol}6" 2>/dev/null || true; } | awk \
     -v one="$v4:$port" -v mapped="0000000000000000FFFF0000$v4:$port" \
     -v any4="00000000:$port" -v any6="00000000000000000000000000000000:$port" -v state="$state" '
-    $4 == state && ($2 == one || $2 == mapped || $2 == any4 || $2 == any6) { print $10; found = 1; exit }
+    !found && $4 == state && ($2 == one || $2 == mapped || $2 == any4 || $2 == any6) { print $10; found = 1 }
     END { exit !found }'
 }
 
