@@ -27,15 +27,29 @@ def filter_case(context: schemathesis.HookContext, case: schemathesis.Case) -> b
     return not isinstance(case.query, dict) or len(urlencode(case.query, doseq=True, errors="replace")) < 6000
 
 
+# Replacements for the IDs of resources that must last for the whole run. A dictionary in settled.toml is not enough,
+# because links and generated values bypass it. Node 9 is tagged, so it outlasts any user.
+SPARES: dict[tuple[str, str], dict[str, str]] = {
+    ("POST", "/user/{id}/offboard"): {"1": "3", "2": "3"},
+    ("POST", "/node/{nodeId}/user"): {"9": "13"},
+    ("POST", "/node/{nodeId}/reject"): {"9": "13"},
+    ("DELETE", "/node/{nodeId}"): {"9": "13"},
+}
+
+
 @schemathesis.hook
 def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwargs: dict) -> None:
     """Replaces empty path parameters with an unknown ID, because the path would otherwise name another operation.
 
-    Links copy them from responses, where an empty ID means "none", as in the inbox item of a pending login.
+    Links copy them from responses, where an empty ID means "none", as in the inbox item of a pending login. Also
+    redirects the operations in `SPARES`.
     """
+    spares = SPARES.get((case.method.upper(), case.operation.path.removeprefix("/api/v1")), {})
     for name, value in (case.path_parameters or {}).items():
         if value == "":
             case.path_parameters[name] = "0"
+        elif str(value) in spares:
+            case.path_parameters[name] = spares[str(value)]
 
 
 def prefix(address, length):
