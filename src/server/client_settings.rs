@@ -81,10 +81,7 @@ fn follow(
     spawn_cancellable(stop, restart_on_change(config.clone(), of, configure));
 
     let (cluster, hub, stopped) = (cluster.clone(), hub.clone(), stop.clone());
-    let probe = move |probing: Option<_>| {
-        let prober = probing.map(|probing| router_prober::run(cluster.clone(), hub.clone(), probing, stopped.clone()));
-        async move { _ = futures::future::OptionFuture::from(prober).await }
-    };
+    let probe = move |probing| router_prober::run(cluster.clone(), hub.clone(), probing, stopped.clone());
     spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.probing, probe));
 }
 

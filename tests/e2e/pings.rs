@@ -99,6 +99,29 @@ async fn router_that_hangs_before_its_first_probe_loses_its_route() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn router_recovers_while_probing_is_disabled() {
+    // The grace period cannot cause a failover within the test's timeouts.
+    let cluster =
+        Cluster::start_with(1, Settings { config: "offline_grace: 100s\n".into(), ..Settings::default() }).await;
+    cluster.create_user(1, "alice");
+    let key = cluster.cli(1, "preauthkeys create --user 1 --reusable");
+    let (first, second) = (Tailscaled::start().await, Tailscaled::start().await);
+    for (router, name) in [(&first, "first"), (&second, "second")] {
+        router.join(&cluster.url(1), name, &key, &["--advertise-routes=10.9.0.0/24"]);
+        cluster.shows_online(1, name, true, JOIN_TIMEOUT).await;
+        cluster.cli(1, &format!("nodes approve-routes -i {name} -r 10.9.0.0/24"));
+    }
+    let is_primary = |index: usize| cluster.nodes(1)[index]["subnetRoutes"][0] == "10.9.0.0/24";
+    first.freeze();
+    eventually("the second router takes over", FAILOVER_TIMEOUT, || is_primary(1)).await;
+
+    cluster.cli(1, "settings set node.routes.ha.probe_interval 0s");
+    first.thaw();
+    drop(second);
+    eventually("the first router is a standby again, and takes over", FAILOVER_TIMEOUT, || is_primary(0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn via_grant_leaves_a_hung_router() {
     let cluster = Cluster::start(1).await;
     let policy = serde_json::json!({

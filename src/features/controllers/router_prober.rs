@@ -8,39 +8,77 @@
 //! A client can hang while its stream stays open. Subnet routers that have a standby are therefore probed by the
 //! replica that holds their stream: see "Pings" in docs/contributing/protocol.md. A probe's
 //! result is written to the state only when it changes. A router that is marked as unresponsive stays primary only if
-//! no better router is available. The mark is cleared when the session closes, so a router that reconnects is
-//! considered healthy again.
+//! no better router is available. The mark applies to one session, so a router that reconnects is considered
+//! healthy again.
 //!
 //! The same mark avoids the offline grace period when a router closes its connection (`netmap/session.rs`), or when its
 //! replica is lost (`leader_tasks`). A router that reconnects within two seconds keeps its routes.
+//!
+//! With probing disabled, marked nodes are still pinged until they respond. Otherwise a mark would last as long as the
+//! session, because nothing else clears one that an earlier probe or an earlier leader has set.
 
 use futures::future::join_all;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_config::RouterProbing;
 use quorumscale_netmap::Hub;
-use quorumscale_state::{Command, Probe, SessionId};
+use quorumscale_state::{Command, NodeId, Probe, SessionId, State};
+use std::time::Duration;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
+/// How often marked nodes are pinged while probing is disabled.
+const RECOVERY_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The timeout of those pings. It is long, because slow links are a common reason to disable probing.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Periodically pings the redundant subnet routers and service hosts until `stop` is canceled.
-pub async fn run(cluster: Cluster, hub: Hub, probing: RouterProbing, stop: CancellationToken) {
-    let mut round = tokio::time::interval(probing.interval);
+pub async fn run(cluster: Cluster, hub: Hub, probing: Option<RouterProbing>, stop: CancellationToken) {
+    let mut round = tokio::time::interval(probing.map_or(RECOVERY_INTERVAL, |probing| probing.interval));
     round.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             _ = round.tick() => {}
             () = stop.cancelled() => return,
         }
-        let nodes = cluster.view().failover_candidates();
-        let outcomes = join_all(nodes.into_iter().map(|node| hub.probe(node, probing.timeout))).await;
-        let view = cluster.view();
-        let is_silent = |session: SessionId| view.node(session.node).is_some_and(|n| n.silent_in == Some(session));
-        let is_change = |probe: &Probe| probe.answered == is_silent(probe.session);
-        let probes: Vec<_> = outcomes.into_iter().flatten().filter(is_change).collect();
-        if !probes.is_empty() {
-            report(&cluster, probes).await;
+        match probing {
+            Some(probing) => probe_all(&cluster, &hub, probing.timeout).await,
+            None => recover_marked(&cluster, &hub).await,
         }
     }
+}
+
+async fn probe_all(cluster: &Cluster, hub: &Hub, timeout: Duration) {
+    let nodes = cluster.view().failover_candidates();
+    let outcomes = join_all(nodes.into_iter().map(|node| hub.probe(node, timeout))).await;
+    let view = cluster.view();
+    let is_silent = |session: SessionId| marked_session(&view, session.node) == Some(session);
+    let is_change = |probe: &Probe| probe.answered == is_silent(probe.session);
+    let probes: Vec<_> = outcomes.into_iter().flatten().filter(is_change).collect();
+    if !probes.is_empty() {
+        report(cluster, probes).await;
+    }
+}
+
+/// Clears the marks of the nodes that respond. Each response is reported at once: after waiting for a hung node, it
+/// could clear a mark that was set in the meantime.
+async fn recover_marked(cluster: &Cluster, hub: &Hub) {
+    let marked: Vec<_> = {
+        let view = cluster.view();
+        view.failover_candidates().into_iter().filter_map(|node| marked_session(&view, node)).collect()
+    };
+    join_all(marked.into_iter().map(|session| async move {
+        let probe = hub.probe(session.node, RECOVERY_TIMEOUT).await;
+        if let Some(probe) = probe.filter(|probe| probe.answered && probe.session == session) {
+            report(cluster, vec![probe]).await;
+        }
+    }))
+    .await;
+}
+
+/// Returns the open session in which the node is marked as unresponsive.
+fn marked_session(view: &State, node: NodeId) -> Option<SessionId> {
+    view.node(node)?.silent_in.filter(|marked| view.sessions_of(node).any(|open| open == *marked))
 }
 
 async fn report(cluster: &Cluster, probes: Vec<Probe>) {
