@@ -215,8 +215,8 @@ impl<'a> Refresher<'a> {
         }
     }
 
-    /// Refreshes up to `size` further users. Adds those whose claims are withheld to `accepted`: a token that is accepted
-    /// after the refusals shows that the provider works, even if UserInfo then refuses it.
+    /// Refreshes up to `size` further users. Adds those whose claims are withheld to `accepted`: a token that is
+    /// accepted after the refusals shows that the provider works, even if UserInfo then refuses it.
     async fn check_sample(&self, size: usize, attempts: &mut Attempts, accepted: &mut BTreeSet<UserId>) {
         let sampled = self.refresh_all(self.sample(attempts, accepted, size)).await;
         accepted.extend(sampled.iter().filter(|(_, it)| matches!(it, Attempt::ClaimsWithheld)).map(|(user, _)| *user));
