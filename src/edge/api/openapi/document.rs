@@ -138,19 +138,22 @@ fn tag(path: &str) -> &'static str {
     }
 }
 
-/// Returns the parameters of a path template. All except names, prefixes and the IDs of keys are numbers.
+/// Returns the parameters of a path template. A parameter is text unless it is listed, so that a new one is never
+/// documented as stricter than it is.
 fn path_parameters(path: &str) -> Vec<Value> {
     let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+    let has_textual_id = ["/keys/{id}", "/sessions/{id}", "/webhooks/{id}"].iter().any(|part| path.contains(part));
     let schema = |name: &str| match name {
         "newName" if path.starts_with("/node") => schema::of::<formats::NodeName>(),
         "newName" => schema::of::<formats::UserName>(),
         "attributeKey" => schema::of::<formats::AttributeName>(),
         "service" => schema::of::<formats::ServiceNameOrLabel>(),
         "serviceName" => schema::of::<formats::ServiceName>(),
-        "prefix" => json!({"type": "string", "minLength": 1}),
-        "id" if path.starts_with("/tailnet/{tailnet}/keys") => json!({"type": "string", "minLength": 1}),
-        "tailnet" => json!({"type": "string", "minLength": 1, "examples": ["-"]}),
-        _ => schema::of::<formats::Id>(),
+        "authId" => schema::of::<formats::AuthId>(),
+        "tailnet" | "organization" => json!({"type": "string", "minLength": 1, "examples": ["-"]}),
+        "id" if !has_textual_id => schema::of::<formats::Id>(),
+        "nodeId" | "oldId" | "version" => schema::of::<formats::Id>(),
+        _ => json!({"type": "string", "minLength": 1}),
     };
     let bounded = |mut schema: Value| {
         if schema["type"] == "string" && schema["maxLength"].as_u64().is_none_or(|limit| limit > IN_PATH) {

@@ -2,6 +2,7 @@
 
 use crate::Options;
 use crate::rest::body::Body;
+use crate::rest::bounds::IN_PATH;
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
@@ -44,6 +45,11 @@ async fn change(
     Path(name): Path<String>,
     Body(change): Body<GroupChange>,
 ) -> Result<Json<Empty>, OperationError> {
+    let length = name.chars().count() as u64;
+    if length > IN_PATH {
+        let message = format!("the group's name has {length} characters, but the limit is {IN_PATH}: shorten it");
+        return Err(OperationError::bad_request(message));
+    }
     groups::edit(&options, author, ctx, &name, Some(change)).await.map(|()| Json(Empty {}))
 }
 

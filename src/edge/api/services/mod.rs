@@ -24,7 +24,7 @@ use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::services::{self, Definition, Mode, invalid, parse_tags};
 use quorumscale_admin::{WriteContext, formats};
-use quorumscale_state::{HostDecision, ServiceName, ServicePorts, ServiceSpec};
+use quorumscale_state::{HostDecision, MAX_SERVICE_PORTS, ServiceName, ServicePorts, ServiceSpec};
 use render::Renderer;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -89,7 +89,7 @@ struct Fields {
     #[schemars(with = "formats::ServiceNameOrLabel")]
     name: Option<String>,
     /// The ports that a host must serve. A number without a protocol is a TCP port.
-    #[schemars(with = "Vec<formats::ServicePort>")]
+    #[schemars(with = "Vec<formats::ServicePort>", length(max = MAX_SERVICE_PORTS))]
     ports: Option<Vec<String>>,
     /// Tags that select the service in grants and `autoApprovers`. The policy must define them.
     #[schemars(with = "Vec<formats::Tag>")]

@@ -103,6 +103,34 @@ fn request_schemas_follow_their_types() {
     assert_eq!(names, ["id", "name", "email", "stale"]);
 }
 
+#[test]
+fn only_ids_in_paths_are_numbers() {
+    for version in VERSIONS {
+        for (path, methods) in version.document()["paths"].as_object().unwrap() {
+            let parameters = methods.as_object().unwrap().values().flat_map(|it| it["parameters"].as_array().unwrap());
+            for parameter in parameters.filter(|it| it["in"] == "path" && it["schema"]["format"] == "uint64") {
+                let name = parameter["name"].as_str().unwrap();
+                let is_id = name.to_lowercase().ends_with("id") && name != "authId";
+                assert!(is_id || name == "version", "{path}: {name}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn schema_has_the_port_limit_that_the_server_enforces() {
+    let schema = &VERSION.document()["components"]["schemas"]["CreateServiceRequestBody"];
+    let limit = schema["properties"]["ports"]["maxItems"].as_u64().expect("the schema has a limit");
+    let service = |count: u64| {
+        let ports: Vec<_> = (1..=count).map(|port| format!("tcp:{port}")).collect();
+        json!({"name": format!("svc:web{count}"), "ports": ports})
+    };
+    let world = World::new();
+    world.ok("POST", "/services", service(limit)).await;
+    let refused = world.call("POST", "/services", service(limit + 1)).await;
+    assert!(refused.text.contains(&format!("the limit is {limit}")), "{}", refused.text);
+}
+
 #[tokio::test]
 async fn document_needs_no_authentication() {
     let world = World::new();

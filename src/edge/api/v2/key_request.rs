@@ -1,6 +1,7 @@
 //! The body of a request to create or update a key. Its type determines which fields apply.
 
 use super::key::{AUTH, CLIENT, FEDERATED};
+use super::oauth_settings::{MAX_SCOPES, MAX_TAGS};
 use quorumscale_admin::error::OperationError;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -20,8 +21,10 @@ pub struct KeyRequest {
     #[schemars(range(max = u64::MAX))]
     pub expiry_seconds: u64,
     /// The scopes of an OAuth client or federated identity.
+    #[schemars(length(max = MAX_SCOPES))]
     pub scopes: Vec<String>,
     /// The tags that an OAuth client or federated identity can assign.
+    #[schemars(length(max = MAX_TAGS))]
     pub tags: Vec<String>,
     /// The HTTPS URL of the issuer that a federated identity trusts, exactly as in its tokens' `iss` claim.
     pub issuer: String,

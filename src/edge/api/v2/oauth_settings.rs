@@ -6,8 +6,8 @@ use quorumscale_state::{OauthSettings, Scope, TrustRules};
 use std::collections::BTreeSet;
 
 /// The maximum numbers of scopes and tags.
-const MAX_SCOPES: usize = 100;
-const MAX_TAGS: usize = 1000;
+pub const MAX_SCOPES: usize = 100;
+pub const MAX_TAGS: usize = 1000;
 
 /// Returns the requested settings.
 pub fn settings(request: &KeyRequest) -> Result<OauthSettings, OperationError> {

@@ -12,7 +12,9 @@ use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats::{self, read_id};
 use quorumscale_admin::services::{self, Definition, Mode, invalid, parse_tags};
-use quorumscale_state::{HostApproval, HostDecision, NodeId, Service, ServiceName, ServiceSpec, State as View};
+use quorumscale_state::{
+    HostApproval, HostDecision, MAX_SERVICE_PORTS, NodeId, Service, ServiceName, ServiceSpec, State as View,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -103,9 +105,10 @@ struct ServiceRequest {
     #[schemars(with = "formats::ServiceComment")]
     comment: String,
     /// Data for other tools, which is returned unchanged.
+    #[schemars(extend("maxProperties" = ServiceSpec::MAX_ANNOTATIONS))]
     annotations: BTreeMap<String, String>,
     /// The ports that a host must serve, or only `do-not-validate`.
-    #[schemars(with = "Vec<formats::ServicePort>")]
+    #[schemars(with = "Vec<formats::ServicePort>", length(max = MAX_SERVICE_PORTS))]
     ports: Vec<String>,
     #[schemars(with = "Vec<formats::Tag>")]
     tags: Vec<String>,
