@@ -45,11 +45,7 @@ async fn change(
     Path(name): Path<String>,
     Body(change): Body<GroupChange>,
 ) -> Result<Json<Empty>, OperationError> {
-    let length = name.chars().count() as u64;
-    if length > IN_PATH {
-        let message = format!("the group's name has {length} characters, but the limit is {IN_PATH}: shorten it");
-        return Err(OperationError::bad_request(message));
-    }
+    check_length(&name)?;
     groups::edit(&options, author, ctx, &name, Some(change)).await.map(|()| Json(Empty {}))
 }
 
@@ -59,5 +55,17 @@ async fn delete(
     ctx: WriteContext,
     Path(name): Path<String>,
 ) -> Result<Json<Empty>, OperationError> {
+    check_length(&name)?;
     groups::edit(&options, author, ctx, &name, None).await.map(|()| Json(Empty {}))
+}
+
+/// Enforces the limit of a path parameter, because the policy has none for a group's name.
+fn check_length(name: &str) -> Result<(), OperationError> {
+    let length = name.chars().count() as u64;
+    if length > IN_PATH {
+        return Err(OperationError::bad_request(format!(
+            "the group's name has {length} characters, but the limit is {IN_PATH}: shorten it, or edit the policy"
+        )));
+    }
+    Ok(())
 }

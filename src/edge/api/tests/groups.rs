@@ -17,6 +17,7 @@ async fn edits_keep_comments_and_refuse_unknown_names() {
         ("PATCH", "/groups/ops", json!({"create": true}), "already exists"),
         ("PATCH", "/groups/opps", json!({"add": ["bob"]}), "no group:opps"),
         ("PATCH", &format!("/groups/{}", "a".repeat(1025)), json!({"create": true}), "the limit is 1024"),
+        ("DELETE", &format!("/groups/{}", "a".repeat(1025)), Value::Null, "the limit is 1024"),
         ("DELETE", "/groups/ops", Value::Null, "group:ops"),
     ] {
         let (_, message) = world.error(method, path, body).await;
