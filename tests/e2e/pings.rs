@@ -116,6 +116,8 @@ async fn router_recovers_while_probing_is_disabled() {
     eventually("the second router takes over", FAILOVER_TIMEOUT, || is_primary(1)).await;
 
     cluster.cli(1, "settings set node.routes.ha.probe_interval 0s");
+    // The prober stops asynchronously, and must not be the one that gets the router's response.
+    tokio::time::sleep(Duration::from_secs(1)).await;
     first.thaw();
     drop(second);
     eventually("the first router is a standby again, and takes over", FAILOVER_TIMEOUT, || is_primary(0)).await;
