@@ -90,6 +90,46 @@ async fn retried_create_is_idempotent() {
 }
 
 #[tokio::test]
+async fn policy_changes_tell_a_retry_from_another_request() {
+    let world = World::new();
+    world.user("alice").await;
+    world.user("bob").await;
+    world.ok("PUT", "/policy", json!({"policy": r#"{"grants": []}"#})).await;
+    let requests = [
+        ("PATCH", "/groups/ops", json!({"create": true, "add": ["alice"]})),
+        ("PATCH", "/groups/ops", json!({"add": ["bob"]})),
+        // This one leaves the text as it is.
+        ("PATCH", "/groups/ops", json!({"add": ["alice"]})),
+        ("PATCH", "/groups/ops", json!({"remove": ["alice"]})),
+        ("DELETE", "/groups/ops", Value::Null),
+        ("POST", "/policy/rollback", json!({"version": 2})),
+        ("POST", "/policy/rollback", json!({"version": 3})),
+        ("POST", "/user", json!({"name": "carol"})),
+    ];
+    let call = async |index: usize, key: usize| {
+        let (method, path, body) = &requests[index];
+        let body = if body.is_null() { Body::empty() } else { body.to_string().into() };
+        send(&world.api, request(method, path).header("Idempotency-Key", key).body(body).unwrap()).await
+    };
+    let mut responses = Vec::new();
+    for index in 0..requests.len() {
+        let response = call(index, index).await;
+        assert_eq!(response.status, StatusCode::OK, "{}", response.text);
+        responses.push(response.text);
+    }
+    let version = world.cluster.view().policy_version();
+    for (index, first) in responses.iter().enumerate() {
+        assert_eq!(&call(index, index).await.text, first, "the retry of request {index}");
+        // Both of these requests leave the same text behind, which is all that a key remembers.
+        for key in (0..requests.len()).filter(|&key| key != index && (index, key) != (1, 2)) {
+            let (status, text) = call(index, key).await.problem();
+            assert!(status == 409 && text.contains("was used for another request"), "{index} with key {key}: {text}");
+        }
+    }
+    assert_eq!(world.cluster.view().policy_version(), version);
+}
+
+#[tokio::test]
 async fn derived_key_authenticates() {
     let world = World::new();
     let create = request("POST", "/apikey").header("Idempotency-Key", "k").body("{}".into()).unwrap();

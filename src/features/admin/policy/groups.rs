@@ -1,5 +1,7 @@
 //! Lists groups, and edits those in the policy without disturbing its comments.
 
+use super::replacement;
+use super::retry::first_attempt;
 use super::validation::refused;
 use super::workers::WRITES;
 use crate::error::OperationError;
@@ -73,22 +75,7 @@ pub async fn edit(
     change: Option<GroupChange>,
 ) -> Result<(), OperationError> {
     let (name, view) = (format!("group:{}", name.trim_start_matches("group:")), options.cluster.linearizable().await?);
-    if ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
-        return Ok(());
-    }
-    if change.is_none() && options.setting(key::ACCESS_REQUESTS_GROUPS).contains(&name) {
-        return Err(OperationError::conflict(format!(
-            "members can request {name}: remove it from access_requests.groups first"
-        )));
-    }
-    // Otherwise, the membership would apply to a later group with the same name.
-    let open = access::requests(&view).find(|(_, it)| change.is_none() && it.group == name && it.end().is_some());
-    if let Some((user, _)) = open {
-        return Err(OperationError::conflict(format!(
-            "{} has an open request for {name}: deny or revoke it first (see \"quorumscale access list\")",
-            user.name
-        )));
-    }
+    let permitted = if change.is_none() { check_deletion(options, &view, &name) } else { Ok(()) };
     let (version, action) = (
         view.policy_version(),
         if change.is_some() {
@@ -97,13 +84,42 @@ pub async fn edit(
             format!("deleting {name}, which the policy must no longer use")
         },
     );
-    let text = WRITES.run(options, view, move |view, _| rewrite(view, &name, change.as_ref())).await??;
+    let (request, by) = (ctx.clone(), author.clone());
+    let decide = WRITES.run(options, view, move |view, _| {
+        let first = first_attempt(&format!("changing {name}"), &request, view, |attempt| {
+            let text = rewrite(view, attempt.before, &name, change.as_ref()).ok()?;
+            Some(replacement(&by, text, attempt.before, None))
+        });
+        match first? {
+            Some(_) => Ok(None),
+            None => permitted.and_then(|()| rewrite(view, version, &name, change.as_ref())).map(Some),
+        }
+    });
+    let Some(text) = decide.await?? else { return Ok(()) };
     let saved = super::set(options, author, ctx, text, Some(&|view: &View| view.policy_version() == version)).await?;
     saved.map(drop).map_err(|error| refused(&action, &error))
 }
 
-fn rewrite(view: &View, name: &str, change: Option<&GroupChange>) -> Result<String, OperationError> {
-    let root = CstRootNode::parse(view.policy().map_or("", |policy| &policy.text), &Default::default());
+fn check_deletion(options: &Options, view: &View, name: &str) -> Result<(), OperationError> {
+    if options.setting(key::ACCESS_REQUESTS_GROUPS).iter().any(|group| group == name) {
+        return Err(OperationError::conflict(format!(
+            "members can request {name}: remove it from access_requests.groups first"
+        )));
+    }
+    // Otherwise, the membership would apply to a later group with the same name.
+    match access::requests(view).find(|(_, it)| it.group == name && it.end().is_some()) {
+        Some((user, _)) => Err(OperationError::conflict(format!(
+            "{} has an open request for {name}: deny or revoke it first (see \"quorumscale access list\")",
+            user.name
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Returns the text of a policy version with the group changed.
+fn rewrite(view: &View, version: u64, name: &str, change: Option<&GroupChange>) -> Result<String, OperationError> {
+    let text = view.policy_of_version(version).map_or("", |policy| &policy.text);
+    let root = CstRootNode::parse(text, &Default::default());
     let root = root.map_err(|_| OperationError::conflict("cannot edit this policy: change its groups in the text"))?;
     let sections = root.object_value_or_set();
     let mut names = sections.properties().into_iter().filter_map(|it| it.name()?.decoded_value().ok());

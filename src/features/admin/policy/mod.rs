@@ -1,10 +1,12 @@
 //! Sets the policy, or restores an earlier version.
 
 pub mod groups;
+mod retry;
 pub mod validation;
 pub mod workers;
 
 use crate::error::{ErrorKind, OperationError, unexpected};
+use crate::policy::retry::first_attempt;
 use crate::policy::validation::{refused, validate_for_write};
 use crate::{Options, PolicyMode, RequestAuthor, WriteContext};
 use quorumscale_cluster::WriteError;
@@ -15,6 +17,8 @@ use std::sync::Arc;
 
 /// Replaces a policy that is removed, because a tailnet without one would allow every connection.
 pub const REMOVED: &str = "// The policy was removed, so no connections are allowed. The history has the earlier versions.\n{\"grants\": []}\n";
+
+const SETTING: &str = "setting policy";
 
 /// Sets the policy, and returns its warnings. The inner error explains why the policy is invalid. With `is_expected`,
 /// the change fails unless the active policy passes that check and is still active when the change is applied.
@@ -27,11 +31,18 @@ pub async fn set(
 ) -> Result<Result<Vec<Diagnostic>, PolicyError>, OperationError> {
     refuse_in_file_mode(options)?;
     let view = options.cluster.linearizable().await?;
-    if is_expected.is_some_and(|is_expected| !is_expected(&view)) {
-        return Err(changed());
-    }
-    let (stored, expected_version) =
-        (text_file::without_mark(&text).to_owned(), is_expected.map(|_| view.policy_version()));
+    let stored = text_file::without_mark(&text).to_owned();
+    let expected_version = match is_expected {
+        None => None,
+        Some(is_expected) => {
+            match first_attempt(SETTING, &ctx, &view, |it| Some(replacement(&author, stored.clone(), it.before, None)))?
+            {
+                Some(attempt) => Some(attempt.before),
+                None if is_expected(&view) => Some(view.policy_version()),
+                None => return Err(changed()),
+            }
+        }
+    };
     let warnings = match validate_for_write(options, view, text).await? {
         Ok(warnings) => warnings,
         Err(invalid) => return Ok(Err(invalid)),
@@ -40,7 +51,7 @@ pub async fn set(
     match options.cluster.submit(ctx.0, command).await {
         Ok(_) => Ok(Ok(warnings)),
         Err(WriteError::Refused(Refused::Stale)) => Err(changed()),
-        Err(error) => Err(OperationError::write("setting policy", error)),
+        Err(error) => Err(OperationError::write(SETTING, error)),
     }
 }
 
@@ -54,6 +65,13 @@ pub async fn roll_back(
     refuse_in_file_mode(options)?;
     let action = format!("rolling back to policy version {version}");
     let view = options.cluster.linearizable().await?;
+    let first = first_attempt(&action, &ctx, &view, |attempt| {
+        let restored = view.policy_of_version(attempt.after)?;
+        Some(replacement(&author, restored.text.clone(), attempt.before, Some(version)))
+    });
+    if let Some(attempt) = first? {
+        return Ok(attempt.after);
+    }
     let validated = validate_for_write(options, view.clone(), find(&view, version)?.text.clone()).await?;
     let decide = |view: &Arc<View>| {
         let old = find(view, version)?;
@@ -61,18 +79,18 @@ pub async fn roll_back(
             return Err(OperationError::conflict(format!("policy version {version} is already active")));
         }
         validated.as_ref().map_err(|error| refused(&action, error))?;
-        Ok(Command::PutPolicy {
-            text: old.text.clone(),
-            author: author.0.clone(),
-            expected_version: Some(view.policy_version()),
-            restores: Some(version),
-        })
+        Ok(replacement(&author, old.text.clone(), view.policy_version(), Some(version)))
     };
     match options.cluster.write_optimistic(&ctx.0, decide).await? {
         Ok(Done::PolicyVersion(new)) => Ok(new),
         Ok(other) => Err(unexpected(&action, &other)),
         Err(error) => Err(OperationError::write(&action, error)),
     }
+}
+
+/// Returns the command that replaces version `active`, and no other.
+fn replacement(author: &RequestAuthor, text: String, active: u64, restores: Option<u64>) -> Command {
+    Command::PutPolicy { text, author: author.0.clone(), expected_version: Some(active), restores }
 }
 
 /// Refuses a policy change in file mode, with Headscale's message and a hint.

@@ -25,6 +25,18 @@ async fn policy_update_honors_if_match() {
 }
 
 #[tokio::test]
+async fn retry_with_if_match_gets_the_original_response() {
+    let client = Client::new().await;
+    let headers = [("if-match", "\"ts-default\""), ("idempotency-key", "k")];
+    let first = client.call("POST", ACL, &headers, "{}").await;
+    assert_eq!(client.call("POST", ACL, &[], "{} // later").await.status, StatusCode::OK);
+    let retry = client.call("POST", ACL, &headers, "{}").await;
+    assert_eq!((retry.status, &retry.headers["etag"]), (StatusCode::OK, &first.headers["etag"]));
+    assert_eq!(client.call("POST", ACL, &headers, "{} // other").await.status, StatusCode::CONFLICT);
+    assert_eq!(client.world.ok("GET", "/policy", Value::Null).await["policy"], "{} // later");
+}
+
+#[tokio::test]
 async fn etag_is_the_hash_of_the_formatted_policy() {
     let client = Client::new().await;
     let hash = |text: &str| format!("\"{}\"", hex::encode(Sha256::digest(text)));
