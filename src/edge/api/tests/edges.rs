@@ -130,6 +130,42 @@ async fn policy_changes_tell_a_retry_from_another_request() {
 }
 
 #[tokio::test]
+async fn overlapping_attempts_at_a_rollback_both_succeed() {
+    let world = World::new();
+    for policy in ["{}", "{} // second"] {
+        world.ok("PUT", "/policy", json!({"policy": policy})).await;
+    }
+    let attempt = async || {
+        let request = request("POST", "/policy/rollback").header("Idempotency-Key", "k");
+        send(&world.api, request.body(json!({"version": 1}).to_string().into()).unwrap()).await
+    };
+    let (first, second) = tokio::join!(attempt(), attempt());
+    assert_eq!((first.status, second.status), (StatusCode::OK, StatusCode::OK), "{} {}", first.text, second.text);
+    assert_eq!(world.cluster.view().policy_version(), 3);
+}
+
+#[tokio::test]
+async fn retry_succeeds_after_the_policy_starts_to_fail_its_tests() {
+    let world = World::new();
+    world.user("alice").await;
+    let login = world.login("laptop", &[]).await;
+    world.ok("POST", &format!("/node/register?user=alice&key={login}"), Value::Null).await;
+    let policy = json!({
+        "grants": [{"src": ["alice@"], "dst": ["10.0.0.1"], "ip": ["22"]}],
+        "tests": [{"src": "alice@", "accept": ["10.0.0.1:22"]}],
+    });
+    let put = async |key: &str| {
+        let request = request("PUT", "/policy").header("Idempotency-Key", key);
+        send(&world.api, request.body(json!({"policy": policy.to_string()}).to_string().into()).unwrap()).await.status
+    };
+    assert_eq!(put("k").await, StatusCode::OK);
+    world.ok("DELETE", "/node/1", Value::Null).await;
+    world.ok("DELETE", "/user/1", Value::Null).await;
+    assert!(put("other").await.is_client_error(), "the policy should now be invalid");
+    assert_eq!(put("k").await, StatusCode::OK);
+}
+
+#[tokio::test]
 async fn derived_key_authenticates() {
     let world = World::new();
     let create = request("POST", "/apikey").header("Idempotency-Key", "k").body("{}".into()).unwrap();

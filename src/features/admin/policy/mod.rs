@@ -43,11 +43,14 @@ pub async fn set(
             }
         }
     };
+    let command = Command::PutPolicy { text: stored, author: author.0, expected_version, restores: None };
+    let is_retry = ctx.0.idempotency_key.as_ref().is_some_and(|key| view.is_replay(key, &command));
     let warnings = match validate_for_write(options, view, text).await? {
         Ok(warnings) => warnings,
+        // The policy's tests can have started to fail since the first attempt stored it.
+        Err(_) if is_retry => return Ok(Ok(Vec::new())),
         Err(invalid) => return Ok(Err(invalid)),
     };
-    let command = Command::PutPolicy { text: stored, author: author.0, expected_version, restores: None };
     match options.cluster.submit(ctx.0, command).await {
         Ok(_) => Ok(Ok(warnings)),
         Err(WriteError::Refused(Refused::Stale)) => Err(changed()),
@@ -65,11 +68,13 @@ pub async fn roll_back(
     refuse_in_file_mode(options)?;
     let action = format!("rolling back to policy version {version}");
     let view = options.cluster.linearizable().await?;
-    let first = first_attempt(&action, &ctx, &view, |attempt| {
-        let restored = view.policy_of_version(attempt.after)?;
-        Some(replacement(&author, restored.text.clone(), attempt.before, Some(version)))
-    });
-    if let Some(attempt) = first? {
+    let first = |view: &View| {
+        first_attempt(&action, &ctx, view, |attempt| {
+            let restored = view.policy_of_version(attempt.after)?;
+            Some(replacement(&author, restored.text.clone(), attempt.before, Some(version)))
+        })
+    };
+    if let Some(attempt) = first(&view)? {
         return Ok(attempt.after);
     }
     let validated = validate_for_write(options, view.clone(), find(&view, version)?.text.clone()).await?;
@@ -84,7 +89,11 @@ pub async fn roll_back(
     match options.cluster.write_optimistic(&ctx.0, decide).await? {
         Ok(Done::PolicyVersion(new)) => Ok(new),
         Ok(other) => Err(unexpected(&action, &other)),
-        Err(error) => Err(OperationError::write(&action, error)),
+        // The first attempt can be applied while its retry is being validated.
+        Err(error) => match first(&options.cluster.view())? {
+            Some(attempt) => Ok(attempt.after),
+            None => Err(OperationError::write(&action, error)),
+        },
     }
 }
 
