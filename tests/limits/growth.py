@@ -1,9 +1,13 @@
 """Compares the costs of requests, and collects the failures."""
 
+import time
+
 from replica import release_memory
 
 # Sorting and cache misses add to tenfold growth. Below the floors, background work and the allocator decide the result.
 GROWTH, CPU_FLOOR_MS, MEMORY_FLOOR_MIB = 15, 50, 70
+# A replica's threads release the free pages of their own heaps every 30 seconds, which /debug/gc can't do for them.
+HEAP_CLEANUP = 35
 failures = []
 
 
@@ -19,7 +23,8 @@ def exceeds(large, small):
 def check_growth(label, size, send):
     """Returns the responses to requests of a tenth of a size and of that size."""
     # Other work can only add to a measurement, so a request must be too expensive three times.
-    for _ in range(3):
+    for pause in [0, 0, HEAP_CLEANUP]:
+        time.sleep(pause)
         small, large = send(max(1, size // 10)), send(size)
         if 500 in (small.status, large.status):
             fail(f"{label}: {small.text[:150]} {large.text[:150]}")
