@@ -183,10 +183,10 @@ impl Acme {
 
     async fn attempt(&self, record: &Certificate) {
         let attempt = OrderAttempt {
-            cluster: &self.cluster,
-            config: &self.config,
+            cluster: self.cluster.clone(),
+            config: self.config.clone(),
             https: self.https.get(),
-            id: &self.id,
+            id: self.id.clone(),
             client: AcmeHttp::new(),
         };
         let step = match attempt.run(record).await {

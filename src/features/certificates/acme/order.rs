@@ -11,12 +11,13 @@ use instant_acme::{
     Account, AccountBuilder, AuthorizationStatus, ChallengeStatus, ChallengeType, ExternalAccountKey, Identifier, Key,
     NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
 };
-use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_config::{Acme, AcmeChallenge};
 use quorumscale_state::{
     Certificate, CertificateChallenge, CertificateId, CertificateOrder, CertificateStep, Command, IssuedCertificate,
     Time,
 };
+use quorumscale_util::boxed;
 use quorumscale_util::sensitive::Sensitive;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
@@ -30,8 +31,8 @@ pub const CERTIFICATE_KEY: &str = "certificate key";
 const POLLING: RetryPolicy =
     RetryPolicy::new().initial_delay(Duration::from_millis(500)).backoff(1.5).timeout(Duration::from_secs(120));
 
-/// The maximum number of attempts to store a new account key. Each can take as long as the write timeout.
-const STORE_ATTEMPTS: u32 = 5;
+/// The delay between attempts to store a new account key.
+const STORE_RETRY: Duration = Duration::from_secs(5);
 
 /// How long to wait for all replicas to apply the challenge. The CA probably can't reach an unresponsive replica
 /// anyway.
@@ -64,6 +65,10 @@ pub enum LocalError {
     SigningRequest(rcgen::Error),
     #[error("cannot decrypt the cluster's keys")]
     ClusterKeys,
+    #[error("another leader created an account first, which the next attempt will use")]
+    Superseded,
+    #[error(transparent)]
+    Task(tokio::task::JoinError),
 }
 
 impl From<WriteError> for OrderError {
@@ -73,20 +78,21 @@ impl From<WriteError> for OrderError {
 }
 
 /// One attempt by the leader to obtain a certificate.
-pub struct OrderAttempt<'a> {
-    pub cluster: &'a Cluster,
-    pub config: &'a Acme,
+#[derive(Clone)]
+pub struct OrderAttempt {
+    pub cluster: Cluster,
+    pub config: Acme,
     pub https: quorumscale_config::https::Https,
-    pub id: &'a CertificateId,
+    pub id: CertificateId,
     pub client: AcmeHttp,
 }
 
-impl OrderAttempt<'_> {
+impl OrderAttempt {
     /// Runs the order, resuming from any stored progress, and returns the issued certificate. The caller must write the
     /// certificate to the cluster state.
     pub async fn run(&self, record: &Certificate) -> Result<IssuedCertificate, OrderError> {
         if *record == Certificate::default()
-            && let Some(found) = certificate_cache::find(self.config, self.id, self.cluster.now()).await
+            && let Some(found) = certificate_cache::find(&self.config, &self.id, self.cluster.now()).await
         {
             let key = self.seal(CERTIFICATE_KEY, found.key.as_bytes())?;
             return Ok(self.issued(found.chain, key, found.not_after));
@@ -112,19 +118,18 @@ impl OrderAttempt<'_> {
         let chain = order.poll_certificate(&POLLING).await.map_err(|error| self.explain(error))?;
         // Check that the certificate is usable before storing it.
         let (_, not_after) =
-            super::open(self.id, &chain, &key).map_err(|error| permanent_failure(error.to_string()))?;
+            super::open(&self.id, &chain, &key).map_err(|error| permanent_failure(error.to_string()))?;
         Ok(self.issued(chain, stored.key, not_after))
     }
 
     /// Returns the account of the stored key, or creates one. Either way, its contact is `acme_email`.
     async fn account(&self, record: &Certificate) -> Result<Account, OrderError> {
         let contact = self.config.email.as_ref().map(|email| format!("mailto:{email}"));
-        let contact = contact.as_deref();
         let Some(account) = self.stored_account(record).await? else {
-            return self.create_account(contact.as_slice()).await;
+            return self.create_account(record, contact).await;
         };
-        if contact.is_some() {
-            account.update_contacts(contact.as_slice()).await.map_err(|error| self.explain(error))?;
+        if let Some(contact) = &contact {
+            account.update_contacts(&[contact]).await.map_err(|error| self.explain(error))?;
         }
         Ok(account)
     }
@@ -144,26 +149,61 @@ impl OrderAttempt<'_> {
 
     /// Creates an account and stores its key. The library sends a contact or a binding only with a key that it
     /// generates itself, so the key cannot be stored first.
-    async fn create_account(&self, contact: &[&str]) -> Result<Account, OrderError> {
-        let new = NewAccount { contact, terms_of_service_agreed: true, only_return_existing: false };
-        let external_account = self.config.external_account.as_ref();
-        let binding = external_account.map(|known| ExternalAccountKey::new(known.key_id.clone(), &known.hmac_key));
-        let created = self.builder().create(&new, self.id.directory.clone(), binding.as_ref()).await;
-        let (account, credentials) = created.map_err(|error| match error {
-            instant_acme::Error::Api(problem) if !is_transient(&problem) => self.account_refusal(&problem),
-            error => self.explain(error),
-        })?;
-        let key = self.seal(ACCOUNT_KEY, credentials.private_key().secret_pkcs8_der())?;
-        // The binding credentials may work only once, so retry the write to avoid losing the key during a leader
-        // change.
-        let mut attempt = 1;
-        while let Err(error) = self.write(CertificateStep::Account(key.clone())).await {
-            if attempt == STORE_ATTEMPTS {
-                return Err(error.into());
+    ///
+    /// The binding credentials may work only once. The work therefore runs in its own task, which continues when a
+    /// leader change cancels the attempt.
+    async fn create_account(&self, record: &Certificate, contact: Option<String>) -> Result<Account, OrderError> {
+        let (attempt, replaced) = (self.clone(), record.account_key.clone());
+        let task = boxed::spawn(async move {
+            let contact = contact.as_deref();
+            let new =
+                NewAccount { contact: contact.as_slice(), terms_of_service_agreed: true, only_return_existing: false };
+            let external_account = attempt.config.external_account.as_ref();
+            let binding = external_account.map(|known| ExternalAccountKey::new(known.key_id.clone(), &known.hmac_key));
+            let created = attempt.builder().create(&new, attempt.id.directory.clone(), binding.as_ref()).await;
+            let (account, credentials) = created.map_err(|error| match error {
+                instant_acme::Error::Api(problem) if !is_transient(&problem) => attempt.account_refusal(&problem),
+                error => attempt.explain(error),
+            })?;
+            let key = attempt.seal(ACCOUNT_KEY, credentials.private_key().secret_pkcs8_der())?;
+            attempt.store_account_key(&key, replaced.as_deref()).await.map(|()| account)
+        });
+        task.await.map_err(LocalError::Task)?
+    }
+
+    /// Stores a new account key, and retries for as long as an outage lasts.
+    async fn store_account_key(&self, key: &str, replaced: Option<&str>) -> Result<(), OrderError> {
+        loop {
+            match self.try_to_store_account_key(key, replaced).await {
+                Err(OrderError::Local(LocalError::Write(WriteError::Unavailable(
+                    error @ (Unavailable::NoQuorum
+                    | Unavailable::Timeout(_)
+                    | Unavailable::Refused(_)
+                    | Unavailable::Behind(_)),
+                )))) => {
+                    tracing::warn!(%error, "the new ACME account key is not stored yet: keep this replica running");
+                    tokio::time::sleep(STORE_RETRY).await;
+                }
+                result => return result,
             }
-            attempt += 1;
         }
-        Ok(account)
+    }
+
+    /// Gives way to a key that another leader has stored, because an order may depend on it. The check and the write
+    /// are not atomic, which at worst fails one order.
+    async fn try_to_store_account_key(&self, key: &str, replaced: Option<&str>) -> Result<(), OrderError> {
+        let view = self.cluster.linearizable().await.map_err(WriteError::Unavailable)?;
+        let record = view.certificate(&self.id);
+        match record.and_then(|record| record.account_key.as_deref()) {
+            stored if stored == replaced => self.write(CertificateStep::Account(key.into())).await?,
+            Some(stored) if stored == key => {}
+            _ => return Err(LocalError::Superseded.into()),
+        }
+        // The CA may have refused the next leader, because this account used up the binding credentials.
+        if record.is_some_and(|record| record.trouble.is_some()) {
+            self.write(CertificateStep::TryNow).await?;
+        }
+        Ok(())
     }
 
     fn builder(&self) -> AccountBuilder {

@@ -15,6 +15,7 @@ use quorumscale_util::sensitive::Sensitive;
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::oneshot;
 use tower::ServiceExt;
 use tower_http::set_header::SetResponseHeaderLayer;
 
@@ -296,4 +297,48 @@ async fn stored_account_key_is_kept_if_ca_knows_it() {
         }
         assert_eq!(keys[0] == keys[1], knows_keys);
     }
+}
+
+/// Starts a CA that responds to a request for an account only when the test sends on the channel that it hands over.
+async fn slow_ca() -> (Acme, UnboundedReceiver<oneshot::Sender<()>>) {
+    let (sender, requests) = unbounded_channel();
+    let account = async move || {
+        let (respond, wait) = oneshot::channel();
+        sender.send(respond).unwrap();
+        wait.await.unwrap();
+        (StatusCode::CREATED, Json(json!({"status": "valid"})))
+    };
+    (acme_at(&failing_ca_with(true, post(account)).await.0, AcmeChallenge::TlsAlpn), requests)
+}
+
+#[tokio::test]
+async fn account_key_is_stored_after_the_attempt_is_canceled() {
+    let (acme, mut requests) = slow_ca().await;
+    let (record, mut applied) = (acme.record(), acme.cluster.applied());
+    let respond = tokio::select! {
+        () = acme.attempt(&record) => panic!("the attempt should wait for the CA"),
+        respond = requests.recv() => respond.unwrap(),
+    };
+    // The next leader is refused, because the binding credentials are used up.
+    let next = acme.cluster.now() + Duration::from_secs(3600);
+    acme.advance(CertificateStep::Failed { reason: "refused".into(), next, ends_order: true }).await;
+    _ = respond.send(());
+    let stored = applied
+        .wait_for(|_| acme.record().account_key.is_some() && is_due(&acme.record(), Time(0), acme.cluster.now()));
+    tokio::time::timeout(Duration::from_secs(30), stored).await.expect("the key should be stored").unwrap();
+}
+
+#[tokio::test]
+async fn late_account_key_does_not_overwrite_newer_key() {
+    let (acme, mut requests) = slow_ca().await;
+    let Acme { cluster, config, id, .. } = acme.clone();
+    let (attempt, record) =
+        (OrderAttempt { cluster, config, https: Https::default(), id, client: AcmeHttp::new() }, acme.record());
+    let (result, ()) = tokio::join!(attempt.run(&record), async {
+        let respond = requests.recv().await.unwrap();
+        acme.advance(CertificateStep::Account("newer".into())).await;
+        respond.send(()).unwrap();
+    });
+    assert!(matches!(result, Err(OrderError::Local(order::LocalError::Superseded))));
+    assert_eq!(acme.record().account_key.as_deref(), Some("newer"));
 }
