@@ -124,6 +124,33 @@ async fn router_recovers_while_probing_is_disabled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn router_recovers_after_its_standby_is_removed() {
+    let cluster = Cluster::start(1).await;
+    let (key, first, second) = (cluster.key_of_new_user("alice"), Tailscaled::start().await, Tailscaled::start().await);
+    for (router, name, key) in [(&first, "first", key), (&second, "second", cluster.key_of_new_user("bob"))] {
+        router.join(&cluster.url(1), name, &key, &["--advertise-routes=10.9.0.0/24"]);
+        cluster.shows_online(1, name, true, JOIN_TIMEOUT).await;
+        cluster.cli(1, &format!("nodes approve-routes -i {name} -r 10.9.0.0/24"));
+    }
+    let is_unhealthy = || {
+        let url = format!("http://{}:9090/debug/routes", cluster.address(1));
+        let get = request("GET", &url, &[("Accept", "application/json")], b"");
+        let reply = tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(get)).unwrap();
+        let page: serde_json::Value = serde_json::from_str(&reply.body).unwrap();
+        assert!(page["available_routes"]["1"].is_array(), "the first router should stay online: {page}");
+        page["unhealthy_nodes"].is_array()
+    };
+    first.freeze();
+    eventually("the first router is marked", FAILOVER_TIMEOUT, is_unhealthy).await;
+
+    cluster.cli(1, "nodes delete -i second --force");
+    // A probe that was sent while there was a standby must not be the one that gets the router's response.
+    tokio::time::sleep(PROBE_ROUNDS).await;
+    first.thaw();
+    eventually("the first router is healthy again", FAILOVER_TIMEOUT, || !is_unhealthy()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn via_grant_leaves_a_hung_router() {
     let cluster = Cluster::start(1).await;
     let policy = serde_json::json!({

@@ -15,13 +15,15 @@
 //! replica is lost (`leader_tasks`). A router that reconnects within two seconds keeps its routes.
 //!
 //! With probing disabled, marked nodes are still pinged until they respond. Otherwise a mark would last as long as the
-//! session, because nothing else clears one that an earlier probe or an earlier leader has set.
+//! session, because nothing else clears one that an earlier probe or an earlier leader has set. For the same reason, a
+//! marked router is still pinged after it loses its standby.
 
 use futures::future::join_all;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_config::RouterProbing;
 use quorumscale_netmap::Hub;
 use quorumscale_state::{Command, NodeId, Probe, SessionId, State};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
@@ -49,7 +51,7 @@ pub async fn run(cluster: Cluster, hub: Hub, probing: Option<RouterProbing>, sto
 }
 
 async fn probe_all(cluster: &Cluster, hub: &Hub, timeout: Duration) {
-    let nodes = cluster.view().failover_candidates();
+    let nodes = probed_nodes(&cluster.view());
     let outcomes = join_all(nodes.into_iter().map(|node| hub.probe(node, timeout))).await;
     let view = cluster.view();
     let is_silent = |session: SessionId| marked_session(&view, session.node) == Some(session);
@@ -65,7 +67,7 @@ async fn probe_all(cluster: &Cluster, hub: &Hub, timeout: Duration) {
 async fn recover_marked(cluster: &Cluster, hub: &Hub) {
     let marked: Vec<_> = {
         let view = cluster.view();
-        view.failover_candidates().into_iter().filter_map(|node| marked_session(&view, node)).collect()
+        probed_nodes(&view).into_iter().filter_map(|node| marked_session(&view, node)).collect()
     };
     join_all(marked.into_iter().map(|session| async move {
         let probe = hub.probe(session.node, RECOVERY_TIMEOUT).await;
@@ -74,6 +76,15 @@ async fn recover_marked(cluster: &Cluster, hub: &Hub) {
         }
     }))
     .await;
+}
+
+/// Returns the nodes that can fail over, and the marked routers that have since lost their standby. Without a ping,
+/// the routes of those routers would be reported as unavailable until they reconnect.
+fn probed_nodes(view: &State) -> BTreeSet<NodeId> {
+    let mut nodes = view.failover_candidates();
+    let routers = view.unavailable_routes().into_iter().flat_map(|route| view.routers(route));
+    nodes.extend(routers.filter(|node| marked_session(view, *node).is_some()));
+    nodes
 }
 
 /// Returns the open session in which the node is marked as unresponsive.
