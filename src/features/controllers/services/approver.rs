@@ -4,6 +4,10 @@
 //! The leader checks a service when its definition, its advertisements or the tags of its advertisers change, and
 //! checks all services after a policy change or an election. Unlike an approved route, an automatic approval is revoked
 //! when the policy no longer grants it, because a host can get certificates for the service's name.
+//!
+//! Once a service has the maximum number of hosts, a waiting node replaces an automatically approved host that is less
+//! available. Otherwise, abandoned nodes would keep their successors out. The leader therefore also checks a full
+//! service when one of its advertisers connects, disconnects, or gains or loses access.
 
 use quorumscale_cluster::{Cluster, FeedEvent, Unavailable, WriteError};
 use quorumscale_policy::{CompiledPolicies, Policy};
@@ -11,6 +15,7 @@ use quorumscale_state::{
     AutoApprovals, Batch, Change, Command, HostApproval, MAX_SERVICE_HOSTS, NodeId, Refused, Service, ServiceEdit,
     ServiceName, State,
 };
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,14 +69,19 @@ fn affected_services(before: &State, batch: &Batch) -> BTreeSet<ServiceName> {
         return names;
     }
     let has_new_owner = |id| before.node(id).map(|node| &node.owner) != view.node(id).map(|node| &node.owner);
+    let is_full = |name: &&ServiceName| view.approved_hosts(name).count() >= MAX_SERVICE_HOSTS;
+    let advertised = |id| view.advertisement(id).into_iter().flat_map(|listed| listed.services.keys());
     for change in &batch.changes {
         match change {
             Change::PolicyChanged => return all_services(view),
-            Change::ServiceChanged { service, what } if what.record || what.status => {
+            Change::ServiceChanged { service, what } if what.record || what.status || what.hosts => {
                 names.insert(service.clone());
             }
             Change::NodeChanged { node, what } if what.record && has_new_owner(*node) => {
-                names.extend(view.advertisement(*node).into_iter().flat_map(|listed| listed.services.keys().cloned()));
+                names.extend(advertised(*node).cloned());
+            }
+            Change::NodeChanged { node, .. } if Availability::of(before, *node) != Availability::of(view, *node) => {
+                names.extend(advertised(*node).filter(is_full).cloned());
             }
             _ => {}
         }
@@ -122,6 +132,32 @@ fn decide(view: &State, policies: &CompiledPolicies, pending: &mut BTreeSet<Serv
     Some(approvals)
 }
 
+/// A node's priority in a full service. Greater is better.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Availability {
+    NoAccess,
+    Offline,
+    Online,
+}
+
+impl Availability {
+    fn of(view: &State, node: NodeId) -> Self {
+        match view.authorized(node) {
+            None => Self::NoAccess,
+            Some(_) if view.is_online(node) => Self::Online,
+            Some(_) => Self::Offline,
+        }
+    }
+
+    /// Ranks a waiting node. One that is not ready for clients must not replace an offline host, which may still serve.
+    fn of_waiting(view: &State, service: &Service, node: NodeId) -> Self {
+        let is_ready = view.advertised_service(node, &service.name).is_some_and(|advertised| {
+            advertised.active && service.spec.ports.missing_from(&advertised.ports).next().is_none()
+        });
+        Self::of(view, node).min(if is_ready { Self::Online } else { Self::Offline })
+    }
+}
+
 /// Adds the changes that one service needs, and returns true if there are any.
 fn add_decisions(
     approvals: &mut AutoApprovals,
@@ -132,12 +168,25 @@ fn add_decisions(
     let name = &service.name;
     let advertisers =
         |approval| view.service_advertisers(name).filter(move |id| view.host_approval(name, *id) == approval);
-    let revoke: Vec<NodeId> = advertisers(Some(HostApproval::Auto)).filter(|id| !is_allowed(*id)).collect();
+    let (mut kept, mut revoke): (Vec<NodeId>, Vec<NodeId>) =
+        advertisers(Some(HostApproval::Auto)).partition(|id| is_allowed(*id));
     let room = (MAX_SERVICE_HOSTS + revoke.len()).saturating_sub(view.approved_hosts(name).count());
     let mut approve: Vec<NodeId> = advertisers(None).filter(|id| is_allowed(*id)).collect();
     if approve.len() > room {
-        tracing::warn!(service = %name, waiting = approve.len() - room, "service has reached its limit of hosts");
-        approve.truncate(room);
+        let of_waiting = |id: &NodeId| Availability::of_waiting(view, service, *id);
+        let of_host = |id: &NodeId| Availability::of(view, *id);
+        approve.sort_by_cached_key(|id| Reverse(of_waiting(id)));
+        kept.sort_by_cached_key(|id| (of_host(id), view.node(*id).and_then(|node| node.last_seen)));
+        let mut replaced = 0;
+        for (new, old) in approve[room..].iter().zip(&kept).take_while(|(new, old)| of_waiting(new) > of_host(old)) {
+            tracing::info!(service = %name, %old, %new, "replacing an unavailable host of a full service");
+            revoke.push(*old);
+            replaced += 1;
+        }
+        let waiting = approve.drain(room + replaced..).filter(|id| of_host(id) == Availability::Online).count();
+        if waiting > 0 {
+            tracing::warn!(service = %name, waiting, "service has reached its limit of hosts");
+        }
     }
     if approve.is_empty() && revoke.is_empty() {
         return false;
@@ -154,7 +203,7 @@ fn add_decisions(
 mod tests {
     use super::super::testing::{self, edit, put, until};
     use super::*;
-    use quorumscale_state::{AdvertisedService, Advertisement, HostDecision};
+    use quorumscale_state::{AdvertisedService, Advertisement, ClientReport, Expiry, HostDecision, SessionId};
 
     fn start() -> Cluster {
         let cluster = testing::cluster();
@@ -233,6 +282,54 @@ mod tests {
         hosts_become(&cluster, &[manual, automatic]).await;
         edit(&cluster, decision(rejected, HostDecision::Reset)).await;
         hosts_become(&cluster, &[rejected, manual, automatic]).await;
+    }
+
+    #[tokio::test]
+    async fn full_service_replaces_its_least_available_automatic_host() {
+        let cluster = start();
+        approve_for(&cluster, "svc:web").await;
+        put(&cluster, "svc:web", &[]).await;
+        let mut nodes = Vec::new();
+        for number in 0..u8::try_from(MAX_SERVICE_HOSTS).unwrap() + 2 {
+            nodes.push(advertiser(&cluster, number, "tag:host").await);
+        }
+        let (first, second) = (nodes[MAX_SERVICE_HOSTS], nodes[MAX_SERVICE_HOSTS + 1]);
+        let all_except = async |waiting: [NodeId; 2]| {
+            let expected = || nodes.iter().copied().filter(|id| !waiting.contains(id));
+            let view = until(&cluster, |view| view.approved_hosts("svc:web").eq(expected())).await;
+            assert_eq!(decide(&view, &CompiledPolicies::default(), &mut all_services(&view)), None);
+        };
+        let set_expiry = async |id, expiry| cluster.write(Command::SetNodeExpiry { id, expiry }).await.unwrap();
+        let connect = async |node| {
+            let session = SessionId { node, replica: cluster.id(), incarnation: cluster.incarnation(), number: 1 };
+            let update = testing::update(&cluster, node, "h");
+            cluster.write(Command::Report(vec![ClientReport::Open { session, update }])).await.unwrap();
+        };
+        let activate = async |node| {
+            let advertised = AdvertisedService { active: true, ..AdvertisedService::default() };
+            let services = [("svc:web".parse().unwrap(), advertised)].into();
+            let advertisement = Advertisement { hash: "h".into(), services };
+            edit(&cluster, ServiceEdit::Advertise { node, advertisement }).await;
+        };
+        all_except([first, second]).await;
+
+        let (manual, online, offline, expired) = (nodes[0], nodes[1], nodes[2], nodes[9]);
+        let (name, decision) = ("svc:web".parse().unwrap(), HostDecision::Approve);
+        edit(&cluster, ServiceEdit::DecideHost { name, node: manual, decision }).await;
+        connect(online).await;
+        set_expiry(manual, Expiry::Now).await;
+        set_expiry(expired, Expiry::Now).await;
+        all_except([expired, second]).await;
+
+        connect(second).await;
+        all_except([expired, second]).await;
+        activate(second).await;
+        all_except([expired, offline]).await;
+
+        activate(offline).await;
+        all_except([expired, offline]).await;
+        connect(offline).await;
+        all_except([expired, nodes[3]]).await;
     }
 
     #[tokio::test]
