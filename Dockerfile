@@ -45,8 +45,8 @@ COPY . .
 # The build context does not include .git, so the commit has to be passed in.
 ARG QUORUMSCALE_COMMIT=
 ARG QUORUMSCALE_BUILD_TIME=
-RUN cargo build --profile dist --locked && tools/package/notices >third-party-notices
+RUN cargo build --release --locked && tools/package/notices >third-party-notices
 
 FROM runtime
-COPY --from=build /src/target/dist/quorumscale /usr/local/bin/quorumscale
+COPY --from=build /src/target/release/quorumscale /usr/local/bin/quorumscale
 COPY --from=build /src/LICENSE /src/third-party-notices /usr/share/doc/quorumscale/
