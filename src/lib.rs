@@ -70,7 +70,6 @@
 //! `docs/contributing/architecture.md` explains the design, and `docs/reference/rust-api.md` lists the changes to this
 //! crate's API since 0.2.0.
 
-#[doc(hidden)]
 pub mod bench_support;
 #[allow(clippy::disallowed_methods, reason = "the CLI is not a replica, so it only has the local clock")]
 pub mod cli;

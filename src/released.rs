@@ -25,8 +25,6 @@ pub mod client_messages {
 
 /// Raft replication, storage and backups.
 pub mod cluster {
-    #[doc(hidden)]
-    pub use quorumscale_cluster::Asked;
     pub use quorumscale_cluster::{
         Autopilot, BackupFailure, BackupStatus, C2nError, C2nRequest, C2nResponse, ClientAccess, Cluster,
         ClusterStatus, ConfiguredTiming, FeedEvent, InitialState, KeysError, LastBackup, MemberStatus, MembershipError,
@@ -48,8 +46,6 @@ pub mod config {
         WhenUnavailable, duration, edit_distance, is_tailnet_wide, load, load_client, load_headscale, missing_files,
         own_region, reference, settings, shared,
     };
-    #[doc(hidden)]
-    pub use quorumscale_config::{Loaded, Log, Note, Probing, Surroundings};
 }
 
 /// The web console.
@@ -60,14 +56,11 @@ pub mod console {
 /// Tailscale's control protocol.
 pub mod control {
     pub use quorumscale_control::{Cork, Corked, MAX_CONNECTIONS, Options, router};
-    #[doc(hidden)]
     pub use quorumscale_control::{InitiateError, Initiator, RecordEncryptor, respond};
 }
 
 /// The DERP relay and STUN server.
 pub mod derp {
-    #[doc(hidden)]
-    pub use quorumscale_derp::{Admit, Loaded, Source, Sources};
     pub use quorumscale_derp::{
         Authorizer, BatchReader, Bootstrap, Certificate, CertificateError, FileError, LoadedMap, MapError, MapLoader,
         MapSource, MapSources, Mistake, NodeError, Options, ParseError, PortSharing, Relay, admit_all, check_map,
@@ -78,8 +71,6 @@ pub mod derp {
 
 /// DNS configuration for clients, and the authoritative name server.
 pub mod dns {
-    #[doc(hidden)]
-    pub use quorumscale_dns::NextDns;
     pub use quorumscale_dns::{
         Certificates, DnsConfig, DnsProfile, DnsSettings, ExtraRecord, ExtraRecordNames, ReadError, RecordError,
         RecordsFile, Resolver, ResolverProfiles, authoritative, config, delegation, doh_fault, exit_node_entry,
@@ -94,8 +85,6 @@ pub mod import {
 
 /// Rate and connection limits for unauthenticated clients.
 pub mod limits {
-    #[doc(hidden)]
-    pub use quorumscale_limits::{Budget, Crowd, Guest, Slot, Source};
     pub use quorumscale_limits::{
         ConnectionLimiter, ConnectionPermit, FailureLimiter, FairQueue, Limits, QueueSlot, SourceNetwork, accept_client,
     };
@@ -107,8 +96,7 @@ pub mod netmap {
         C2nError, ClientActivity, ClientSettings, Environment, Hub, MapStream, PingOutcome, RoundGate, StreamOptions,
         VipService, VipServices, coalesce, own_profile, profile,
     };
-    #[doc(hidden)]
-    pub use quorumscale_netmap::{FanOutBench, FanOutCost, Heard, Pinged, RenderBench, compressed_len, shared_moment};
+    pub use quorumscale_netmap::{FanOutBench, FanOutCost, RenderBench, compressed_len};
 }
 
 /// Login through OpenID Connect providers.
@@ -118,8 +106,6 @@ pub mod oidc {
         LoginPurpose, LoginRedirect, Oidc, RegisteredMachine, StartError, are_roles_stored, discovery_problem,
         read_secret, revoke_unlisted_roles,
     };
-    #[doc(hidden)]
-    pub use quorumscale_oidc::{Begun, Confirmed, Finished, Found, NotAllowed, Purpose, Returned};
 }
 
 /// The access policy language.
@@ -131,13 +117,10 @@ pub mod policy {
         RulesId, SessionRecording, SourceList, SshAnswer, ViewDiff, ViewerClass, comparison, explain, is_provider_name,
         reported_attributes,
     };
-    #[doc(hidden)]
-    pub use quorumscale_policy::{Plan, Policies, Step, Told};
 }
 
 /// Starts and stops a replica.
 pub mod server {
-    #[doc(hidden)]
     pub use quorumscale_server::leader_tasks;
     pub use quorumscale_server::{StartError, check_files, run, wrong_files};
 }
@@ -183,14 +166,10 @@ pub mod state {
         WireguardPeer, given_name_fault, key_parts, label_of, login_source, shown_part, tagged_devices, tka,
         user_name_fault,
     };
-    #[doc(hidden)]
-    pub use quorumscale_state::{CertificateTrouble, Deed, KindTally, LEADER_PULSE, Report, Tally, Verdict};
 }
 
 /// A load generator that simulates many clients.
 pub mod swarm {
-    #[doc(hidden)]
-    pub use quorumscale_swarm::Until;
     pub use quorumscale_swarm::{
         AuthKeys, Bare, Connect, Dialer, DialerError, Fanout, Flap, Idle, Join, Kind, LastPhase, Leave, Phase, Plan,
         PolicyChange, Progress, Quantiles, Report, Restart, SPARES, Server, Storm, UnfitServer, Usage, fleet, run,
@@ -212,8 +191,6 @@ pub mod tailcfg {
 /// HTTP building blocks that every listener shares.
 pub mod web {
     pub use quorumscale_pages::{Options, router};
-    #[doc(hidden)]
-    pub use quorumscale_web::Hosts;
     pub use quorumscale_web::{
         ClientIp, ConnectionEnds, KnownHosts, LocalIp, Page, PublicOrigin, TrustedProxies, common, error, error_page,
         escape, hosts, inside, no_foreign_origin, page, request_id,

@@ -130,7 +130,6 @@ impl Cluster {
     }
 
     /// Like [`Cluster::set_c2n_handler`], for all kinds of requests.
-    #[doc(hidden)]
     pub fn set_query_handler(
         &self,
         handler: impl Fn(NodeId, NodeQuery, Duration) -> BoxFuture<'static, Result<Bytes, C2nError>> + Send + Sync + 'static,
@@ -156,7 +155,6 @@ impl Cluster {
     }
 
     /// Like [`Cluster::ask_node`], for all kinds of requests.
-    #[doc(hidden)]
     pub async fn query_node(
         &self,
         node: NodeId,

@@ -48,7 +48,6 @@ impl CallHandlers {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
     /// Sets this tailnet's handler for a call. It may block briefly, and must not own a [`Cluster`].
     pub fn serve_call<C: Call>(&self, handler: impl Fn(C) -> Option<C::Response> + Send + Sync + 'static) {

@@ -97,7 +97,6 @@ impl Journal {
         self.0.backlog.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    #[doc(hidden)]
     pub fn author_of(&self, entry: &DeferredAudit) -> Option<AuditAuthor> {
         self.authors().get(&entry.id).cloned()
     }
@@ -123,7 +122,6 @@ impl Journal {
     }
 
     /// Like [`Self::audit`], for a request that may have a credential.
-    #[doc(hidden)]
     pub async fn audit_by(&self, author: Option<AuditAuthor>, origin: Origin, action: AdminAction) {
         let AdminAction { action: name, subject, detail } = &action;
         tracing::warn!(by = origin.by, from = origin.from, action = name, subject, detail, "audit entry deferred");

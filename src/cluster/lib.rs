@@ -94,10 +94,6 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::RequestContext as Asked;
-
 /// A handle to this replica's part of the cluster, for one tailnet. Cloning it is cheap.
 #[derive(Clone)]
 pub struct Cluster {
@@ -209,7 +205,6 @@ impl Cluster {
     }
 
     /// Applies any command in this handle's tailnet, as this handle's caller. Every other way to write calls this.
-    #[doc(hidden)]
     pub fn submit(
         &self,
         ctx: RequestContext,
@@ -291,19 +286,16 @@ impl Cluster {
     }
 
     /// Returns the beat of this replica's periodic tasks. Polling on it keeps an idle replica asleep for longer.
-    #[doc(hidden)]
     pub fn metronome(&self) -> quorumscale_util::timer_coalescing::Metronome {
         self.replica.node.metronome()
     }
 
     /// Returns the runtime of Raft and the peer connections, for the watchdog.
-    #[doc(hidden)]
     pub fn runtime(&self) -> tokio::runtime::Handle {
         self.replica.node.runtime().clone()
     }
 
     /// Makes this replica the source of `Time::cluster_now` for the whole process.
-    #[doc(hidden)]
     pub fn install_clock(&self) {
         let clocks = self.replica.clocks.clone();
         quorumscale_util::clock::install(move || clocks.now().0);
@@ -330,7 +322,6 @@ impl Cluster {
     }
 
     /// Makes [`Self::knows_this_run`] wait until the returned token is canceled.
-    #[doc(hidden)]
     pub fn hold_clients(&self) -> CancellationToken {
         self.replica.startup_hold.get_or_init(CancellationToken::new).clone()
     }

@@ -64,7 +64,6 @@ pub fn is_secret(field: &str) -> bool {
     !["name", "server_url", "server", "server_id", "key_name", "key_alg", "access_key_id", "subdomain"].contains(&field)
 }
 
-#[doc(hidden)]
 impl Config {
     pub fn https(&self) -> &Https {
         self.source.https()

@@ -72,12 +72,6 @@ use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::time::Duration;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    Environment as Surroundings, LoadedConfig as Loaded, LogConfig as Log, Notice as Note, RouterProbing as Probing,
-};
-
 /// The current configuration: a replica's file, overridden by the settings that are stored in the cluster.
 pub type LiveConfig = tokio::sync::watch::Receiver<std::sync::Arc<Config>>;
 

@@ -41,7 +41,6 @@ use quorumscale_cluster::journal::Journal;
 #[allow(clippy::disallowed_types, reason = "starts the hosted tailnets")]
 use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_config::{Config, PolicySource, Tls};
-#[doc(hidden)]
 pub use quorumscale_controllers::leader_tasks;
 use quorumscale_controllers::sharing::Sharing;
 use quorumscale_controllers::{event_recorder, traffic_sampler};

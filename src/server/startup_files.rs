@@ -36,7 +36,6 @@ pub async fn check(config: &Config) -> FileReport {
 }
 
 /// Returns the problems that prevent a replica from starting. Kept for compatibility with release 0.1.0.
-#[doc(hidden)]
 pub async fn wrong_files(config: &Config) -> Vec<String> {
     check(config).await.faults.iter().map(ToString::to_string).collect()
 }

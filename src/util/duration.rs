@@ -89,7 +89,6 @@ pub fn go(text: &str) -> Result<Duration, DurationError> {
 }
 
 /// Rewrites `1 day 12 hours` as `1d12h`. Unknown units are kept, including months, whose length varies.
-#[doc(hidden)]
 pub fn abbreviate(text: &str) -> String {
     let (mut rest, mut short) = (text, String::new());
     while !rest.is_empty() {

@@ -12,7 +12,6 @@ pub mod http_client;
 pub mod id_map;
 pub mod idle_threads;
 pub mod json_size;
-#[doc(hidden)]
 pub mod json_writer;
 pub mod live;
 pub mod opaque;

@@ -16,7 +16,6 @@ impl Time {
     }
 
     /// Returns the time that the replicas' clocks agree on. Never call it while applying a command.
-    #[doc(hidden)]
     #[allow(clippy::disallowed_methods, reason = "outside a server, there is no other clock")]
     pub fn cluster_now() -> Self {
         crate::clock::read().map_or_else(Self::now, Self)

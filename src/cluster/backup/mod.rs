@@ -43,10 +43,6 @@ pub(super) use serve::BackupSource;
 
 use serde::{Deserialize, Serialize};
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{BackupWriter as Saving, EncryptionKey as Lock, Restore as Restoring, RestoreTarget as Target};
-
 /// The summary of a backup that was read completely and is valid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

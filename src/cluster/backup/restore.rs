@@ -72,7 +72,6 @@ impl Backup {
     }
 
     /// Returns the numbers of users and of nodes. Unlike [`Contents::count`], they include the hosted tailnets.
-    #[doc(hidden)]
     #[allow(clippy::disallowed_types, reason = "a backup covers all tailnets")]
     pub fn users_and_nodes(&self) -> (usize, usize) {
         use quorumscale_state::tailnets::AcrossTailnets;
@@ -120,7 +119,6 @@ impl Restore {
         self.backup.contents()
     }
 
-    #[doc(hidden)]
     pub fn backup(&self) -> &Backup {
         &self.backup
     }

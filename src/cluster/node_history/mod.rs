@@ -24,7 +24,6 @@ use tokio::time::timeout;
 /// The timeout for one page of a peer's records.
 const COPY_TIMEOUT: Duration = Duration::from_secs(2);
 
-#[doc(hidden)]
 impl Cluster {
     /// Returns a node's history from this replica's memory.
     pub fn node_history(&self, node: NodeId) -> NodeRecord {

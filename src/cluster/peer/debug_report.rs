@@ -40,7 +40,6 @@ impl Reporter {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
     /// Sets the function that returns this replica's report as JSON. It runs on the current runtime.
     pub fn share_debug_report(&self, source: impl Fn() -> BoxFuture<'static, String> + Send + Sync + 'static) {

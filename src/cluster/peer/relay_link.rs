@@ -37,7 +37,6 @@ impl RelayInbox {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
     /// Returns the connections from other relays. Only the first caller receives any.
     pub fn incoming_relay_links(&self) -> mpsc::Receiver<IncomingRelayLink> {

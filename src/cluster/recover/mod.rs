@@ -22,10 +22,6 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{Recovery as Recovering, RecoveryPlan as Plan};
-
 /// The timeout for a member's response. It is generous, because mistaking a live member for dead could lose data.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -38,7 +38,6 @@ impl Cluster {
     }
 
     /// Returns why clients should use another replica, if they should.
-    #[doc(hidden)]
     pub fn unready_reason(&self) -> Option<&'static str> {
         let reasons = [
             (self.is_removed(), "removed from the cluster"),
@@ -59,7 +58,6 @@ impl Cluster {
     }
 
     /// Returns true if `replicas` include more than half of the voters.
-    #[doc(hidden)]
     pub fn is_majority(&self, replicas: &[ReplicaId]) -> bool {
         let voters = self.replica.node.voters();
         2 * voters.iter().filter(|id| replicas.contains(id)).count() > voters.len()

@@ -59,7 +59,6 @@ impl Cluster {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
     /// Reports a problem and its remedy in `cluster status` and the metrics, or clears it with `None`.
     pub fn report(&self, concern: Concern, text: Option<String>) {

@@ -22,7 +22,6 @@ impl ProbeReports {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
     /// Replaces this replica's report.
     pub fn publish_probe_report(&self, report: Bytes) {

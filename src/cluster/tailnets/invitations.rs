@@ -24,7 +24,6 @@ pub struct Offer {
     pub sharer: Option<(UserId, String)>,
 }
 
-#[doc(hidden)]
 impl Cluster {
     /// Returns the secret code of one of this tailnet's invitations.
     pub fn share_code(&self, id: u64) -> Option<Sensitive<String>> {

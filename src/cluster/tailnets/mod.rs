@@ -82,7 +82,6 @@ impl Tailnets {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
     /// Returns the tailnet that this handle reads and writes.
     pub fn tailnet(&self) -> TailnetId {

@@ -95,7 +95,6 @@ impl WriteQuotas {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
     fn quotas(&self) -> &WriteQuotas {
         &self.replica.node.feed().hosted().quotas

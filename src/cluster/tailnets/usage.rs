@@ -88,7 +88,6 @@ fn is_large(usage: &Usage) -> bool {
         || usage.requests + usage.writes > 100
 }
 
-#[doc(hidden)]
 impl Cluster {
     fn ledger(&self) -> &Arc<Ledger> {
         &self.replica.node.feed().hosted().ledger

@@ -9,7 +9,6 @@ use quorumscale_state::{
 use std::sync::Arc;
 use std::time::Duration;
 
-#[doc(hidden)]
 impl Cluster {
     /// How long a replica accepts credentials after confirming that its state is current.
     pub const MAX_STALENESS: Duration = Duration::from_secs(1);

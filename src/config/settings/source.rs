@@ -65,7 +65,6 @@ impl Source {
 
     /// Returns the configuration that a hosted tailnet starts from. It inherits nothing from the file or the
     /// environment, which have the default tailnet's settings and secrets.
-    #[doc(hidden)]
     pub fn for_hosted_tailnet(server_url: &str) -> Result<Config, LoadError> {
         let environment = Environment { env: Default::default(), directories: Vec::new(), root: false, package: None };
         let mut reader = Reader::open(None, &environment)?;

@@ -71,7 +71,6 @@ enum Reason {
 }
 
 impl Setting {
-    #[doc(hidden)]
     pub const MAX_BYTES: usize = MAX_BYTES;
 
     /// Validates a value from the CLI or the API. Text is accepted for every kind.

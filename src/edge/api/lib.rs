@@ -84,7 +84,6 @@ mod v2;
 
 /// The declarations that `tests/` compares the API's behavior with. Those tests are a separate program, so that they can
 /// use the optimized library.
-#[doc(hidden)]
 pub mod declarations {
     pub use crate::auth::request_limits::EXPENSIVE;
     pub use crate::console::SIGN_IN_PATH;
@@ -114,7 +113,6 @@ pub use tailnet::{import, settings};
 /// The base path of the Headscale-compatible and cluster operations. Tailscale's are in [`v2`].
 const ROOT: &str = "/api/v1";
 
-#[doc(hidden)]
 pub const VERSION: Version = Version {
     root: ROOT,
     title: "Quorumscale API",
@@ -128,11 +126,9 @@ pub const VERSION: Version = Version {
 };
 static DOCUMENT: OnceLock<serde_json::Value> = OnceLock::new();
 
-#[doc(hidden)]
 pub const VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
 
 /// Returns the operations under [`ROOT`], with the default permissions of each group.
-#[doc(hidden)]
 pub fn operations() -> Permitted {
     use Permission::*;
     let admin = |operations| group(operations, ReadTailnet, Administer);

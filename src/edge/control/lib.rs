@@ -43,7 +43,6 @@ pub use cork::{Cork, Corked};
 pub use machine::login_url::ViaFormerUrl;
 pub use reuse::ViaTls;
 // For the join check, the simulated clients in `quorumscale-swarm` and benchmarks; not a stable interface.
-#[doc(hidden)]
 pub use noise::{InitiateError, Initiator, RecordEncryptor, respond};
 
 use admission::Admission;

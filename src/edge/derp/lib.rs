@@ -53,9 +53,5 @@ pub use relay::{Options, Relay, debug_text};
 pub use revocation::disconnect_revoked;
 pub use stun::serve_stun;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{Authorizer as Admit, LoadedMap as Loaded, MapSource as Source, MapSources as Sources};
-
 #[cfg(test)]
 mod fuzz_tests;

@@ -22,10 +22,6 @@ use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state};
 use std::sync::Arc;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::KnownHosts as Hosts;
-
 /// Wraps the public router so that each request gets an ID, a [`ClientIp`] and a log line, and each response gets
 /// security headers.
 ///

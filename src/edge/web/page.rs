@@ -109,7 +109,6 @@ impl Page {
     }
 
     /// Adds content that is hidden until the visitor expands it.
-    #[doc(hidden)]
     pub fn folded(self, summary: &str, content: impl FnOnce(Self) -> Self) -> Self {
         content(self.html(&format!("<details><summary>{}</summary>", escape(summary)))).html("</details>")
     }

@@ -36,19 +36,16 @@ pub struct Options {
 
 impl Options {
     /// Returns the current value of a setting.
-    #[doc(hidden)]
     pub fn setting<T: quorumscale_config::SettingValue>(&self, key: quorumscale_config::Key<T>) -> T {
         self.settings.get(&self.cluster.view(), key)
     }
 
     /// Returns options whose writes add values to their audit entries.
-    #[doc(hidden)]
     pub fn noting(&self, values: quorumscale_state::AuditValues) -> Arc<Self> {
         self.acting_as(self.cluster.caller_noting(values))
     }
 
     /// Returns the options for a request, all of whose writes are made as `caller`.
-    #[doc(hidden)]
     pub fn acting_as(&self, caller: impl Into<quorumscale_state::Caller>) -> Arc<Self> {
         let cluster = self.cluster.acting_as(caller);
         Arc::new(Self { settings: self.settings.through(&cluster), cluster, ..self.clone() })

@@ -41,26 +41,22 @@ impl ClientActivity {
     }
 
     /// Returns true if the connection should close when a response ends.
-    #[doc(hidden)]
     pub fn wants_close(&self) -> bool {
         self.0.wants_close.load(Ordering::Relaxed)
     }
 
     /// Records whether the client can open another connection at any time, and whether this one is to the virtual IP.
-    #[doc(hidden)]
     pub fn describe(&self, can_redial: bool, is_on_virtual_ip: bool) {
         self.0.can_redial.store(can_redial, Ordering::Relaxed);
         self.0.is_on_virtual_ip.store(is_on_virtual_ip, Ordering::Relaxed);
     }
 
     /// Records that the client will send its further requests on new connections.
-    #[doc(hidden)]
     pub fn record_retirement(&self) {
         self.0.is_retired.store(true, Ordering::Relaxed);
     }
 
     /// Pings the client after the message that is being sent, and waits for the response.
-    #[doc(hidden)]
     pub fn receipt(&self) -> impl Future<Output = ()> + use<> {
         self.request_ping().answered()
     }

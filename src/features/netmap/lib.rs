@@ -108,7 +108,6 @@ pub use policy_delivery::ListOutdated;
 pub use quorumscale_cluster::C2nError;
 use quorumscale_util::opaque::Opaque;
 pub use quorumscale_util::timer_coalescing::coalesce;
-#[doc(hidden)]
 use quorumscale_util::work::inherit;
 pub use render::{own_profile, profile};
 pub use round_gate::RoundGate;
@@ -140,10 +139,6 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use update_scheduler::UpdateScheduler;
-
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{ClientActivity as Heard, PingOutcome as Pinged, coalesce as shared_moment};
 
 /// The first `tailcfg.CapabilityVersion` at which clients can cache their map on disk. The cache lets them reach their
 /// peers after a restart even if no replica is available.
@@ -229,7 +224,6 @@ impl Hub {
     }
 
     /// Returns the relay map that every client receives.
-    #[doc(hidden)]
     pub fn relay_map(&self) -> Arc<serde_json::value::RawValue> {
         self.inner.renderer.relay_map(&self.inner.cluster.view())
     }
@@ -254,7 +248,6 @@ impl Hub {
     }
 
     /// Replaces the nodes of other tailnets that this tailnet's nodes see, and updates the affected clients.
-    #[doc(hidden)]
     pub fn set_guests(&self, guests: Arc<quorumscale_policy::sharing::Guests>) {
         let before = self.inner.policies.replace_guests(guests.clone());
         if before.relays() != guests.relays() {
@@ -269,7 +262,6 @@ impl Hub {
     }
 
     /// Replaces the routers that serve their own regions, and moves the affected routes.
-    #[doc(hidden)]
     pub fn set_regional_routers(&self, routers: quorumscale_policy::regional::RegionalRouters) {
         if self.inner.policies.set_regional_routers(routers) {
             add_to_all(&self.inner, |changes| changes.routers = true);
@@ -278,7 +270,6 @@ impl Hub {
     }
 
     /// Returns true while a stream is open, or its session has yet to be closed.
-    #[doc(hidden)]
     pub fn is_in_use(&self) -> bool {
         let (replica, incarnation) = (self.inner.cluster.id(), self.inner.cluster.incarnation());
         *self.inner.bodies.borrow() > 0

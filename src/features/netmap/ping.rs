@@ -109,7 +109,6 @@ impl Hub {
     ///
     /// A client that has just connected may still be processing its map, and Tailscale's Rust client never requests a
     /// ping's URL. Until a stream has had such a response, the response to an HTTP/2 ping is therefore enough.
-    #[doc(hidden)]
     pub async fn probe(&self, node: NodeId, time_limit: Duration) -> Option<Probe> {
         let target = self.inner.registry.newest(node)?;
         // A stream sends nothing while its session is being opened, which takes as long as an election.

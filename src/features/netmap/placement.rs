@@ -6,7 +6,6 @@ use super::{Hub, add_to_all};
 use quorumscale_state::{NodeId, ReplicaId};
 use std::net::IpAddr;
 
-#[doc(hidden)]
 impl Hub {
     /// Returns true if the node has a stream on this replica, and has not been told to avoid this replica's relay.
     pub fn may_use_own_relay(&self, node: NodeId) -> bool {

@@ -58,7 +58,6 @@ impl Inner {
 
 impl Hub {
     /// Like [`Hub::c2n_response`], for a request that any replica has sent.
-    #[doc(hidden)]
     pub async fn route_c2n_response(&self, name: String, machine: MachineKey, mut response: Bytes) -> bool {
         if self.c2n_response(&name, &machine, response.clone()) {
             return true;

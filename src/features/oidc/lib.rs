@@ -79,13 +79,6 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    AccessDenied as NotAllowed, CallbackOutcome as Finished, CallbackParams as Returned, DiscoveredProvider as Found,
-    LoginPurpose as Purpose, LoginRedirect as Begun, RegisteredMachine as Confirmed,
-};
-
 /// How long startup waits for a required provider.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a settings change waits for a new provider to respond.
@@ -169,7 +162,6 @@ impl DiscoveredProvider {
     }
 
     /// Like [`Self::look`], for a hosted tailnet. Its admins must not reach the replica's files or networks.
-    #[doc(hidden)]
     pub async fn look_through(
         rules: &quorumscale_config::Oidc,
         outbound: &quorumscale_util::outbound::Outbound,

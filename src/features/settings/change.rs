@@ -83,7 +83,6 @@ struct Plan {
 
 impl Changes {
     /// Replaces the new value of a list, if it has one.
-    #[doc(hidden)]
     pub fn replace_list(&mut self, key: &str, items: Vec<String>) {
         if let Some((_, Some(value @ Value::Array(_)))) = self.values.get_mut(key) {
             *value = items.into();
@@ -115,7 +114,6 @@ impl Changes {
     }
 
     /// Adds `other`, except for the settings that are already being changed.
-    #[doc(hidden)]
     pub fn or(self, mut other: Self) -> Self {
         other.values.extend(self.values);
         other.removed_nameservers.extend(self.removed_nameservers);
@@ -123,7 +121,6 @@ impl Changes {
     }
 
     /// Returns the new value of a setting that is being set.
-    #[doc(hidden)]
     pub fn value(&self, key: &str) -> Option<&Value> {
         self.values.get(key)?.1.as_ref()
     }
@@ -188,19 +185,16 @@ impl TailnetSettings {
     }
 
     /// Checks changes without applying them, for commands that change the same settings.
-    #[doc(hidden)]
     pub fn validate(&self, view: &State, changes: &Changes) -> Result<(), ChangeError> {
         self.plan(view, changes).map(drop)
     }
 
     /// Returns the configuration that changes would result in.
-    #[doc(hidden)]
     pub fn config_after(&self, view: &State, changes: &Changes) -> Result<Config, ChangeError> {
         self.plan(view, changes).map(|plan| plan.after.config)
     }
 
     /// Returns the consequences of a change that an admin should confirm first.
-    #[doc(hidden)]
     pub fn consequences(&self, view: &State, changes: &Changes) -> Result<Vec<RemovedProvider>, ChangeError> {
         self.plan(view, changes)
             .map(|Plan { before, after, .. }| RemovedProvider::all(view, &before.config, &after.config))

@@ -109,7 +109,6 @@ impl TailnetSettings {
     }
 
     /// Returns a handle that writes through `cluster`, which is a caller's handle for the same tailnet.
-    #[doc(hidden)]
     pub fn through(&self, cluster: &Cluster) -> Self {
         Self { cluster: cluster.clone(), ..self.clone() }
     }
@@ -120,7 +119,6 @@ impl TailnetSettings {
     }
 
     /// Warns about a new virtual IP that fails `check`.
-    #[doc(hidden)]
     pub fn with_virtual_ip_check(self, check: VirtualIpCheck) -> Self {
         Self { virtual_ip_check: check, ..self }
     }
@@ -137,13 +135,11 @@ impl TailnetSettings {
     }
 
     /// Returns the value of a setting, or the type's default if it has none.
-    #[doc(hidden)]
     pub fn get<T: SettingValue>(&self, view: &State, key: Key<T>) -> T {
         self.find(view, key).unwrap_or_default()
     }
 
     /// Returns the value of a setting, unless it is unset or has a derived default.
-    #[doc(hidden)]
     pub fn find<T: SettingValue>(&self, view: &State, key: Key<T>) -> Option<T> {
         T::of(self.value_of(view, &key.setting)?)
     }

@@ -39,19 +39,16 @@ impl Hostinfo {
     }
 
     /// Returns whether the client runs with `--shields-up`, which blocks all incoming connections.
-    #[doc(hidden)]
     pub fn has_shields_up(&self) -> bool {
         self.json.contains(r#""ShieldsUp":true"#)
     }
 
     /// Returns whether the client runs with `--ssh`.
-    #[doc(hidden)]
     pub fn runs_ssh(&self) -> bool {
         self.json.contains(r#""sshHostKeys":[""#)
     }
 
     /// Returns whether the client runs with `--relay-server-port`.
-    #[doc(hidden)]
     pub fn is_peer_relay(&self) -> bool {
         self.json.contains(r#""PeerRelay":true"#)
     }

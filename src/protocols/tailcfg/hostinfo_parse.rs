@@ -109,7 +109,6 @@ impl Hostinfo {
     }
 
     /// Returns an object with only these fields. Skipping the others is much faster than parsing them.
-    #[doc(hidden)]
     pub fn fields(&self, names: &[&str]) -> Value {
         if !names.iter().any(|name| self.json.contains(name)) {
             return Value::Null;

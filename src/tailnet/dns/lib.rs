@@ -35,10 +35,6 @@ pub use quorumscale_state::DnsProfile;
 
 use std::path::PathBuf;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::ResolverProfiles as NextDns;
-
 /// The `dns:` section of the configuration, with the extra records read from their file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DnsSettings {

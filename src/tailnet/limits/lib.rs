@@ -55,13 +55,6 @@ pub use source::SourceNetwork;
 
 use std::time::Duration;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    ConnectionLimiter as Crowd, ConnectionPermit as Guest, FailureLimiter as Budget, QueueSlot as Slot,
-    SourceNetwork as Source,
-};
-
 /// The `limits` section of the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {

@@ -59,13 +59,11 @@ impl CompiledPolicies {
     }
 
     /// Waits until [`Self::in_force`] would not have to wait for another caller's long compilation.
-    #[doc(hidden)]
     pub async fn ready(&self) {
         self.compile_lock.ready().await;
     }
 
     /// Frees the previous policy if it was replaced before `time`. A large one takes tens of megabytes.
-    #[doc(hidden)]
     pub fn forget_replaced(&self, time: quorumscale_state::Time) {
         let cached = self.cached.load();
         let is_due = |it: &&Arc<CompiledPolicy>| {
@@ -102,31 +100,26 @@ impl CompiledPolicies {
     }
 
     /// Returns the nodes of other tailnets that this tailnet's nodes see.
-    #[doc(hidden)]
     pub fn guests(&self) -> Arc<Guests> {
         self.guests.load_full()
     }
 
     /// Returns one node's guests.
-    #[doc(hidden)]
     pub fn guests_of(&self, viewer: NodeId) -> Option<Arc<[Guest]>> {
         self.guests.load().of(viewer).cloned()
     }
 
     /// Replaces the guests, and returns the previous ones.
-    #[doc(hidden)]
     pub fn replace_guests(&self, guests: Arc<Guests>) -> Arc<Guests> {
         self.guests.swap(guests)
     }
 
     /// Returns the routers that serve their own regions.
-    #[doc(hidden)]
     pub fn regional_routers(&self) -> Arc<RegionalRouters> {
         self.regional_routers.load_full()
     }
 
     /// Replaces the regional routers, and returns true if they changed.
-    #[doc(hidden)]
     pub fn set_regional_routers(&self, routers: RegionalRouters) -> bool {
         let has_changed = **self.regional_routers.load() != routers;
         if has_changed {

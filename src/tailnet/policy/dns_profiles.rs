@@ -18,7 +18,6 @@ pub struct DnsProfile {
     pub overrides: Overrides,
 }
 
-#[doc(hidden)]
 impl PolicyView {
     pub fn has_dns_profiles(&self) -> bool {
         !self.policy.options.dns.targets.is_empty()

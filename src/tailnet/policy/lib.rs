@@ -152,10 +152,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use users::UserToken;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{ClassDiff as Plan, CompiledPolicies as Policies, PeerVisibility as Told, ViewDiff as Step};
-
 /// A parsed, valid policy. The default policy has no rules, so it allows all traffic, and defines no tags.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {

@@ -51,7 +51,6 @@ impl PolicyView {
     }
 
     /// Like [`Self::visibility`], but prefers the routers in the viewer's region.
-    #[doc(hidden)]
     pub fn regional_visibility(
         &self,
         state: &State,
@@ -87,13 +86,11 @@ impl PolicyView {
     }
 
     /// Returns whether any rule restricts its routes to certain routers.
-    #[doc(hidden)]
     pub fn has_via(&self) -> bool {
         self.classes.program.rules.iter().flat_map(|rule| &rule.targets).any(|target| !target.via.is_empty())
     }
 
     /// Returns the `via` tags of each rule that covers a part of a router's subnet.
-    #[doc(hidden)]
     pub fn via_tags(&self, router: &Node, part: IpNet) -> impl Iterator<Item = &[Tag]> {
         let targets = self.classes.program.rules.iter().flat_map(|rule| &rule.targets);
         let (range, is_connector) = (Range::from(part), self.policy.is_connector(router));

@@ -219,7 +219,6 @@ impl PolicyView {
     }
 
     /// Returns the tags that SSH rules name as recorders, possibly with duplicates.
-    #[doc(hidden)]
     pub fn recorder_tags(&self) -> impl Iterator<Item = &Tag> {
         let recordings = self.classes.program.ssh.iter().filter_map(|compiled| compiled.rule.recording.as_ref());
         recordings.flat_map(|recording| &recording.tags)

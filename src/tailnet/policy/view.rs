@@ -93,7 +93,6 @@ impl PolicyView {
     }
 
     /// Returns true if an address would make a node part of a host, IP set or range that doesn't include it yet.
-    #[doc(hidden)]
     pub fn would_select(&self, node: &Node, address: std::net::IpAddr) -> bool {
         let is_gained = |contains: &dyn Fn(_) -> bool| contains(address) && !node.addresses().any(contains);
         let (names, program) = (&self.policy.names, &self.classes.program);
@@ -105,7 +104,6 @@ impl PolicyView {
     }
 
     /// Returns true if a posture tests `ip:publicAddress`. Only then are the nodes' addresses recorded.
-    #[doc(hidden)]
     pub fn tests_public_address(&self) -> bool {
         self.policy.tests_public_address
     }
@@ -230,7 +228,6 @@ impl PolicyView {
     }
 
     /// Like [`PolicyView::funnel_filter`], for a node that also has peers in other tailnets.
-    #[doc(hidden)]
     pub fn filter_with_guests(
         &self,
         node: NodeId,

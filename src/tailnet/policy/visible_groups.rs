@@ -32,7 +32,6 @@ pub(super) fn check<'a>(document: &Document<'a>, entry: &Value<'a>) {
     }
 }
 
-#[doc(hidden)]
 impl PolicyView {
     /// Returns a function that lists the groups of a user that `viewer` may see, or `None` if it may see none.
     pub fn visible_groups(&self, viewer: NodeId) -> Option<impl Fn(&User) -> BTreeSet<String>> {
@@ -45,24 +44,20 @@ impl PolicyView {
     }
 
     /// Returns all groups that a user is in.
-    #[doc(hidden)]
     pub fn groups_of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a String> {
         let of_policy = self.groups.get_or_init(|| self.groups_by_user()).get(&user.id).into_iter().flatten();
         // As in rules, the policy's own definition of a group takes precedence.
         of_policy.chain(user.access.groups.iter().filter(|name| !self.defines_group(name)))
     }
 
-    #[doc(hidden)]
     pub fn defines_group(&self, name: &str) -> bool {
         self.policy.names.groups.contains_key(name)
     }
 
-    #[doc(hidden)]
     pub fn defined_groups(&self) -> impl Iterator<Item = &String> {
         self.policy.names.groups.keys()
     }
 
-    #[doc(hidden)]
     pub fn listed_in(&self, group: &str) -> impl Iterator<Item = &str> {
         self.policy.names.groups.get(group).into_iter().flatten().map(|token| &*token.0)
     }

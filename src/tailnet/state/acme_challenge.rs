@@ -142,7 +142,6 @@ impl State {
     }
 
     /// Returns the names of the nodes and services that have challenge responses.
-    #[doc(hidden)]
     pub fn challenged_names(&self) -> impl Iterator<Item = String> {
         self.tables.acme_challenges.iter().flat_map(|(id, all)| {
             let own = self.node(*id).filter(|_| !all.challenges.is_empty()).and_then(|node| self.domain_name(node));

@@ -31,7 +31,6 @@ pub(super) struct NodeRequests {
 
 impl Node {
     /// Returns true if a subnet route contains a rejected one, or is part of one. Only an admin can approve it.
-    #[doc(hidden)]
     pub fn overlaps_rejected_route(&self, route: &IpNet) -> bool {
         let (route, rejected) = (route.trunc(), &self.rejected_routes);
         if route.prefix_len() == 0 || rejected.is_empty() {

@@ -184,7 +184,6 @@ pub(crate) fn reindex(ix: &mut Indexes, id: &u64, old: Option<&AuditDetail>, new
     }
 }
 
-#[doc(hidden)]
 impl State {
     /// Returns an entry as readers get it: with its whole text, and without secrets.
     pub fn audit_entry<'r>(&self, record: &'r AuditRecord) -> Cow<'r, AuditRecord> {

@@ -51,7 +51,6 @@ impl Jump {
     }
 }
 
-#[doc(hidden)]
 impl State {
     /// Returns the recent corrections, oldest first.
     pub fn clock_corrections(&self) -> &[ClockCorrection] {

@@ -179,10 +179,3 @@ pub use view::{Applied, LoadError, Row, State};
 pub use webhook::*;
 pub use wireguard::{Masquerade, Wireguard, WireguardPeer};
 pub use withdrawal::Withdrawal;
-
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    AdminAction as Deed, CertificateFailure as CertificateTrouble, ClientReport as Report, KindHash as KindTally,
-    LEADER_TICK_INTERVAL as LEADER_PULSE, LoginDecision as Verdict, StateHash as Tally,
-};

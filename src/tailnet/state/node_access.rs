@@ -76,7 +76,6 @@ pub enum Denied {
 
 impl State {
     /// Checks that a node has access at `now`, and is signed if tailnet lock is on.
-    #[doc(hidden)]
     pub fn authorize<'n>(&self, node: &'n Node, now: Time) -> Result<Authorized<'n>, Denied> {
         match self.node_access(node, now) {
             NodeAccess::Granted if self.is_locked_out(node.id) => Err(Denied::LockedOut),
@@ -88,13 +87,11 @@ impl State {
     }
 
     /// Like [`Self::authorize`], counting only expiries that have been applied.
-    #[doc(hidden)]
     pub fn authorize_applied<'n>(&self, node: &'n Node) -> Result<Authorized<'n>, Denied> {
         self.authorize(node, Time(i64::MIN))
     }
 
     /// Looks up a node that passes [`Self::authorize_applied`].
-    #[doc(hidden)]
     pub fn authorized(&self, id: NodeId) -> Option<Authorized<'_>> {
         self.authorize_applied(self.node(id)?).ok()
     }

@@ -9,7 +9,6 @@ const NAMED: usize = 20;
 const CLONE_REMEDY: &str = "On each copy, stop tailscaled, delete its state (/var/lib/tailscale on Linux), start it, and \
                             log in again";
 
-#[doc(hidden)]
 impl State {
     /// Returns true if several running clients have this node's key, as after a VM was cloned.
     pub fn has_multiple_connections(&self, node: NodeId) -> bool {

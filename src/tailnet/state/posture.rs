@@ -209,7 +209,6 @@ impl State {
     }
 
     /// Returns the address that a node last connected from while a posture tested it.
-    #[doc(hidden)]
     pub fn public_address(&self, node: NodeId) -> Option<std::net::IpAddr> {
         self.tables.public_addresses.get(&node).map(|address| **address)
     }

@@ -38,13 +38,11 @@ impl State {
     }
 
     /// Returns true if a report would change the state.
-    #[doc(hidden)]
     pub fn needs_provider_report(&self, report: &ProviderReport) -> bool {
         self.providers_after(report).is_some()
     }
 
     /// Returns the providers that any replica has reported.
-    #[doc(hidden)]
     pub fn used_providers(&self) -> BTreeSet<String> {
         let used = self.tables.providers.get(&()).into_iter().flat_map(|registry| &registry.used);
         used.map(|(provider, _)| provider.clone()).collect()
@@ -56,7 +54,6 @@ impl State {
     }
 
     /// Returns the prefix of a user's provider, with its [removal](Self::provider_removal).
-    #[doc(hidden)]
     pub fn provider_of(&self, user: &User) -> Option<(&String, Option<AuthKeyId>)> {
         let registry = self.tables.providers.get(&())?;
         let removed = registry.removed.iter().map(|(provider, key)| (provider, Some(*key)));

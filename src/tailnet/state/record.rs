@@ -95,7 +95,6 @@ impl Owner {
         if let Self::User(user) = self { Some(user) } else { None }
     }
 
-    #[doc(hidden)]
     pub fn has_any_tag<'t>(&self, tags: impl IntoIterator<Item = &'t Tag>) -> bool {
         matches!(self, Self::Tags(own) if tags.into_iter().any(|tag| own.contains(tag)))
     }

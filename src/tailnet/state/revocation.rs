@@ -5,7 +5,6 @@ use crate::changed_keys::ChangedKeys;
 
 impl State {
     /// Returns true if a replica that still has the state `earlier` could accept a credential that has since lost rights.
-    #[doc(hidden)]
     pub fn has_revoked_since(&self, earlier: &Self) -> bool {
         let (old, new, now) = (&earlier.tables, &self.tables, self.clock());
         // A deleted row is a revocation, and so is a changed one that meets the condition.

@@ -34,13 +34,11 @@ impl StateHash {
     }
 
     /// Adds a record, given its [`KindHash::of_record`].
-    #[doc(hidden)]
     pub fn add_hashed(&mut self, key: &[u8], record: KindHash) {
         self.kind(key).combine(record, u64::wrapping_add);
     }
 
     /// Removes a record, given its [`KindHash::of_record`].
-    #[doc(hidden)]
     pub fn remove_hashed(&mut self, key: &[u8], record: KindHash) {
         let kind = self.kind(key);
         kind.combine(record, u64::wrapping_sub);
@@ -65,7 +63,6 @@ impl StateHash {
     }
 
     /// Returns the number and this hash's value of each table that differs.
-    #[doc(hidden)]
     pub fn kinds_unlike<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = (u8, KindHash)> + 'a {
         let empty = other.kinds.keys().filter(|number| !self.kinds.contains_key(number));
         let different = self.kinds().filter(|(number, kind)| other.kinds.get(number) != Some(kind));
@@ -83,7 +80,6 @@ impl KindHash {
     }
 
     /// Returns the hash of a table with only this record.
-    #[doc(hidden)]
     pub fn of_record(key: &[u8], value: &[u8]) -> Self {
         Self { records: 1, sum: hash(key, value) }
     }

@@ -97,7 +97,6 @@ impl State {
     }
 
     /// Returns the rows that turn an earlier state into this one.
-    #[doc(hidden)]
     pub fn rows_since(&self, earlier: &Self) -> Vec<Row> {
         [self.tables.rows_since(&earlier.tables), self.hosted.rows_since(&earlier.hosted)].concat()
     }
@@ -406,7 +405,6 @@ impl State {
     }
 
     /// Returns true if the session's node also has one on another available replica.
-    #[doc(hidden)]
     pub fn has_session_elsewhere(&self, own: SessionId) -> bool {
         self.sessions_of(own.node).any(|other| other.replica != own.replica && !self.is_away(other))
     }
@@ -454,7 +452,6 @@ impl State {
     }
 
     /// Returns the exit route that was approved only because the other one was listed.
-    #[doc(hidden)]
     pub fn implied_route(&self, node: NodeId) -> Option<IpNet> {
         self.tables.implied_routes.get(&node).map(|route| **route)
     }
@@ -465,7 +462,6 @@ impl State {
     }
 
     /// Returns the approved subnet routes for which no router is working. Plain WireGuard peers are assumed to work.
-    #[doc(hidden)]
     pub fn unavailable_routes(&self) -> BTreeSet<IpNet> {
         let works = |id| {
             let has_access = |node: &&Arc<Node>| self.authorize_applied(node).is_ok();
@@ -484,7 +480,6 @@ impl State {
     }
 
     /// Returns the subnet routers and service hosts whose health decides where traffic goes.
-    #[doc(hidden)]
     pub fn failover_candidates(&self) -> BTreeSet<NodeId> {
         self.redundant_routers().into_iter().chain(self.probed_service_hosts()).collect()
     }
@@ -498,7 +493,6 @@ impl State {
     }
 
     /// Returns a subnet route's primary router.
-    #[doc(hidden)]
     pub fn primary_router(&self, route: IpNet) -> Option<NodeId> {
         self.tables.primaries.get(&route).map(|node| **node)
     }

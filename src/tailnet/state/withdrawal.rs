@@ -12,7 +12,6 @@ pub struct Withdrawal {
     pub relay: Option<String>,
 }
 
-#[doc(hidden)]
 impl State {
     pub fn withdrawal(&self, replica: ReplicaId) -> &Withdrawal {
         static NONE: Withdrawal = Withdrawal { client_port: None, relay: None };

@@ -52,10 +52,6 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 use token_watch::TokenWatch;
 
-// Aliases for compatibility with release 0.1.0.
-#[doc(hidden)]
-pub use self::LastPhase as Until;
-
 /// The capability version that the nodes report, which matches Tailscale 1.102 (docs/contributing/protocol.md,
 /// "Capability versions").
 const VERSION: u16 = 142;

@@ -62,7 +62,6 @@ struct ApiKeysAnswer {
 }
 
 /// An API key, and whether it currently works.
-#[doc(hidden)]
 #[derive(Debug, JsonSchema, Serialize, Deserialize)]
 pub struct ListedApiKey {
     #[serde(flatten)]

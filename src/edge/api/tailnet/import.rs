@@ -12,10 +12,6 @@ pub use quorumscale_admin::import::{POLICY_STAYS, TIMEOUT, at_startup};
 use quorumscale_admin::{RequestAuthor, WriteContext};
 use std::sync::Arc;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::TIMEOUT as PATIENCE;
-
 pub use quorumscale_admin::import::MAX_IMPORT;
 
 /// Returns `POST /import`, which applies an [`ImportRequest`] to a cluster without nodes, users or auth keys. Repeating

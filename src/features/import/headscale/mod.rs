@@ -44,10 +44,6 @@ use quorumscale_state::{Import, LastNumbers, Settings};
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::path::{Path, PathBuf};
 
-// Aliases for compatibility with release 0.1.0.
-#[doc(hidden)]
-pub use self::{HeadscaleData as Found, ImportReport as Report};
-
 /// The locations of Headscale's data.
 #[derive(Clone, Debug)]
 pub struct Sources {

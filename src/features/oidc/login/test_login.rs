@@ -5,7 +5,6 @@ use super::*;
 /// Labels and values.
 type Report = Vec<(&'static str, String)>;
 
-#[doc(hidden)]
 impl Oidc {
     pub fn begin_test(&self) -> Vec<LoginRedirect> {
         self.providers.iter().filter_map(|idp| self.begin_at(idp, LoginPurpose::Console(None), true)).collect()

@@ -49,10 +49,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-// Names from release 0.1.0.
-#[doc(hidden)]
-pub use self::AccessVerdict as Verdict;
-
 /// A query about a policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Question {

@@ -148,7 +148,6 @@ impl Alias {
 
 impl Policy {
     /// Returns the tailnets whose groups or tags the rules name.
-    #[doc(hidden)]
     pub fn external_sources(&self) -> BTreeSet<TailnetId> {
         self.rules.iter().flatten().flat_map(|rule| &rule.external).map(|source| source.tailnet).collect()
     }

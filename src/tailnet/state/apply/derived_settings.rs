@@ -43,7 +43,6 @@ fn highest<T: Copy + Ord>(state: &State, key: &str, default: T, parse: fn(&str) 
     state.setting_text(key).and_then(|text| parse(&text)).or(in_files.max()).unwrap_or(default)
 }
 
-#[doc(hidden)]
 impl State {
     /// Returns the edits that put these settings into effect while a replica still runs 0.4.0.
     pub fn edits_for_format_11(&self) -> Vec<FeatureEdit> {

@@ -88,7 +88,6 @@ pub(super) fn apply(state: &mut State, index: u64, proposal: &AnyProposal) -> (A
     txn.finish(outcome)
 }
 
-#[doc(hidden)]
 impl State {
     /// Refuses a command without running it, because it panics. Its retries get the same refusal.
     pub fn skip(&mut self, index: u64, proposal: &AnyProposal) -> Applied {

@@ -355,7 +355,6 @@ pub(super) fn check_key(txn: &Transaction, key: &PreAuthKey) -> Result<(), Refus
 
 impl State {
     /// Fails if an auth key is suspended because its user or one of its tags has lost access.
-    #[doc(hidden)]
     pub fn check_auth_key_owner(&self, key: &PreAuthKey) -> Result<(), Refused> {
         match &key.owner {
             Owner::User(user) => {

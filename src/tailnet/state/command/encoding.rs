@@ -127,7 +127,6 @@ impl<'de, Content: serde::de::VariantAccess<'de>> EnumAccess<'de> for Variant<'_
 }
 
 // These are not generic, so other crates don't compile the encoding again.
-#[doc(hidden)]
 impl AnyProposal {
     pub fn decode(json: &[u8]) -> serde_json::Result<Self> {
         serde_json::from_slice(json)

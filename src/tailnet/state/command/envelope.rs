@@ -139,7 +139,6 @@ impl From<InternalCommand> for AnyCommand {
     }
 }
 
-#[doc(hidden)]
 impl<C> Proposal<C> {
     /// Replaces the command, and also returns the previous one.
     pub fn with_command<D>(self, new: D) -> (Proposal<D>, C) {
@@ -156,7 +155,6 @@ impl<C> Proposal<C> {
     }
 }
 
-#[doc(hidden)]
 impl State {
     /// Applies any command, like [`State::apply`].
     pub fn apply_any(&mut self, index: u64, proposal: AnyProposal) -> Applied {

@@ -420,7 +420,6 @@ pub(crate) fn reindex(ix: &mut index::Indexes, _: &NodeId, old: Option<&GuestAdd
     ix.features.guest_addresses.extend(new.into_iter().flat_map(GuestAddresses::iter));
 }
 
-#[doc(hidden)]
 impl State {
     /// Returns this tailnet's invitations, sorted by ID.
     pub fn shares(&self) -> impl Iterator<Item = &Share> {

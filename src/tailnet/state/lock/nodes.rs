@@ -81,7 +81,6 @@ impl State {
     }
 
     /// Returns the nodes that are locked out in only one of two states.
-    #[doc(hidden)]
     pub fn nodes_with_differing_lock_out(&self, other: &Self) -> Vec<NodeId> {
         let mut nodes: Vec<_> = match [self, other].map(|state| state.lock_log().map(|log| log.head())) {
             [None, None] => Vec::new(),

@@ -56,7 +56,6 @@ struct Cohort {
 impl ServiceClient {
     /// Returns a value that is equal for clients which use the same hosts, unless they are hosts themselves. `starts`
     /// has the [`ServiceRouting::cohort_starts`] of all their services, sorted.
-    #[doc(hidden)]
     pub fn class(self, starts: &[u64]) -> (u64, usize) {
         (self.node.0 % SLOTS as u64, starts.partition_point(|start| *start <= self.online_since))
     }
@@ -64,7 +63,6 @@ impl ServiceClient {
 
 impl ServiceRouting {
     /// Returns the log index at which each cohort starts.
-    #[doc(hidden)]
     pub fn cohort_starts(&self) -> impl Iterator<Item = u64> + '_ {
         self.cohorts.iter().map(|cohort| cohort.since)
     }

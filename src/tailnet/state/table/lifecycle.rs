@@ -78,7 +78,6 @@ pub(crate) fn follow_owners(txn: &mut Transaction) {
     }
 }
 
-#[doc(hidden)]
 impl State {
     /// Describes the references to missing records that the declarations don't allow.
     pub fn dangling_references(&self) -> Vec<String> {

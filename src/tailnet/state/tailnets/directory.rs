@@ -164,7 +164,6 @@ impl Directory {
     }
 }
 
-#[doc(hidden)]
 impl State {
     pub fn has_hosted(&self) -> bool {
         !self.hosted.tailnets.is_empty()

@@ -222,7 +222,6 @@ impl SettingScope {
     }
 }
 
-#[doc(hidden)]
 impl State {
     /// Returns this tailnet's record, or `None` for the default tailnet.
     pub fn tailnet(&self) -> Option<&Tailnet> {

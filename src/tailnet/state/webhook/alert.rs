@@ -121,7 +121,6 @@ impl QueuedEvent<'_> {
     }
 }
 
-#[doc(hidden)]
 impl State {
     /// Returns an endpoint's undelivered events and alerts, oldest first.
     pub fn webhook_backlog(&self, id: u64) -> impl Iterator<Item = QueuedEvent<'_>> {
