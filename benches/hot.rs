@@ -4,9 +4,10 @@ mod tailnet;
 
 use divan::counter::{BytesCount, ItemsCount};
 use divan::{Bencher, black_box};
-use quorumscale::bench_support::{Records, Rendering, compress, handshake};
-use quorumscale::state::*;
-use quorumscale::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey, PrivateKey};
+use quorumscale_control::{Initiator, RecordEncryptor, respond};
+use quorumscale_netmap::{RenderBench, StreamOptions, compressed_len};
+use quorumscale_state::*;
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey, PrivateKey};
 use std::io::Write;
 use tailnet::{apply, create_key, create_user, new_state};
 
@@ -28,17 +29,23 @@ fn apply_endpoint(bencher: Bencher, nodes: u64) {
     bencher.counter(ItemsCount::new(1u32)).bench_local(|| tailnet.endpoint(NodeId(2)));
 }
 
+/// Returns a zstd-compressed stream for the first node.
+fn first_stream(state: &State) -> RenderBench {
+    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+    RenderBench::new(Default::default(), state, NodeId(1), options)
+}
+
 /// Renders a changed endpoint for the first stream that sends it.
 #[divan::bench(args = [1_000, 10_000, 100_000])]
 fn render_change(bencher: Bencher, nodes: u64) {
     let mut tailnet = Tailnet::of(nodes);
-    let mut rendering = Rendering::new(&tailnet.state);
+    let mut rendering = first_stream(&tailnet.state);
     bencher
         .with_inputs(|| {
             tailnet.endpoint(NodeId(2));
             tailnet.state.clone()
         })
-        .bench_local_refs(|state| rendering.change(state, NodeId(2)));
+        .bench_local_refs(|state| rendering.endpoint_change(state, NodeId(2)));
 }
 
 /// Renders a changed endpoint for each subsequent stream, which reuses the rendered and compressed message.
@@ -46,17 +53,17 @@ fn render_change(bencher: Bencher, nodes: u64) {
 fn render_cached_change(bencher: Bencher, nodes: u64) {
     let mut tailnet = Tailnet::of(nodes);
     tailnet.endpoint(NodeId(2));
-    let mut rendering = Rendering::new(&tailnet.state);
-    bencher.bench_local(|| rendering.change(&tailnet.state, NodeId(2)));
+    let mut rendering = first_stream(&tailnet.state);
+    bencher.bench_local(|| rendering.endpoint_change(&tailnet.state, NodeId(2)));
 }
 
 /// Renders a full map after other nodes have received theirs.
 #[divan::bench(args = [1_000, 10_000], sample_count = 20, sample_size = 1)]
 fn render_full_map(bencher: Bencher, nodes: u64) {
     let tailnet = Tailnet::of(nodes);
-    let rendering = Rendering::new(&tailnet.state);
-    let bytes = rendering.whole(&tailnet.state);
-    bencher.counter(BytesCount::new(bytes)).bench_local(|| rendering.whole(&tailnet.state));
+    let rendering = first_stream(&tailnet.state);
+    let bytes = rendering.full_map(&tailnet.state);
+    bencher.counter(BytesCount::new(bytes)).bench_local(|| rendering.full_map(&tailnet.state));
 }
 
 /// Compresses JSON with the zstd settings for incremental maps. Throughput is measured in uncompressed bytes.
@@ -71,21 +78,25 @@ fn compress_json(bencher: Bencher, bytes: usize) {
         let _ = write!(json, "{{\"NodeID\":{n},\"Key\":\"{}\",\"Endpoints\":[\"192.0.2.7:41641\"]}},", NodeKey(key));
     }
     json.truncate(bytes);
-    bencher.counter(BytesCount::new(bytes)).bench_local(|| compress(black_box(&json)));
+    bencher.counter(BytesCount::new(bytes)).bench_local(|| compressed_len(black_box(&json)));
 }
 
 /// Encrypts a full record with ChaCha20-Poly1305. This is the upper bound on fan-out throughput.
 #[divan::bench]
 fn encrypt_record(bencher: Bencher) {
-    let mut records = Records::default();
-    bencher.counter(BytesCount::new(Records::BYTES)).bench_local(|| records.seal());
+    let mut records = RecordEncryptor::new(&[7; 32]);
+    bencher.counter(BytesCount::new(RecordEncryptor::BYTES)).bench_local(|| records.seal_full());
 }
 
-/// Runs both sides of a Noise handshake.
+/// Runs both sides of a Noise handshake. The server accounts for half of the time.
 #[divan::bench]
 fn noise_handshake(bencher: Bencher) {
     let (server, machine) = (PrivateKey::generate(), PrivateKey::generate());
-    bencher.bench_local(|| handshake(black_box(&server), black_box(&machine)));
+    bencher.bench_local(|| {
+        let client = Initiator::new(black_box(&machine), &black_box(&server).public(), 142);
+        let accepted = respond(black_box(&server), &client.initiation);
+        accepted.is_ok_and(|accepted| client.finish(&accepted.response).is_ok())
+    });
 }
 
 /// Appends one log entry to a file and syncs it. This is the lower bound on write latency. Set `TMPDIR` to choose the

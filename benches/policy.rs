@@ -8,9 +8,9 @@
 
 mod tailnet;
 
-use quorumscale::policy::{CompiledPolicies, PolicyView, ViewDiff};
-use quorumscale::state::*;
-use quorumscale::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use quorumscale_policy::{CompiledPolicies, PolicyView, ViewDiff};
+use quorumscale_state::*;
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::Arc;

@@ -9,9 +9,9 @@
 
 mod tailnet;
 
-use quorumscale::netmap::{FanOutBench, FanOutCost, StreamOptions};
-use quorumscale::state::*;
-use quorumscale::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
+use quorumscale_netmap::{FanOutBench, FanOutCost, StreamOptions};
+use quorumscale_state::*;
+use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use tailnet::{apply, create_key, create_user, new_state};

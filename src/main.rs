@@ -1,6 +1,6 @@
 //! The entry point. Runs the CLI, whose `serve` command starts the server.
 
-use quorumscale::Built;
+use quorumscale_util::Built;
 use std::process::ExitCode;
 
 // Set by `tools/build`.
@@ -8,6 +8,6 @@ const BUILT: Built = Built { commit: option_env!("QUORUMSCALE_COMMIT"), time: op
 
 fn main() -> ExitCode {
     quorumscale::cli::run(std::env::args_os(), BUILT, |config| {
-        Box::pin(async { quorumscale::server::run(config).await.map_err(Into::into) })
+        Box::pin(async { quorumscale_server::run(config).await.map_err(Into::into) })
     })
 }

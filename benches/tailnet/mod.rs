@@ -1,7 +1,7 @@
 //! Helpers that build a tailnet for the benchmarks.
 
-use quorumscale::state::*;
-use quorumscale::tailcfg::MachineKey;
+use quorumscale_state::*;
+use quorumscale_tailcfg::MachineKey;
 use std::time::Duration;
 
 /// Returns the state of a new cluster with no users or nodes.

@@ -3,10 +3,10 @@
 use super::context::Context;
 use super::error::Error;
 use super::machine::{self, MachineArgs, ReplicaPaths};
-use crate::server::check_files;
 use clap::Args;
 use quorumscale_cluster::invite::{Applicant, JoinError, PEER_PORT, Token, Welcome};
 use quorumscale_config::{NewReplica, Peer};
+use quorumscale_server::check_files;
 use std::net::{IpAddr, SocketAddr};
 
 pub(super) const EXAMPLES: &[&str] = &["join TOKEN -c two/config.yaml --address 127.0.0.9"];

@@ -5,13 +5,13 @@ use super::check;
 use super::context::Context;
 use super::error::Error;
 use super::machine;
-use crate::server::check_files;
 use clap::Args;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::VersionInfo;
 use quorumscale_api::types::error_text::scrub;
 use quorumscale_config::Notice;
 use quorumscale_dns::delegation;
+use quorumscale_server::check_files;
 use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] = &["configtest -c config.yaml"];

@@ -6,7 +6,7 @@ use metrics::{
 use std::sync::LazyLock;
 use std::time::Instant;
 
-/// The metrics, looked up once. Values recorded before `quorumscale::metrics::install` are lost.
+/// The metrics, looked up once. Values recorded before `quorumscale_diagnostics::metrics::install` are lost.
 pub(super) static METERS: LazyLock<ClusterMeters> = LazyLock::new(ClusterMeters::new);
 
 /// The metrics of this process.

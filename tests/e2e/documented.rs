@@ -23,8 +23,8 @@ mod webhooks;
 use crate::support::distance::Distance;
 use crate::support::{Cluster, Machine, Network, Provider, Session, Settings, server_key};
 use page::Page;
-use quorumscale::policy::Policy;
-use quorumscale::state::State;
+use quorumscale_policy::Policy;
+use quorumscale_state::State;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn readme_commands() {
@@ -240,7 +240,7 @@ async fn migration_from_headscale() {
 /// Creates a `headscale` directory with the data of a Headscale server that has no nodes.
 fn headscale(page: &Page, cluster: &Cluster) {
     let noise = page.dir().join("noise_private.key");
-    std::fs::write(&noise, quorumscale::tailcfg::PrivateKey::generate().reveal()).expect("a key");
+    std::fs::write(&noise, quorumscale_tailcfg::PrivateKey::generate().reveal()).expect("a key");
     let written = super::import::headscale(cluster, &noise, &[]);
     std::os::unix::fs::symlink(written, page.dir().join("headscale")).expect("a link");
 }

@@ -1,7 +1,7 @@
 //! Importing a tailnet from Headscale is transparent to its clients.
 
 use crate::support::{Cluster, Fleet, Settings, Tailscaled, Up, eventually, server_key};
-use quorumscale::tailcfg::PrivateKey;
+use quorumscale_tailcfg::PrivateKey;
 use serde_json::Value;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 
 use super::import::SCHEMA;
 use crate::support::Cluster;
-use quorumscale::tailcfg::PrivateKey;
+use quorumscale_tailcfg::PrivateKey;
 use rusqlite::{Connection, params};
 use serde_json::{Value, json};
 use std::path::Path;

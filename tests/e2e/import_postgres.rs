@@ -1,7 +1,7 @@
 //! Importing from PostgreSQL gives the same result as importing from SQLite.
 
 use crate::support::{Cluster, Postgres, postgres};
-use quorumscale::tailcfg::PrivateKey;
+use quorumscale_tailcfg::PrivateKey;
 use std::path::{Path, PathBuf};
 
 /// The tables that Headscale's migrations create on PostgreSQL.

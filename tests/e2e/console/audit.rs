@@ -33,7 +33,7 @@ fn every_action_has_a_sentence() {
     let mut recorded = BTreeSet::new();
     collect_actions(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut recorded);
     // Those files also name these settings.
-    recorded.retain(|text| !quorumscale::config::is_tailnet_wide(text));
+    recorded.retain(|text| !quorumscale_config::is_tailnet_wide(text));
     let key = |line: &str| Some(line.strip_prefix("  \"")?.split_once("\":")?.0.to_owned());
     let worded: BTreeSet<_> = PHRASES.lines().filter_map(key).collect();
     assert!(recorded.contains("user.create"), "the scan found {recorded:?}");

@@ -3,7 +3,7 @@
 use super::{PAGE_TIMEOUT, capture, inspect, open_page, signed_in};
 use crate::policy::join;
 use crate::support::{Chromium, Cluster, Machine, request};
-use quorumscale::state::Scope;
+use quorumscale_state::Scope;
 use serde_json::json;
 
 const SECRET: &str = "return document.querySelector('dialog .command code').textContent";

@@ -2,7 +2,7 @@
 
 use super::{PAGE_TIMEOUT, capture, open_page, signed_in};
 use crate::support::{Chromium, Cluster, Settings, eventually};
-use quorumscale::config::settings::Setting;
+use quorumscale_config::settings::Setting;
 use serde_json::json;
 
 struct Page {

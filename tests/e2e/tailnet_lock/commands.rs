@@ -1,7 +1,7 @@
 //! The subcommands of `tailscale lock`.
 
 use super::Tailnet;
-use quorumscale::tailcfg::tka::Base64;
+use quorumscale_tailcfg::tka::Base64;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]

@@ -2,8 +2,8 @@
 
 use super::{TIMEOUT, Tailnet, next_field};
 use crate::support::{Cluster, Machine, Session, eventually, server_key};
-use quorumscale::state::tka::testing::Signer;
-use quorumscale::tailcfg::tka::Base64;
+use quorumscale_state::tka::testing::Signer;
+use quorumscale_tailcfg::tka::Base64;
 use serde_json::{Value, json};
 
 async fn connect(cluster: &Cluster, replica: u64, machine: &Machine) -> Session {

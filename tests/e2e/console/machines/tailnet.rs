@@ -1,8 +1,8 @@
 //! A synthetic tailnet of any size, loaded with a single import.
 
 use crate::support::{Cluster, Settings, request_within};
-use quorumscale::state::{self, Allocation, Import, LastNumbers, Node, PackedImport, Time, User, UserId};
-use quorumscale::tailcfg::{CapVer, Hostinfo, MachineKey, PrivateKey};
+use quorumscale_state::{Allocation, Import, LastNumbers, Node, PackedImport, Time, User, UserId, tagged_devices};
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, PrivateKey};
 use serde_json::{Value, json};
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -62,11 +62,11 @@ fn import(noise: &PrivateKey, nodes: u32) -> Import {
         name: name.into(),
         display_name: String::new(),
         created: Time::now(),
-        ..state::tagged_devices()
+        ..tagged_devices()
     };
     Import {
         source: "a synthetic tailnet".into(),
-        settings: state::Settings {
+        settings: quorumscale_state::Settings {
             prefix_v4: "100.64.0.0/10".parse().ok(),
             prefix_v6: "fd7a:115c:a1e0::/48".parse().ok(),
             allocation: Allocation::Sequential,
