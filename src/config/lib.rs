@@ -55,7 +55,7 @@ pub use oidc::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 pub use quorumscale_util::duration;
 pub use reference::reference;
 pub use server_url::{ServerUrl, ServerUrlError};
-pub use settings::catalog::{REQUIRED_FORMATS, key};
+pub use settings::catalog::key;
 pub use settings::is_tailnet_wide;
 pub use settings::typed::{Key, SettingValue};
 pub use suggestion::edit_distance;

@@ -12,12 +12,11 @@ const DAY: u64 = 24 * 60 * 60;
 /// Defines each setting and its typed key. A setting with `accepts` is validated from its declaration, and read with its
 /// key. `build` validates the others, because they depend on each other or are part of the released `Config`.
 ///
-/// `origin` names the product that defined the key, unless it is ours. `since` is the command format that all replicas
-/// need, for a setting that only works if each of them applies it.
+/// `origin` names the product that defined the key, unless it is ours.
 macro_rules! catalog {
     ($($title:literal for $access:ident {$(
         $name:ident: $kind:ident $(($choices:expr))? = $key:expr, $default:expr, $description:literal
-        $(, replaces $replaces:literal)? $(, accepts $accepts:expr)? $(, origin $origin:ident)? $(, since $since:literal)?;
+        $(, replaces $replaces:literal)? $(, accepts $accepts:expr)? $(, origin $origin:ident)?;
     )*})*) => {
         /// The settings, in the order in which they are shown.
         pub const SECTIONS: &[Section] =
@@ -26,7 +25,6 @@ macro_rules! catalog {
         pub(crate) const DECLARED: &[(Setting, Accepts)] = &[$($($((key::$name.setting, $accepts),)?)*)*];
 
         pub(crate) const ORIGINS: &[(&str, &str)] = &[$($($(($key, stringify!($origin)),)?)*)*];
-        pub const REQUIRED_FORMATS: &[(&str, u32)] = &[$($($(($key, $since),)?)*)*];
 
         /// The typed key of each setting.
         pub mod key {
@@ -72,19 +70,19 @@ catalog! {
     "Node certificates" for Admin {
         DNS_CERTIFICATES_ENABLED: Boolean = "dns.certificates.enabled", Value("false"),
             "Lets nodes and services get certificates through the DNS provider.",
-            origin Headscale, since 12;
+            origin Headscale;
         DNS_CERTIFICATES_ZONE: Text = "dns.certificates.zone", Derived("the provider's closest zone"),
             "The provider's zone that contains the base domain.",
-            origin Headscale, since 12;
+            origin Headscale;
         DNS_CHALLENGE_PROVIDER: Structure = "dns.challenge.provider", Unset,
             "The DNS provider and its credentials, such as {name: cloudflare, api_token: TOKEN}.",
-            origin Headscale, since 12;
+            origin Headscale;
         DNS_CHALLENGE_PROPAGATION_TIMEOUT: Duration = "dns.challenge.propagation_timeout", Value("2m"),
             "How long to wait for a record to reach the provider's name servers. 0 skips the check.",
-            origin Headscale, since 12;
+            origin Headscale;
         DNS_CHALLENGE_RESOLVERS: List = "dns.challenge.resolvers", Derived("the zone's name servers"),
             "The servers that this check queries, as IP or IP:PORT.",
-            origin Headscale, since 12;
+            origin Headscale;
         DNS_AUTHORITATIVE_AUTOMATIC: Boolean = "dns.authoritative.automatic", Value("false"),
             "Makes each replica a name server of the base domain on port 53, unless its file sets \
              dns.authoritative.listen_addr.";
@@ -142,24 +140,19 @@ catalog! {
     "Offline nodes" for Admin {
         NODE_OFFLINE_ALERTS_NODES: List = names::NODE_OFFLINE_ALERTS_NODES, Unset,
             "The tags and names of the nodes that cause an alert when they go offline.",
-            accepts Items(200, ""),
-            since 12;
+            accepts Items(200, "");
         NODE_OFFLINE_ALERTS_DELAY: Expiry = "node.offline_alerts.delay", Value("5m"),
             "How long a node must be offline before the alert.",
-            accepts Range(1, 7 * DAY),
-            since 12;
+            accepts Range(1, 7 * DAY);
         NODE_OFFLINE_ALERTS_EMAILS: List = "node.offline_alerts.emails", Unset,
             "The addresses that receive these alerts, in addition to webhooks.",
-            accepts Items(10, "@"),
-            since 12;
+            accepts Items(10, "@");
         NODE_CLEANUP_OWNERS: List = names::NODE_CLEANUP_OWNERS, Unset,
             "The tags and users whose absent nodes are moved to the trash. autogroup:member means all users.",
-            accepts Items(200, ""),
-            since 12;
+            accepts Items(200, "");
         NODE_CLEANUP_AFTER: Expiry = "node.cleanup.after", Value("90d"),
             "How long such a node must be absent. Only time during which the cleanup was on counts.",
-            accepts Range(DAY, 3650 * DAY),
-            since 12;
+            accepts Range(DAY, 3650 * DAY);
     }
     "Policy" for Features {
         POLICY_MANAGED_EXTERNALLY: Boolean = "policy.managed_externally", Value("false"),
@@ -282,18 +275,14 @@ catalog! {
         SMTP_FROM: Text = "smtp.from", Unset,
             "The address that email is sent from.";
         SMTP_OAUTH_TOKEN_URL: Text = "smtp.oauth.token_url", Unset,
-            "The token endpoint of a mail service that requires OAuth instead of a password, such as Microsoft 365.",
-            since 12;
+            "The token endpoint of a mail service that requires OAuth instead of a password, such as Microsoft 365.";
         SMTP_OAUTH_CLIENT_ID: Text = "smtp.oauth.client_id", Unset,
-            "The ID of the application that may send email.",
-            since 12;
+            "The ID of the application that may send email.";
         SMTP_OAUTH_CLIENT_SECRET: Secret = "smtp.oauth.client_secret", Unset,
-            "The secret of that application.",
-            since 12;
+            "The secret of that application.";
         SMTP_OAUTH_SCOPE: Text = "smtp.oauth.scope", Value("https://outlook.office365.com/.default"),
             "The scope of its tokens.",
-            accepts Any,
-            since 12;
+            accepts Any;
     }
     "Relays and logs" for Admin {
         DERP_URLS: List = "derp.urls", Unset,
@@ -423,8 +412,7 @@ catalog! {
             "Declares that a load balancer in front of all replicas serves server_url, which silences the warning \
              about a single point of failure.";
         CLUSTER_MANAGE_DNS_RECORDS: Boolean = "cluster.manage_dns_records", Value("false"),
-            "Keeps the address records of server_url equal to the healthy replicas, through the DNS provider.",
-            since 12;
+            "Keeps the address records of server_url equal to the healthy replicas, through the DNS provider.";
         CLUSTER_PREFERRED_LEADER: Number = "cluster.preferred_leader", Unset,
             "The ID of the replica that leads whenever it is healthy.";
         CLUSTER_AUTOPILOT_CLEANUP_DEAD_SERVERS: Boolean = "cluster.autopilot.cleanup_dead_servers", Value("false"),

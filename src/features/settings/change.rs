@@ -155,9 +155,6 @@ impl TailnetSettings {
                     Err(WriteError::Refused(Refused::Stale)) => continue,
                     written => drop(written?),
                 }
-                for edit in self.cluster.view().edits_for_format_11() {
-                    self.cluster.submit(RequestContext::default(), edit).await?;
-                }
                 self.audit_providers(context, &view, &changes).await;
             }
             drop(turn);
@@ -245,15 +242,6 @@ impl TailnetSettings {
         let file_core = core_record::values(&core_settings(&self.file));
         let (mut next, mut values) = (current.clone(), BTreeMap::new());
         for (&key, (setting, value)) in &changes.values {
-            if value.as_ref().is_some_and(|it| Some(it) != setting.default_value().as_ref())
-                && quorumscale_config::REQUIRED_FORMATS
-                    .iter()
-                    .any(|&(name, format)| name == key && !self.cluster.supports(format))
-            {
-                let problem =
-                    format!("release 0.4.0 would ignore {key}: upgrade all replicas, and finish the upgrade first");
-                return Err(ChangeError::Invalid(vec![ChangeProblem::Configuration(problem)]));
-            }
             let known = current.get(key).cloned().or_else(|| self.importable_value(setting));
             let value = value.clone().map(|value| setting.unredact(value, known.as_ref())).transpose();
             let value = value.map_err(|error| ChangeError::Invalid(vec![error.into()]))?;

@@ -1,6 +1,6 @@
 //! Reports the tailnet-wide values in this replica's file, so that `cluster status` can compare the replicas.
 
-use super::{FORMAT, TailnetSettings, core_record};
+use super::{TailnetSettings, core_record};
 use quorumscale_config::settings::{ComparedValue, Setting};
 use quorumscale_state::{Command, FileSetting, FileSettings, State};
 use quorumscale_util::boxed;
@@ -20,7 +20,7 @@ impl TailnetSettings {
                 Ok(()) = applied.changed(), if self.cluster.view().file_settings(replica).is_none() => {}
             }
             let view = self.cluster.view();
-            if view.replica(replica).is_none() || !self.cluster.supports(FORMAT) || !*self.cluster.quorum().borrow() {
+            if view.replica(replica).is_none() || !*self.cluster.quorum().borrow() {
                 continue;
             }
             let settings = self.clone();

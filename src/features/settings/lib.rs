@@ -61,8 +61,6 @@ use quorumscale_util::sensitive::Sensitive;
 use serde_json::Value;
 use std::sync::Arc;
 
-/// The command format that introduced stored settings.
-const FORMAT: u32 = 10;
 /// The purpose label used when encrypting secrets.
 const SEALED_FOR: &str = "settings";
 
