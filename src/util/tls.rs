@@ -107,9 +107,9 @@ impl TrustStore {
     }
 
     fn add(&mut self, file: &Path) -> io::Result<()> {
-        let text = crate::text_file::read_bytes(file)?;
+        let text = crate::text_file::read_pem(file)?;
         check_bundle(&text)?;
-        let certificates: Vec<_> = CertificateDer::pem_slice_iter(&text).flatten().collect();
+        let certificates: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes()).flatten().collect();
         self.roots.add_parsable_certificates(certificates.iter().cloned());
         self.local.extend(certificates);
         Ok(())
@@ -168,13 +168,13 @@ fn variable(name: &str) -> Option<OsString> {
 }
 
 fn check_file(file: &Path) -> io::Result<()> {
-    check_bundle(&crate::text_file::read_bytes(file)?)
+    check_bundle(&crate::text_file::read_pem(file)?)
 }
 
 /// Accepts a bundle that is empty or has at least one root. Bundles often contain a few that cannot be parsed.
-fn check_bundle(text: &[u8]) -> io::Result<()> {
+fn check_bundle(text: &str) -> io::Result<()> {
     let is_root = |certificate| RootCertStore::empty().add(certificate).is_ok();
-    if text.is_empty() || CertificateDer::pem_slice_iter(text).flatten().any(is_root) {
+    if text.is_empty() || CertificateDer::pem_slice_iter(text.as_bytes()).flatten().any(is_root) {
         return Ok(());
     }
     Err(io::Error::other("the file contains no PEM certificate"))

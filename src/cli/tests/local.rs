@@ -164,9 +164,10 @@ fn files_allow_bom_and_report_other_encodings() {
     ] {
         let marked = file("marked", format!("\u{feff}{text}").into_bytes());
         assert_eq!(call("configtest").env(variable, &marked).run(), prints(""), "{variable}");
-        let output = call("configtest").env(variable, file("utf-16", utf_16(text))).run();
+        assert_eq!(call("configtest").env(variable, file("utf-16", utf_16(text))).run(), prints(""), "{variable}");
+        let output = call("configtest").env(variable, file("latin-1", [b"\xfc", text.as_bytes()].concat())).run();
         assert!(
-            output.err.contains("is UTF-16") && output.err.contains("save it as UTF-8"),
+            output.err.contains("latin-1") && output.err.contains("line 1 is not UTF-8 text: save the file as UTF-8"),
             "{variable}: {}",
             output.err
         );
@@ -176,7 +177,9 @@ fn files_allow_bom_and_report_other_encodings() {
     let output = call(&format!("configtest -c {marked}")).run();
     assert!(output.code == 0 && !output.err.contains("UTF"), "{}", output.err);
     let output = call(&format!("configtest -c {}", file("utf-16.yaml", utf_16(config)))).run();
-    assert!(output.code == 1 && output.err.contains("is UTF-16"), "{}", output.err);
+    assert!(output.code == 0 && !output.err.contains("UTF"), "{}", output.err);
+    let output = call(&format!("configtest -c {}", file("latin-1.yaml", b"# \xfc\n".into()))).run();
+    assert!(output.code == 1 && output.err.contains("is not UTF-8"), "{}", output.err);
 }
 
 #[test]

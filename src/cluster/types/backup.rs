@@ -46,9 +46,8 @@ pub enum EncryptionKey {
 impl EncryptionKey {
     /// Reads the key from a key file.
     pub fn from_file(path: &Path) -> Result<Self, BackupError> {
-        let bytes = std::fs::read(path).map(Sensitive::new);
-        let bytes = bytes.map_err(|source| BackupError::Io { path: path.to_owned(), source })?;
-        let text = Sensitive::new(String::from_utf8_lossy(&bytes).into_owned());
+        let text = quorumscale_util::text_file::read(path).map(Sensitive::new);
+        let text = text.map_err(|source| BackupError::Io { path: path.to_owned(), source })?;
         Self::from_hex(&text)
             .ok_or_else(|| BackupError::NotAKey { path: path.to_owned(), characters: text.trim().chars().count() })
     }

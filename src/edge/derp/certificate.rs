@@ -59,8 +59,8 @@ impl Certificate {
     /// Reads a CA-signed certificate and its chain from PEM files. Clients verify it without a pin.
     pub fn from_files(cert: &Path, key: &Path) -> Result<Self, CertificateError> {
         let read =
-            |path: &Path| text_file::read_bytes(path).map_err(|source| FileError::Read { path: path.into(), source });
-        Self::from_pem(cert, &read(cert)?, &read(key)?)
+            |path: &Path| text_file::read_pem(path).map_err(|source| FileError::Read { path: path.into(), source });
+        Self::from_pem(cert, read(cert)?.as_bytes(), read(key)?.as_bytes())
     }
 
     /// Parses a certificate chain and key from PEM. `origin` names their source in errors.

@@ -6,6 +6,7 @@ use http::request::Builder;
 use quorumscale_util::http_client::RequestLimits;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::text_file;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -19,10 +20,9 @@ impl Secret {
         match self {
             Self::Text(text) => Ok(text.clone()),
             Self::File(path) => {
-                let text = Sensitive::new(
-                    tokio::fs::read_to_string(path).await.map_err(|error| ApiError::File(path.clone(), error))?,
-                );
-                Ok(Sensitive::new(text.trim_start_matches('\u{feff}').trim().into()))
+                let text = tokio::fs::read(path).await.map(Sensitive::new).and_then(|bytes| text_file::decode(&*bytes));
+                let text = Sensitive::new(text.map_err(|error| ApiError::File(path.clone(), error))?);
+                Ok(Sensitive::new(text.trim().into()))
             }
         }
     }

@@ -99,7 +99,7 @@ impl Role {
     /// Reads the file that a variable names. Kubernetes replaces its content regularly.
     async fn file(&self, variable: &str) -> Result<Option<String>, Cause> {
         let Some(path) = self.get(variable) else { return Ok(None) };
-        let text = tokio::fs::read_to_string(path).await;
+        let text = tokio::fs::read(path).await.and_then(quorumscale_util::text_file::decode);
         Ok(Some(text.map_err(|error| failed(format!("{variable} {path:?}: {error}")))?.trim().into()))
     }
 }

@@ -33,7 +33,8 @@ pub(super) const SYNTAX_ERROR: &str = "parsing HuJSON:";
 
 /// A parsed document and the findings about it.
 pub(super) struct Document<'a> {
-    text: &'a str,
+    /// The text without its byte order mark, to which the offsets refer.
+    pub text: &'a str,
     /// `None` if the text has only whitespace and comments.
     pub root: Option<Object<'a>>,
     /// Whether the cluster already stores this text. See [`Document::reject`].

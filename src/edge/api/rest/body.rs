@@ -15,11 +15,12 @@ use futures::future::BoxFuture;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_admin::error_text::{MAX_EXAMPLES, scrub_value};
-use quorumscale_util::json_size;
+use quorumscale_util::{json_size, text_file};
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,7 +52,7 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        Ok(Self(typed(read_object(schema::of::<T>, MAX_BODY, Some(b"{}"), request).await?)?))
+        Ok(Self(typed(read_object(schema::of::<T>, MAX_BODY, Some("{}"), request).await?)?))
     }
 }
 
@@ -59,14 +60,14 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
 fn read_object(
     schema: fn() -> Value,
     limit: usize,
-    default: Option<&'static [u8]>,
+    default: Option<&'static str>,
     request: Request,
 ) -> BoxFuture<'static, Result<Value, OperationError>> {
     Box::pin(async move {
         let schema = schema();
         match &*read(&schema, limit, request).await? {
-            [] => validate(&schema, default.ok_or_else(|| OperationError::bad_request("request body is required"))?),
-            bytes => validate(&schema, bytes),
+            "" => validate(&schema, default.ok_or_else(|| OperationError::bad_request("request body is required"))?),
+            text => validate(&schema, text),
         }
     })
 }
@@ -95,23 +96,21 @@ pub(crate) async fn read_up_to(limit: usize, request: Request) -> Result<bytes::
 }
 
 /// Reads the body of a request, which may exceed `limit` if its schema has a policy.
-async fn read(schema: &Value, limit: usize, request: Request) -> Result<bytes::Bytes, OperationError> {
+async fn read(schema: &Value, limit: usize, request: Request) -> Result<String, OperationError> {
     let has_policy = schema["properties"].get("policy").is_some();
     let bytes = match has_policy {
         true => read_up_to(limit.max(MAX_POLICY_BODY), request).await.map_err(with_policy_size_hint)?,
         false => read_up_to(limit, request).await?,
     };
-    check_values(&bytes).map(|()| bytes)
-}
-
-pub(crate) fn check_values(json: &[u8]) -> Result<(), OperationError> {
-    json_size::check(json, json_size::MAX_VALUES)
-        .map_err(|error| OperationError::new(ErrorKind::TooLarge, error.to_string()))
+    let text = text_file::decode(bytes).map_err(not_json)?;
+    json_size::check(text.as_bytes(), json_size::MAX_VALUES)
+        .map_err(|error| OperationError::new(ErrorKind::TooLarge, error.to_string()))?;
+    Ok(text)
 }
 
 /// Reads a JSON body that is not an object with named fields.
 pub(crate) async fn read_json(limit: usize, request: Request) -> Result<serde_json::Result<Value>, OperationError> {
-    let parsed = serde_json::from_slice(&read(&Value::Null, limit, request).await?);
+    let parsed = serde_json::from_str(&read(&Value::Null, limit, request).await?);
     match parsed.as_ref().ok().and_then(|value| super::bounds::excess(&Value::Null, value)) {
         Some(excess) => Err(OperationError::bad_request(format!("a value in the request body {excess}"))),
         None => Ok(parsed),
@@ -138,16 +137,17 @@ pub(super) fn typed<T: DeserializeOwned>(value: Value) -> Result<T, OperationErr
     serde_json::from_value(value).map_err(unreadable)
 }
 
+fn not_json(error: impl Display) -> OperationError {
+    OperationError::bad_request("request body is not valid JSON").because(error)
+}
+
 fn unreadable(error: serde_json::Error) -> OperationError {
     OperationError::invalid().because(error)
 }
 
 /// Returns the body in the form that serde reads. It is not generic, so that it is compiled only once.
-fn validate(schema: &Value, bytes: &[u8]) -> Result<Value, OperationError> {
-    // Strip the byte order mark that some Windows programs write.
-    let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-    let value = serde_json::from_slice(text)
-        .map_err(|error| OperationError::bad_request("request body is not valid JSON").because(error))?;
+fn validate(schema: &Value, text: &str) -> Result<Value, OperationError> {
+    let value = serde_json::from_str(text).map_err(not_json)?;
     let Value::Object(object) = value else {
         return Err(OperationError::invalid().at(
             "body",
@@ -313,8 +313,20 @@ fn shorten(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn parse<T: DeserializeOwned + JsonSchema>(bytes: &[u8]) -> Result<T, OperationError> {
-        typed(validate(&schema::of::<T>(), bytes)?)
+    fn parse<T: DeserializeOwned + JsonSchema>(text: &str) -> Result<T, OperationError> {
+        typed(validate(&schema::of::<T>(), text)?)
+    }
+
+    #[tokio::test]
+    async fn values_are_counted_after_decoding() {
+        let read_utf_16 = |text: &str| {
+            let bytes: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+            read_json(MAX_BODY, Request::new(bytes.into()))
+        };
+        // One of this character's two bytes is a quotation mark in ASCII.
+        assert_eq!(read_utf_16(r#"["•"]"#).await.unwrap().unwrap(), serde_json::json!(["•"]));
+        let long = format!(r#"["•"{}]"#, ",0".repeat(2 * json_size::MAX_VALUES));
+        assert!(read_utf_16(&long).await.unwrap_err().kind() == ErrorKind::TooLarge);
     }
 
     #[test]
@@ -323,8 +335,8 @@ mod tests {
         struct Lifetime {
             days: Option<u32>,
         }
-        assert_eq!(parse::<Lifetime>(br#"{"days": 7.0}"#).unwrap().days, Some(7));
-        assert!(parse::<Lifetime>(br#"{"days": 7.5}"#).is_err());
+        assert_eq!(parse::<Lifetime>(r#"{"days": 7.0}"#).unwrap().days, Some(7));
+        assert!(parse::<Lifetime>(r#"{"days": 7.5}"#).is_err());
     }
 
     #[test]
@@ -334,7 +346,7 @@ mod tests {
             #[schemars(with = "quorumscale_admin::formats::Time")]
             expiration: Option<jiff::Timestamp>,
         }
-        let read = |text: &str| parse::<Key>(format!(r#"{{"expiration": "{text}"}}"#).as_bytes());
+        let read = |text: &str| parse::<Key>(&format!(r#"{{"expiration": "{text}"}}"#));
         for text in ["9999-12-31T00:00:00Z", "9999-12-31T23:59:59.999Z", "9999-12-31T23:59:59+02:00"] {
             assert_eq!(read(text).unwrap().expiration.unwrap().to_string(), "9999-12-30T22:00:00Z", "{text}");
         }

@@ -118,9 +118,10 @@ async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Res
 
 async fn read(request: Request) -> Result<Value, Error> {
     let bytes = read_up_to(MAX_BODY, request).await.map_err(failed)?;
-    json_size::check(&bytes, MAX_VALUES).map_err(|error| Error::new(413, error.to_string()))?;
-    let body = serde_json::from_slice(&bytes);
-    body.map_err(|error| Error::invalid("invalidSyntax", format!("the body is not valid JSON: {error}")))
+    let invalid = |error: String| Error::invalid("invalidSyntax", format!("the body is not valid JSON: {error}"));
+    let text = quorumscale_util::text_file::decode(bytes).map_err(|error| invalid(error.to_string()))?;
+    json_size::check(text.as_bytes(), MAX_VALUES).map_err(|error| Error::new(413, error.to_string()))?;
+    serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))
 }
 
 type Decide = Arc<dyn Fn(&Resources) -> Result<Provision, Error> + Send + Sync>;

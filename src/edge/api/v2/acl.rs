@@ -119,7 +119,7 @@ async fn set(
 /// Reads a request body as text. Returns `None` if it is empty.
 pub(super) async fn read_text(request: Request) -> Result<Option<String>, OperationError> {
     let body = read_up_to(quorumscale_policy::MAX_TEXT, request).await.map_err(with_policy_size_hint)?;
-    let text = (!body.is_empty()).then(|| text_file::decode(body.to_vec())).transpose();
+    let text = (!body.is_empty()).then(|| text_file::decode(&body)).transpose();
     text.map_err(|error| OperationError::bad_request("reading the policy").because(error))
 }
 

@@ -3,7 +3,6 @@
 use super::super::hujson::Document;
 use jsonc_parser::ast::Value;
 use jsonc_parser::common::Ranged;
-use quorumscale_util::text_file;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -49,12 +48,13 @@ impl Position {
 impl<'t> RuleLocations<'t> {
     /// Indexes a document that has already been validated.
     pub fn of(text: &'t str) -> Self {
-        let text = text_file::without_mark(text);
+        let document = Document::read(text).ok();
+        let text = document.as_ref().map_or(text, |document| document.text);
         let mut marks = vec![Position { line: 1, column: 1 }];
         for chunk in text.as_bytes().chunks(STRIDE) {
             marks.push(marks[marks.len() - 1].after(chunk));
         }
-        Self { text, document: Document::read(text).ok(), marks }
+        Self { text, document, marks }
     }
 
     /// Locates an entry of a section by its zero-based index.
