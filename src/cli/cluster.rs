@@ -18,6 +18,7 @@ use super::error::Error;
 use super::go_format;
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
+use quorumscale_api::types::ClusterAnswer;
 use quorumscale_cluster::{ClusterStatus, Rotation, Verification};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -233,17 +234,17 @@ async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
 
 /// Shows the status. Fails if the cluster cannot write or clients cannot join, so that scripts notice.
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
-    let full: backup_status::FullStatus = context.client()?.call("getting cluster status", V1::getCluster).await?;
-    if super::tailnets::is_hosted(&full.status) {
-        return super::tailnets::show_status(context, &full.status);
+    let answer: ClusterAnswer = context.client()?.call("getting cluster status", V1::getCluster).await?;
+    if super::tailnets::is_hosted(&answer.status) {
+        return super::tailnets::show_status(context, &answer.status);
     }
-    let text = show::status(&full, context.terminal.style(), &context.invocation());
-    context.show(text.trim_end_matches('\n'), &full)?;
-    let status = full.status;
+    let text = show::status(&answer, context.terminal.style(), &context.invocation());
+    context.show(text.trim_end_matches('\n'), &answer)?;
+    let status = answer.status;
     if show::can_write(&status)
         && status.leader.is_some()
         && status.writes_refused.is_none()
-        && full.joins_fail.is_none()
+        && answer.joins_fail.is_none()
     {
         Ok(())
     } else {

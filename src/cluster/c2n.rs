@@ -37,12 +37,6 @@ pub enum C2nRequest {
     UpdateStatus,
     /// Starts an update of the client. With `force`, it starts even if Tailscale SSH sessions are open.
     StartUpdate { force: bool },
-}
-
-/// Any request to a node's client. [`C2nRequest`] is a released type, so later kinds are added here.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NodeQuery {
-    C2n(C2nRequest),
     /// Returns the client's preferences, without its private keys.
     Preferences,
     /// Returns the client's debug counters in the Prometheus text format.
@@ -89,7 +83,7 @@ pub enum C2nError {
     ReplicaTooOld(ReplicaId),
 }
 
-type Handler = dyn Fn(NodeId, NodeQuery, Duration) -> BoxFuture<'static, Result<Bytes, C2nError>> + Send + Sync;
+type Handler = dyn Fn(NodeId, C2nRequest, Duration) -> BoxFuture<'static, Result<Bytes, C2nError>> + Send + Sync;
 
 /// Sends requests to the nodes whose streams are on this replica.
 #[derive(Default)]
@@ -98,7 +92,7 @@ pub struct LocalNodes {
 }
 
 impl LocalNodes {
-    async fn ask(&self, node: NodeId, request: NodeQuery, time_limit: Duration) -> Result<Bytes, C2nError> {
+    async fn ask(&self, node: NodeId, request: C2nRequest, time_limit: Duration) -> Result<Bytes, C2nError> {
         let handler = {
             let handlers = self.handlers.lock().unwrap_or_else(PoisonError::into_inner);
             handlers.get(&TailnetId::of_node(node)).or(handlers.get(&TailnetId::DEFAULT)).cloned()
@@ -123,17 +117,6 @@ impl Cluster {
         + Sync
         + 'static,
     ) {
-        self.set_query_handler(move |node, query, time_limit| match query {
-            NodeQuery::C2n(request) => handler(node, request, time_limit),
-            _ => Box::pin(std::future::ready(Err(C2nError::Unsupported))),
-        });
-    }
-
-    /// Like [`Cluster::set_c2n_handler`], for all kinds of requests.
-    pub fn set_query_handler(
-        &self,
-        handler: impl Fn(NodeId, NodeQuery, Duration) -> BoxFuture<'static, Result<Bytes, C2nError>> + Send + Sync + 'static,
-    ) {
         let mut handlers = self.replica.local_nodes.handlers.lock().unwrap_or_else(PoisonError::into_inner);
         let root = self.root_view();
         handlers.retain(|id, _| root.of_tailnet(*id).is_some());
@@ -151,19 +134,9 @@ impl Cluster {
         request: C2nRequest,
         time_limit: Duration,
     ) -> Result<C2nResponse, C2nError> {
-        self.query_node(node, NodeQuery::C2n(request), time_limit).await
-    }
-
-    /// Like [`Cluster::ask_node`], for all kinds of requests.
-    pub async fn query_node(
-        &self,
-        node: NodeId,
-        request: NodeQuery,
-        time_limit: Duration,
-    ) -> Result<C2nResponse, C2nError> {
         let replicas: BTreeSet<ReplicaId> = self.view().sessions_of(node).map(|session| session.replica).collect();
         let mut attempts: FuturesUnordered<_> =
-            replicas.into_iter().map(|replica| self.query_through(replica, node, request, time_limit)).collect();
+            replicas.into_iter().map(|replica| self.ask_node_through(replica, node, request, time_limit)).collect();
         let mut failure = C2nError::NotConnected;
         while let Some(result) = attempts.next().await {
             match result {
@@ -187,16 +160,6 @@ impl Cluster {
         replica: ReplicaId,
         node: NodeId,
         request: C2nRequest,
-        time_limit: Duration,
-    ) -> Result<C2nResponse, C2nError> {
-        self.query_through(replica, node, NodeQuery::C2n(request), time_limit).await
-    }
-
-    async fn query_through(
-        &self,
-        replica: ReplicaId,
-        node: NodeId,
-        request: NodeQuery,
         time_limit: Duration,
     ) -> Result<C2nResponse, C2nError> {
         if self.scope.is_some() && TailnetId::of_node(node) != self.tailnet() {
@@ -231,19 +194,19 @@ impl Cluster {
     }
 }
 
-fn encode_request(node: NodeId, request: NodeQuery, time_limit: Duration) -> wire::NodeRequest {
+fn encode_request(node: NodeId, request: C2nRequest, time_limit: Duration) -> wire::NodeRequest {
     use node_request::Kind;
     let (kind, target) = match request {
-        NodeQuery::C2n(C2nRequest::VipServices) => (Kind::VipServices, None),
-        NodeQuery::C2n(C2nRequest::Health) => (Kind::Health, None),
-        NodeQuery::C2n(C2nRequest::UpdateStatus) => (Kind::UpdateStatus, None),
-        NodeQuery::C2n(C2nRequest::StartUpdate { force: false }) => (Kind::StartUpdate, None),
-        NodeQuery::C2n(C2nRequest::StartUpdate { force: true }) => (Kind::ForceUpdate, None),
-        NodeQuery::Preferences => (Kind::Preferences, None),
-        NodeQuery::Metrics => (Kind::Metrics, None),
-        NodeQuery::Wake(target) => (Kind::Wake, Some(target.to_string())),
-        NodeQuery::PathPing(target) => (Kind::PathPing, Some(target.to_string())),
-        NodeQuery::TunnelPing(target) => (Kind::TunnelPing, Some(target.to_string())),
+        C2nRequest::VipServices => (Kind::VipServices, None),
+        C2nRequest::Health => (Kind::Health, None),
+        C2nRequest::UpdateStatus => (Kind::UpdateStatus, None),
+        C2nRequest::StartUpdate { force: false } => (Kind::StartUpdate, None),
+        C2nRequest::StartUpdate { force: true } => (Kind::ForceUpdate, None),
+        C2nRequest::Preferences => (Kind::Preferences, None),
+        C2nRequest::Metrics => (Kind::Metrics, None),
+        C2nRequest::Wake(target) => (Kind::Wake, Some(target.to_string())),
+        C2nRequest::PathPing(target) => (Kind::PathPing, Some(target.to_string())),
+        C2nRequest::TunnelPing(target) => (Kind::TunnelPing, Some(target.to_string())),
     };
     let time_limit_ms = u64::try_from(time_limit.as_millis()).unwrap_or(u64::MAX);
     let target = target.unwrap_or_default();
@@ -251,20 +214,20 @@ fn encode_request(node: NodeId, request: NodeQuery, time_limit: Duration) -> wir
 }
 
 /// Returns `None` for a kind of request that a later release added.
-fn decode_request(message: &wire::NodeRequest) -> Option<NodeQuery> {
+fn decode_request(message: &wire::NodeRequest) -> Option<C2nRequest> {
     use node_request::Kind;
     Some(match message.kind() {
         Kind::Unspecified => return None,
-        Kind::VipServices => NodeQuery::C2n(C2nRequest::VipServices),
-        Kind::Health => NodeQuery::C2n(C2nRequest::Health),
-        Kind::UpdateStatus => NodeQuery::C2n(C2nRequest::UpdateStatus),
-        Kind::StartUpdate => NodeQuery::C2n(C2nRequest::StartUpdate { force: false }),
-        Kind::ForceUpdate => NodeQuery::C2n(C2nRequest::StartUpdate { force: true }),
-        Kind::Preferences => NodeQuery::Preferences,
-        Kind::Metrics => NodeQuery::Metrics,
-        Kind::Wake => NodeQuery::Wake(message.target.parse().ok()?),
-        Kind::PathPing => NodeQuery::PathPing(message.target.parse().ok()?),
-        Kind::TunnelPing => NodeQuery::TunnelPing(message.target.parse().ok()?),
+        Kind::VipServices => C2nRequest::VipServices,
+        Kind::Health => C2nRequest::Health,
+        Kind::UpdateStatus => C2nRequest::UpdateStatus,
+        Kind::StartUpdate => C2nRequest::StartUpdate { force: false },
+        Kind::ForceUpdate => C2nRequest::StartUpdate { force: true },
+        Kind::Preferences => C2nRequest::Preferences,
+        Kind::Metrics => C2nRequest::Metrics,
+        Kind::Wake => C2nRequest::Wake(message.target.parse().ok()?),
+        Kind::PathPing => C2nRequest::PathPing(message.target.parse().ok()?),
+        Kind::TunnelPing => C2nRequest::TunnelPing(message.target.parse().ok()?),
     })
 }
 
@@ -314,10 +277,9 @@ mod tests {
     #[test]
     fn messages_round_trip() {
         use C2nRequest::*;
-        use NodeQuery::*;
         let requests = [VipServices, Health, UpdateStatus, StartUpdate { force: false }, StartUpdate { force: true }];
         let pings = [PathPing([100, 64, 0, 1].into()), TunnelPing("fd7a:115c:a1e0::1".parse().unwrap())];
-        for request in requests.map(C2n).into_iter().chain([Preferences, Metrics]).chain(pings) {
+        for request in requests.into_iter().chain([Preferences, Metrics]).chain(pings) {
             assert_eq!(decode_request(&encode_request(NodeId(7), request, TIME_LIMIT)), Some(request));
         }
         let errors = [
@@ -337,7 +299,7 @@ mod tests {
 
     #[tokio::test]
     async fn request_from_later_release_is_unimplemented() {
-        let message = wire::NodeRequest { kind: 99, ..encode_request(NodeId(7), NodeQuery::Metrics, TIME_LIMIT) };
+        let message = wire::NodeRequest { kind: 99, ..encode_request(NodeId(7), C2nRequest::Metrics, TIME_LIMIT) };
         assert_eq!(LocalNodes::default().forwarded(message).await.unwrap_err().code(), Code::Unimplemented);
     }
 }

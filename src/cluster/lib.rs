@@ -64,7 +64,7 @@ mod wire;
 mod write;
 
 pub use backup::{BackupFailure, BackupStatus, LastBackup};
-pub use c2n::{C2nError, C2nRequest, C2nResponse, NodeQuery};
+pub use c2n::{C2nError, C2nRequest, C2nResponse};
 pub use errors::{MembershipError, StartError, Unavailable, WriteError};
 pub use feed::subscription::{FeedEvent, Subscription};
 pub use keys::secret::{SecretError, check_secrets};
@@ -85,13 +85,13 @@ pub use write::request_context::RequestContext;
 
 use futures::future::BoxFuture;
 use membership::MembershipChange;
-use quorumscale_state::{AnyCommand, Batch, Command, Done, Envelope, ReplicaId, State};
+use quorumscale_state::{AnyCommand, Command, Done, Envelope, ReplicaId, State};
 use quorumscale_util::live::Live;
 use quorumscale_util::opaque::Opaque;
 use quorumscale_util::sensitive::Sensitive;
 use replica::Replica;
 use std::sync::{Arc, OnceLock};
-use tokio::sync::{broadcast, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// A handle to this replica's part of the cluster, for one tailnet. Cloning it is cheap.
@@ -254,12 +254,6 @@ impl Cluster {
 
     fn subscribers(&self) -> &feed::subscription::Subscribers {
         self.scope.as_ref().map_or(self.replica.node.feed().subscribers(), |scope| &scope.subscribers)
-    }
-
-    /// Subscribes to the batches that this replica applies from now on. A receiver that lags has to reread the view.
-    #[deprecated(since = "0.3.0", note = "use `Cluster::changes`, which reports a resync explicitly")]
-    pub fn subscribe(&self) -> broadcast::Receiver<Arc<Batch>> {
-        self.subscribers().subscribe_legacy()
     }
 
     /// Returns a receiver that is `true` while this replica is in contact with a quorum. The value changes about 5 s

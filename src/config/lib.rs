@@ -24,7 +24,6 @@ pub mod https;
 mod keys;
 mod listen_addr;
 mod load;
-mod missing_files;
 mod new_replica;
 mod oidc;
 mod package_paths;
@@ -48,8 +47,6 @@ pub use headscale::{
     HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, Predecessor, load_headscale,
 };
 pub use load::{ClientConfig, Environment, LoadError, LoadedConfig, Notice, load, load_client};
-#[allow(deprecated)]
-pub use missing_files::missing_files;
 pub use new_replica::{NewReplica, shared};
 pub use oidc::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 pub use quorumscale_util::duration;

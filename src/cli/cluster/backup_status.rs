@@ -1,42 +1,24 @@
 //! Formats the status of backups and restores.
 
 use crate::cli::relative_time;
+use quorumscale_api::types::ClusterAnswer;
+use quorumscale_cluster::BackupStatus;
 use quorumscale_cluster::archive::ArchiveStatus;
-use quorumscale_cluster::{BackupStatus, ClusterStatus};
 use quorumscale_config::duration::display_prometheus;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The status with the fields that the released [`ClusterStatus`] lacks.
-#[derive(Deserialize, Serialize)]
-pub(super) struct FullStatus {
-    #[serde(flatten)]
-    pub status: ClusterStatus,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    archive: Option<ArchiveStatus>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    stranded: Option<usize>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub joins_fail: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub joins_degraded: Option<String>,
-}
-
-impl FullStatus {
-    /// Returns the lines about the archive and about stranded clients.
-    pub fn recovery(&self, program: &str) -> String {
-        let ago = |time: Option<&str>| relative_time::short(time, jiff::Timestamp::now());
-        let archive = self.archive.iter().map(|ArchiveStatus { recoverable_time: time, verified_time, .. }| {
-            let verified =
-                verified_time.as_ref().map_or("not verified yet".into(), |at| format!("verified {}", ago(Some(at))));
-            format!("Recoverable until: {time} ({}), archive {verified}\n", ago(Some(time)))
-        });
-        let stranded = self.stranded.filter(|count| *count > 0);
-        let stranded = stranded.map(|count| {
-            format!("\nClients that must log in again after the restore: {count} (see \"{program} nodes stranded\")\n")
-        });
-        archive.chain(stranded).collect()
-    }
+/// Returns the lines about the archive and about stranded clients.
+pub(super) fn recovery(answer: &ClusterAnswer, program: &str) -> String {
+    let ago = |time: Option<&str>| relative_time::short(time, jiff::Timestamp::now());
+    let archive = answer.archive.iter().map(|ArchiveStatus { recoverable_time: time, verified_time, .. }| {
+        let verified =
+            verified_time.as_ref().map_or("not verified yet".into(), |at| format!("verified {}", ago(Some(at))));
+        format!("Recoverable until: {time} ({}), archive {verified}\n", ago(Some(time)))
+    });
+    let stranded = Some(answer.stranded).filter(|count| *count > 0).map(|count| {
+        format!("\nClients that must log in again after the restore: {count} (see \"{program} nodes stranded\")\n")
+    });
+    archive.chain(stranded).collect()
 }
 
 pub(super) fn last_backup(backup: &BackupStatus) -> String {

@@ -1,20 +1,20 @@
 //! Formats the status of the cluster.
 
-use super::backup_status::FullStatus;
 use crate::cli::error::Error;
 use crate::cli::go_format::table_time;
 use crate::cli::table::{Cell, Color, Column, FittedTable, Table, TableStyle, paint};
+use quorumscale_api::types::ClusterAnswer;
 use quorumscale_cluster::{ClusterStatus, MemberStatus, PodStatus, ProblemKind, Rejoin, Verification, VerifiedReplica};
 use std::collections::BTreeMap;
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the
 /// warnings.
-pub(super) fn status(full: &FullStatus, style: TableStyle, program: &str) -> String {
-    let status = &full.status;
-    let (headline, status_color) = headline(full);
+pub(super) fn status(answer: &ClusterAnswer, style: TableStyle, program: &str) -> String {
+    let status = &answer.status;
+    let (headline, status_color) = headline(answer);
     let mut text = paint(&headline, Some(status_color).filter(|_| style.color)) + "\n";
     let mut steps = next_steps(status, program);
-    if full.joins_fail.is_some() || full.joins_degraded.is_some() && steps.is_empty() {
+    if answer.joins_fail.is_some() || answer.joins_degraded.is_some() && steps.is_empty() {
         steps.insert(0, "Next: follow the warning below about the address that clients use.".into());
     }
     for step in steps.iter().chain(&status.unstable) {
@@ -32,7 +32,7 @@ pub(super) fn status(full: &FullStatus, style: TableStyle, program: &str) -> Str
     if let Some(backup) = &status.backup {
         text += &format!("\n{}\n", super::backup_status::last_backup(backup));
     }
-    text += &full.recovery(program);
+    text += &super::backup_status::recovery(answer, program);
     text += &super::client_access::summary(status, style.color, program);
     if !status.warnings.is_empty() {
         text += "\n";
@@ -54,8 +54,8 @@ fn rejoined_pods(status: &ClusterStatus) -> String {
     if lines.is_empty() { lines } else { format!("\n{lines}") }
 }
 
-fn headline(full: &FullStatus) -> (String, Color) {
-    let status = &full.status;
+fn headline(answer: &ClusterAnswer) -> (String, Color) {
+    let status = &answer.status;
     if let Some(outside) = &status.outside {
         return (format!("OUTSIDE: {outside}"), Color::Red);
     }
@@ -73,9 +73,9 @@ fn headline(full: &FullStatus) -> (String, Color) {
         return (headline, Color::Red);
     }
     let (label, status_color) = match status.unstable {
-        _ if full.joins_fail.is_some() => ("CLIENTS CANNOT JOIN", Color::Red),
+        _ if answer.joins_fail.is_some() => ("CLIENTS CANNOT JOIN", Color::Red),
         Some(_) => ("UNSTABLE", Color::Red),
-        None if healthy_count == total && full.joins_degraded.is_none() => ("healthy", Color::Green),
+        None if healthy_count == total && answer.joins_degraded.is_none() => ("healthy", Color::Green),
         None => ("DEGRADED", Color::Yellow),
     };
     let tolerates = tolerates(status.failures_tolerated);

@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt};
 use quorumscale_api::route::V1;
 use quorumscale_api::types::PreAuthKey;
 use quorumscale_config::duration;
-use quorumscale_swarm::{AuthKeys, Dialer, ExtraPhases, LastPhase, Plan, Progress, Report, SPARES, Server};
+use quorumscale_swarm::{AuthKeys, Dialer, LastPhase, Plan, Progress, Report, SPARES, Server, WorkdayPlan};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -126,7 +126,11 @@ pub(super) fn run(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
 
 async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
     let nodes = bounded("--nodes", args.nodes, MAX_NODES)?;
-    let extra = extra_phases(&args)?;
+    let reconnects = args.reconnects.map(|count| bounded("--reconnects", count, MAX_RECONNECTS)).transpose()?;
+    let workday = workday(&args)?;
+    if (reconnects.is_some() || workday.is_some()) && until(&args.until)? == LastPhase::Join {
+        return Err(Error::message("--reconnects and --workday need connected nodes: use --until connect"));
+    }
     let servers = servers(&args).await?;
     let connected = bounded("--connected", args.connected.unwrap_or(args.nodes), args.nodes)?;
     let prefix = match args.prefix.as_str() {
@@ -144,6 +148,8 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
         concurrency: bounded("--concurrency", args.concurrency, 10_000)?,
         rounds: bounded("--rounds", args.rounds, 10_000)?,
         flaps: usize::try_from(args.flaps).unwrap_or(usize::MAX),
+        reconnects: reconnects.unwrap_or(0),
+        workday,
         idle: time("--idle", &args.idle)?,
         restart: Some(args.restart.clone()).filter(|command| !command.is_empty()),
         storm: Some(args.storm.clone()).filter(|command| !command.is_empty()),
@@ -173,37 +179,28 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
         }
     };
     let set_policy = async |text| {
-        let (client, _) = created.as_ref().ok_or("the policy cannot be changed with --auth-key")?;
-        fleet::set_policy(client, text).await.map_err(|error| error.to_string())
+        let (client, _) =
+            created.as_ref().ok_or_else(|| Error::message("the policy cannot be changed with --auth-key"))?;
+        Ok(fleet::set_policy(client, text).await?)
     };
-    let report = quorumscale_swarm::run_with(plan, extra, set_policy, &Progress::on_terminal()).await;
-    let is_clean = clean_up(context, created.as_ref(), &args, &report.base, &prefix).await;
+    let report = quorumscale_swarm::run(plan, &|text| Box::pin(set_policy(text)), &Progress::on_terminal()).await;
+    let is_clean = clean_up(context, created.as_ref(), &args, &report, &prefix).await;
     context.show(table(&report, context.terminal.style()).trim_end(), &report)?;
     is_clean
 }
 
-fn extra_phases(args: &Swarm) -> Result<ExtraPhases, Error> {
-    let reconnects = args.reconnects.map(|count| bounded("--reconnects", count, MAX_RECONNECTS)).transpose()?;
-    let workday = args.workday.as_deref().map(|text| time("--workday", text)).transpose()?;
-    if workday.is_some_and(|length| !(Duration::from_secs(1)..=MAX_WORKDAY).contains(&length)) {
-        let text = args.workday.as_deref().unwrap_or_default();
+fn workday(args: &Swarm) -> Result<Option<WorkdayPlan>, Error> {
+    let Some(text) = &args.workday else { return Ok(None) };
+    let duration = time("--workday", text)?;
+    if !(Duration::from_secs(1)..=MAX_WORKDAY).contains(&duration) {
         return Err(Error::message(format!("--workday {text}: must be between 1s and 7d")));
     }
-    let workday_pace = args.workday_pace.as_deref().map(|text| time("--workday-pace", text)).transpose()?;
-    if workday_pace.zip(workday).is_some_and(|(pace, length)| !(length..=MAX_WORKDAY).contains(&pace)) {
-        let text = args.workday_pace.as_deref().unwrap_or_default();
+    let text = args.workday_pace.as_ref().unwrap_or(text);
+    let pace = time("--workday-pace", text)?;
+    if !(duration..=MAX_WORKDAY).contains(&pace) {
         return Err(Error::message(format!("--workday-pace {text}: must be between --workday and 7d")));
     }
-    if (reconnects.is_some() || workday.is_some()) && until(&args.until)? == LastPhase::Join {
-        return Err(Error::message("--reconnects and --workday need connected nodes: use --until connect"));
-    }
-    Ok(ExtraPhases {
-        reconnects: reconnects.unwrap_or(0),
-        workday: workday.unwrap_or_default(),
-        workday_pace,
-        workday_redial: args.workday_redial,
-        workday_command: args.workday_command.clone(),
-    })
+    Ok(Some(WorkdayPlan { duration, pace, redials: args.workday_redial, command: args.workday_command.clone() }))
 }
 
 fn time(flag: &str, text: &str) -> Result<Duration, Error> {

@@ -1,16 +1,16 @@
 //! Formats the results of a swarm as tables.
 
 use crate::cli::table::{Table, TableStyle};
-use quorumscale_swarm::{FullReport, Kind, Operations, Phase, Quantiles, Report, Traffic};
+use quorumscale_swarm::{Kind, Operations, Phase, Quantiles, Report, Traffic};
 
 /// Returns a line for each result, followed by the errors.
-pub(super) fn table(report: &FullReport, style: TableStyle) -> String {
+pub(super) fn table(report: &Report, style: TableStyle) -> String {
     let mut table = Table::new(&["Phase", "Measured", "Value"]);
-    for Row { phase, label, value } in rows(&report.base).into_iter().chain(extra_rows(report)) {
+    for Row { phase, label, value } in rows(report).into_iter().chain(extra_rows(report)) {
         table.row(vec![phase.into(), label.into(), value.into()]);
     }
     let mut text = table.render(style);
-    for error in &report.base.complaints {
+    for error in &report.complaints {
         text += &format!("! {error}\n");
     }
     text
@@ -129,7 +129,7 @@ fn rows(report: &Report) -> Vec<Row> {
     rows.rows
 }
 
-fn extra_rows(report: &FullReport) -> Vec<Row> {
+fn extra_rows(report: &Report) -> Vec<Row> {
     let mut rows = Rows { rows: Vec::new(), phase: "" };
     if let Some(reconnect) = rows.enter("reconnect", &report.reconnect) {
         rows.operations("reconnect", &reconnect.operations);
@@ -230,8 +230,8 @@ mod tests {
         let join = Join { per_s: 1234.4, failed: 1, latency: Quantiles::default() };
         let join = Phase { wall_s: 1.0, server_cpu_s: Some(0.5), server_rss_mib: None, result: join };
         let complaints = vec!["a node could not register: no".into()];
-        let base = Report { nodes: 10, join: Some(join), complaints, ..Report::default() };
-        let text = table(&FullReport { base, ..FullReport::default() }, TableStyle { width: None, color: false });
+        let report = Report { nodes: 10, join: Some(join), complaints, ..Report::default() };
+        let text = table(&report, TableStyle { width: None, color: false });
         let line = |label: &str| text.lines().find(|line| line.contains(label)).map(|line| line.trim_end().to_owned());
         let second = line("registrations per second").unwrap();
         assert!(second.starts_with("join  | ") && second.ends_with("| 1234"), "{text}");

@@ -1,6 +1,7 @@
 //! Tests for the `cluster` commands.
 
 use super::*;
+use quorumscale_api::types::ClusterAnswer;
 use quorumscale_cluster::{
     BackupStatus, ClusterStatus, LastBackup, MemberStatus, Problem, ProblemKind, RoundTrip, Verification,
     VerifiedReplica,
@@ -36,7 +37,7 @@ fn status(leader: Option<u64>, failures_tolerated: usize, members: Vec<MemberSta
 }
 
 fn serving(status: &ClusterStatus) -> Fake {
-    let body = serde_json::to_string(status).unwrap();
+    let body = serde_json::to_string(&ClusterAnswer { status: status.clone(), ..Default::default() }).unwrap();
     Fake::new(move |received| match received.line.as_str() {
         "GET /api/v1/cluster" => (200, body.clone()),
         "POST /api/v1/cluster/leader" => (200, r#"{"leader":2}"#.into()),

@@ -141,7 +141,7 @@ impl Feed {
         self.view.store(view.clone());
         self.removed.store(Arc::new(removed));
         self.hosted.replace(&view);
-        self.subscribers.send_resync(index, view);
+        self.subscribers.send_resync();
         self.applied.send_replace(index);
     }
 }

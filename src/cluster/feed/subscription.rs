@@ -1,7 +1,7 @@
 //! Delivers applied changes to subscribers.
 
-use quorumscale_state::{Batch, State};
-use std::sync::{Arc, OnceLock};
+use quorumscale_state::Batch;
+use std::sync::Arc;
 use tokio::sync::broadcast::{self, error::RecvError, error::TryRecvError};
 
 /// How many batches a slow subscriber may be behind before it has to reread the view. A batch has few changes and
@@ -57,8 +57,6 @@ impl From<broadcast::Receiver<FeedEvent>> for Subscription {
 /// The sending side of all subscriptions. A send only fails if there are no subscribers, so errors are ignored.
 pub(crate) struct Subscribers {
     events: broadcast::Sender<FeedEvent>,
-    /// Created on the first call to the deprecated `Cluster::subscribe`.
-    legacy: OnceLock<broadcast::Sender<Arc<Batch>>>,
 }
 
 impl Subscribers {
@@ -67,34 +65,20 @@ impl Subscribers {
     }
 
     pub fn keeping(batches: usize) -> Self {
-        Self { events: broadcast::Sender::new(batches), legacy: OnceLock::new() }
+        Self { events: broadcast::Sender::new(batches) }
     }
 
     pub fn subscribe(&self) -> Subscription {
         self.events.subscribe().into()
     }
 
-    pub fn subscribe_legacy(&self) -> broadcast::Receiver<Arc<Batch>> {
-        self.legacy.get_or_init(|| broadcast::Sender::new(BATCHES_KEPT)).subscribe()
-    }
-
     pub fn send_batch(&self, batch: Arc<Batch>) {
-        if let Some(legacy) = self.legacy.get() {
-            let _ = legacy.send(batch.clone());
-        }
         let _ = self.events.send(FeedEvent::Batch(batch));
     }
 
-    /// Announces that a snapshot has replaced the state with `view`.
-    pub fn send_resync(&self, index: u64, view: Arc<State>) {
+    /// Announces that a snapshot has replaced the state.
+    pub fn send_resync(&self) {
         let _ = self.events.send(FeedEvent::Resync);
-        // Legacy receivers only reread the view after `RecvError::Lagged`, which only an overflow can produce.
-        if let Some(legacy) = self.legacy.get() {
-            let empty = Arc::new(Batch { index, view, changes: Vec::new() });
-            for _ in 0..=BATCHES_KEPT {
-                let _ = legacy.send(empty.clone());
-            }
-        }
     }
 }
 
@@ -115,15 +99,5 @@ mod tests {
         // These arrive while the subscriber rereads the view.
         (2000..2010).for_each(|index| subscribers.send_batch(batch(index)));
         assert!(matches!(subscription.try_recv(), Some(FeedEvent::Batch(batch)) if batch.index == 2000));
-    }
-
-    #[test]
-    fn legacy_receiver_lags_on_resync() {
-        let subscribers = Subscribers::new();
-        let mut receiver = subscribers.subscribe_legacy();
-        subscribers.send_batch(batch(1));
-        assert_eq!(receiver.try_recv().unwrap().index, 1);
-        subscribers.send_resync(9, Arc::default());
-        assert!(matches!(receiver.try_recv(), Err(TryRecvError::Lagged(_))));
     }
 }

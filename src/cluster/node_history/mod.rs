@@ -12,7 +12,7 @@ pub use record::{HOURS, HourOfNode, NodeRecord, Presence, SLOT, TrafficBytes};
 pub(crate) use store::NodeHistory;
 
 use crate::peer::ConnectionPurpose;
-use crate::{C2nError, Cluster, NodeQuery};
+use crate::{C2nError, C2nRequest, Cluster};
 use futures::future::join_all;
 #[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
@@ -45,7 +45,7 @@ impl Cluster {
     /// Reads a client's traffic counters, and adds their increase to its history.
     pub async fn sample_traffic(&self, node: NodeId, time_limit: Duration) -> Result<(), C2nError> {
         let asked = self.now();
-        let response = self.query_node(node, NodeQuery::Metrics, time_limit).await?;
+        let response = self.ask_node(node, C2nRequest::Metrics, time_limit).await?;
         let counters = TrafficBytes::parse(&response.body).ok_or(C2nError::Unsupported)?;
         self.replica.node_history.add_sample(node, counters, asked, self.now());
         Ok(())

@@ -128,7 +128,7 @@ impl HostedFeeds {
         for scope in self.live() {
             let view = root.hosted(scope.id).cloned().unwrap_or_default();
             scope.applied.send_replace(view.index());
-            scope.subscribers.send_resync(view.index(), view);
+            scope.subscribers.send_resync();
         }
         let _ = self.events.send(HostedEvent::Replaced);
     }

@@ -22,7 +22,7 @@
 
 use super::{Hub, Inner, lock, ping};
 use bytes::Bytes;
-use quorumscale_cluster::{C2nError, C2nRequest, NodeQuery};
+use quorumscale_cluster::{C2nError, C2nRequest};
 use quorumscale_state::NodeId;
 use quorumscale_tailcfg::MachineKey;
 use serde::Deserialize;
@@ -71,7 +71,7 @@ fn null_as_empty<'de, D: serde::Deserializer<'de>, T: Deserialize<'de>>(deserial
 #[derive(Debug)]
 pub(super) struct QueuedRequest {
     url: String,
-    request: NodeQuery,
+    request: C2nRequest,
     /// Notified when the request is sent, and dropped if the stream ends first.
     sent: oneshot::Sender<()>,
 }
@@ -87,16 +87,16 @@ impl QueuedRequest {
     pub fn into_message(self, zstd: bool) -> Bytes {
         let _ = self.sent.send(());
         let target = match self.request {
-            NodeQuery::C2n(C2nRequest::VipServices) => "GET /vip-services",
-            NodeQuery::C2n(C2nRequest::Health) => "GET /debug/health",
-            NodeQuery::C2n(C2nRequest::UpdateStatus) => "GET /update",
-            NodeQuery::C2n(C2nRequest::StartUpdate { force: false }) => "POST /update",
-            NodeQuery::C2n(C2nRequest::StartUpdate { force: true }) => "POST /update?force=true",
-            NodeQuery::Preferences => "GET /debug/prefs",
-            NodeQuery::Metrics => "GET /debug/metrics",
-            NodeQuery::Wake(address) => &format!("POST /wol?mac={address}"),
-            NodeQuery::PathPing(target) => return ping::peer_message(&self.url, "disco", target, zstd),
-            NodeQuery::TunnelPing(target) => return ping::peer_message(&self.url, "TSMP", target, zstd),
+            C2nRequest::VipServices => "GET /vip-services",
+            C2nRequest::Health => "GET /debug/health",
+            C2nRequest::UpdateStatus => "GET /update",
+            C2nRequest::StartUpdate { force: false } => "POST /update",
+            C2nRequest::StartUpdate { force: true } => "POST /update?force=true",
+            C2nRequest::Preferences => "GET /debug/prefs",
+            C2nRequest::Metrics => "GET /debug/metrics",
+            C2nRequest::Wake(address) => &format!("POST /wol?mac={address}"),
+            C2nRequest::PathPing(target) => return ping::peer_message(&self.url, "disco", target, zstd),
+            C2nRequest::TunnelPing(target) => return ping::peer_message(&self.url, "TSMP", target, zstd),
         };
         ping::c2n_message(&self.url, &format!("{target} HTTP/1.1\r\nHost: node\r\nContent-Length: 0\r\n\r\n"), zstd)
     }
@@ -112,7 +112,7 @@ pub(super) struct PendingRequests {
 struct PendingRequest {
     /// The only machine that may respond.
     machine: MachineKey,
-    request: NodeQuery,
+    request: C2nRequest,
     responder: oneshot::Sender<Bytes>,
 }
 
@@ -132,10 +132,10 @@ impl PendingRequests {
     fn add(
         &self,
         machine: MachineKey,
-        request: NodeQuery,
+        request: C2nRequest,
     ) -> Result<(RequestGuard<'_>, oneshot::Receiver<Bytes>), C2nError> {
         let mut waiting = lock(&self.waiting);
-        let same_kind = || waiting.values().filter(|other| is_same_kind(other.request, request));
+        let same_kind = || waiting.values().filter(|other| discriminant(&other.request) == discriminant(&request));
         if same_kind().count() >= MAX_PER_REPLICA
             || same_kind().filter(|other| other.machine == machine).count() >= MAX_PER_NODE
         {
@@ -156,17 +156,10 @@ impl PendingRequests {
     }
 }
 
-fn is_same_kind(one: NodeQuery, other: NodeQuery) -> bool {
-    match (one, other) {
-        (NodeQuery::C2n(one), NodeQuery::C2n(other)) => discriminant(&one) == discriminant(&other),
-        _ => discriminant(&one) == discriminant(&other),
-    }
-}
-
 impl Hub {
     /// Asks a node on this replica which Tailscale Services it hosts.
     pub async fn vip_services(&self, node: NodeId, time_limit: Duration) -> Result<VipServices, C2nError> {
-        parse_vip_services(&ask(&self.inner, node, NodeQuery::C2n(C2nRequest::VipServices), time_limit).await?)
+        parse_vip_services(&ask(&self.inner, node, C2nRequest::VipServices, time_limit).await?)
     }
 
     /// Delivers the HTTP response that a client posted. Returns false if the request is unknown or was sent to another
@@ -180,14 +173,14 @@ impl Hub {
 pub(super) fn serve(inner: &Arc<Inner>) {
     // The hub holds the cluster, so a strong reference would keep both alive forever.
     let weak = Arc::downgrade(inner);
-    inner.cluster.set_query_handler(move |node, request, time_limit| {
+    inner.cluster.set_c2n_handler(move |node, request, time_limit| {
         let inner = weak.upgrade();
         Box::pin(async move { ask(&*inner.ok_or(C2nError::NotConnected)?, node, request, time_limit).await })
     });
 }
 
 /// Sends a request on the node's newest stream, and returns the body of the response.
-async fn ask(inner: &Inner, node: NodeId, request: NodeQuery, time_limit: Duration) -> Result<Bytes, C2nError> {
+async fn ask(inner: &Inner, node: NodeId, request: C2nRequest, time_limit: Duration) -> Result<Bytes, C2nError> {
     let machine = inner.cluster.view().node(node).ok_or(C2nError::NotConnected)?.machine_key;
     let (sent, was_sent) = oneshot::channel();
     // The mailbox isn't held while waiting, so it is dropped with its queue when the stream ends.
@@ -203,7 +196,7 @@ async fn ask(inner: &Inner, node: NodeId, request: NodeQuery, time_limit: Durati
         response.await.ok()
     };
     match tokio::time::timeout(time_limit, exchange).await {
-        Ok(Some(result)) if matches!(request, NodeQuery::PathPing(_) | NodeQuery::TunnelPing(_)) => {
+        Ok(Some(result)) if matches!(request, C2nRequest::PathPing(_) | C2nRequest::TunnelPing(_)) => {
             if result.len() > MAX_RESPONSE { Err(C2nError::TooLarge) } else { Ok(result) }
         }
         Ok(Some(response)) => body_of(&response),
@@ -271,7 +264,7 @@ mod tests {
         let add = |number: usize, request| {
             let mut key = [0; 32];
             key[..8].copy_from_slice(&(number as u64).to_le_bytes());
-            requests.add(MachineKey(key), NodeQuery::C2n(request))
+            requests.add(MachineKey(key), request)
         };
         let mut held: Vec<_> = (0..MAX_PER_NODE).map(|_| add(0, C2nRequest::Health).unwrap()).collect();
         assert_eq!(add(0, C2nRequest::Health).err(), Some(C2nError::Busy));

@@ -69,6 +69,9 @@ pub struct Node<'a> {
     pub expired: bool,
     #[serde(flatten)]
     pub wireguard: Option<WireguardFields>,
+    /// The ID of the recipient's own tailnet. Absent for peers.
+    #[serde(rename = "StableTailnetID", skip_serializing_if = "Option::is_none")]
+    pub tailnet: Option<String>,
 }
 
 /// The fields of `tailcfg.Node` for a plain WireGuard peer. A Funnel ingress uses only `is_jailed`.

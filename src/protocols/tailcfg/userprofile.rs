@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 /// `tailcfg.UserProfile`, for serialization only. Its strings must not need escaping in JSON; see [`plain`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct UserProfile {
     #[serde(rename = "ID")]
     pub id: u64,
@@ -14,6 +14,9 @@ pub struct UserProfile {
     /// Empty if the user has no picture.
     #[serde(rename = "ProfilePicURL", skip_serializing_if = "String::is_empty")]
     pub profile_pic_url: String,
+    /// The user's groups that the policy shows to the recipient.
+    #[serde(rename = "Groups", skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
 }
 
 /// Replaces the characters in `text` that JSON would escape. Tailscale's Rust client borrows strings from the message

@@ -78,7 +78,7 @@ fn policy(nodes: usize, port_of_site: impl Fn(usize) -> u16) -> String {
 /// receive their new packet filters.
 pub(super) async fn change_policy(
     swarm: &Arc<Swarm>,
-    set_policy: impl AsyncFn(String) -> Result<(), String>,
+    set_policy: &super::SetPolicy<'_>,
     progress: &Progress,
 ) -> PolicyChange {
     let bar = progress.start("policy", 2);

@@ -6,8 +6,8 @@
 //! [`run`] runs the phases in order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a
 //! `restart`. At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside, `dialer`
 //! opens its socket, `frames` and `decoder` read the messages of a map stream, `node` is a client that keeps a stream
-//! open and reconnects, and `token_watch` finds values in messages without decoding their JSON. [`run_with`] adds
-//! the `reconnect` and `workday` phases.
+//! open and reconnects, and `token_watch` finds values in messages without decoding their JSON. The `reconnect` and
+//! `workday` phases are optional.
 
 #![forbid(unsafe_code)]
 
@@ -40,8 +40,8 @@ use futures::future::LocalBoxFuture;
 pub use progress::Progress;
 pub use quantiles::Quantiles;
 pub use report::{
-    Bare, Connect, Fanout, Flap, FullReport, Idle, Join, Kind, Leave, Operations, Phase, PolicyChange, Reconnect,
-    Report, Restart, Storm, Traffic, Usage, Workday,
+    Bare, Connect, Fanout, Flap, Idle, Join, Kind, Leave, Operations, Phase, PolicyChange, Reconnect, Report, Restart,
+    Storm, Traffic, Usage, Workday,
 };
 
 use arc_swap::ArcSwapOption;
@@ -76,6 +76,9 @@ pub struct Plan {
     pub rounds: usize,
     /// The number of streams to close and reopen, one at a time.
     pub flaps: usize,
+    /// The number of connections to replace after the nodes have connected.
+    pub reconnects: usize,
+    pub workday: Option<WorkdayPlan>,
     /// How long the driver waits after all nodes are connected, to measure the cost of idle
     /// streams.
     pub idle: Duration,
@@ -111,19 +114,16 @@ impl Plan {
     }
 }
 
-/// Optional phases, which need the `connect` phase. They are separate from [`Plan`] because that type is released.
-#[derive(Clone, Debug, Default)]
-pub struct ExtraPhases {
-    /// The number of connections to replace after the nodes have connected.
-    pub reconnects: usize,
-    /// The duration of the workday phase, or zero to skip it. Its CI nodes need reusable keys.
-    pub workday: Duration,
-    /// The length of the day whose start that phase simulates. Defaults to its duration.
-    pub workday_pace: Option<Duration>,
-    /// Whether that phase sends each update on a new connection.
-    pub workday_redial: bool,
-    /// A shell command that starts together with the workday phase.
-    pub workday_command: Option<String>,
+/// The configuration of the workday phase. Its CI nodes need reusable keys.
+#[derive(Clone, Debug)]
+pub struct WorkdayPlan {
+    pub duration: Duration,
+    /// The length of the day whose start the phase simulates. It is at least `duration`.
+    pub pace: Duration,
+    /// Whether each update is sent on a new connection.
+    pub redials: bool,
+    /// A shell command that starts together with the phase.
+    pub command: Option<String>,
 }
 
 /// The phase after which a run ends.
@@ -167,59 +167,30 @@ impl std::fmt::Debug for AuthKeys {
 
 /// Runs all phases. A failure is recorded in the phase's results and the error messages, and later phases still run.
 /// `set_policy` is only used for a fleet.
-pub async fn run(plan: Plan, set_policy: impl AsyncFn(String) -> Result<(), String>, progress: &Progress) -> Report {
-    run_with(plan, ExtraPhases::default(), set_policy, progress).await.base
+pub fn run<'a>(plan: Plan, set_policy: &'a SetPolicy<'a>, progress: &'a Progress) -> LocalBoxFuture<'a, Report> {
+    // Boxed, so that it is compiled here and not in the unoptimized CLI.
+    Box::pin(measure(plan, set_policy, progress))
 }
 
-/// Like [`run`], but also runs the extra phases.
-pub async fn run_with(
-    plan: Plan,
-    extra: ExtraPhases,
-    set_policy: impl AsyncFn(String) -> Result<(), String>,
-    progress: &Progress,
-) -> FullReport {
-    run_boxed(plan, extra, &|text| Box::pin(set_policy(text)), progress).await
-}
+/// Replaces the servers' access policy.
+pub type SetPolicy<'a> = dyn Fn(String) -> LocalBoxFuture<'a, Result<(), Box<dyn std::error::Error>>> + 'a;
 
-// Boxed, so that it is compiled here and not in the unoptimized CLI.
-fn run_boxed<'a, 'b>(
-    plan: Plan,
-    extra: ExtraPhases,
-    set_policy: &'a dyn Fn(String) -> LocalBoxFuture<'b, Result<(), String>>,
-    progress: &'a Progress,
-) -> LocalBoxFuture<'a, FullReport> {
-    Box::pin(measure(plan, extra, async |text| set_policy(text).await, progress))
-}
-
-async fn measure(
-    plan: Plan,
-    extra: ExtraPhases,
-    set_policy: impl AsyncFn(String) -> Result<(), String>,
-    progress: &Progress,
-) -> FullReport {
+async fn measure(plan: Plan, set_policy: &SetPolicy<'_>, progress: &Progress) -> Report {
     let swarm = Arc::new(Swarm::new(plan));
     let connected = Some(swarm.plan.connected).filter(|connected| *connected < swarm.plan.nodes);
-    let base = Report { nodes: swarm.plan.nodes, connected, idle: swarm.used().usage(), ..Report::default() };
-    let mut full = FullReport { base, ..FullReport::default() };
-    run_phases(&swarm, &extra, &mut full, set_policy, progress).await;
-    let report = &mut full.base;
+    let mut report = Report { nodes: swarm.plan.nodes, connected, idle: swarm.used().usage(), ..Report::default() };
+    run_phases(&swarm, &mut report, set_policy, progress).await;
     if swarm.plan.leave {
         report.leave = Some(swarm.phase(phases::leave(&swarm, progress)).await);
     }
     progress.done();
     report.complaints = swarm.complaints.lock().unwrap_or_else(PoisonError::into_inner).clone();
     report.driver_cpu_s = ProcessUsage::by(&swarm.plan.dialer.pids()).usage().map(|usage| usage.cpu_s);
-    full
+    report
 }
 
-async fn run_phases(
-    swarm: &Arc<Swarm>,
-    extra: &ExtraPhases,
-    full: &mut FullReport,
-    set_policy: impl AsyncFn(String) -> Result<(), String>,
-    progress: &Progress,
-) {
-    let (until, report) = (swarm.plan.until, &mut full.base);
+async fn run_phases(swarm: &Arc<Swarm>, report: &mut Report, set_policy: &SetPolicy<'_>, progress: &Progress) {
+    let until = swarm.plan.until;
     report.join = Some(swarm.phase(phases::join(swarm, progress)).await);
     let (mut unconnected, mut connected) = (swarm.used().heap_mib(), None);
     if until >= LastPhase::Connect {
@@ -228,8 +199,8 @@ async fn run_phases(
             report.connected_idle = Some(swarm.phase(phases::idle(swarm, progress)).await);
             connected = swarm.used().heap_mib();
         }
-        if extra.reconnects > 0 {
-            full.reconnect = Some(swarm.phase(phases::reconnect(swarm, extra.reconnects, progress)).await);
+        if swarm.plan.reconnects > 0 {
+            report.reconnect = Some(swarm.phase(phases::reconnect(swarm, swarm.plan.reconnects, progress)).await);
         }
     }
     if until >= LastPhase::Fanout {
@@ -244,9 +215,10 @@ async fn run_phases(
             report.storm = Some(swarm.phase(storm::run(swarm, command, progress)).await);
         }
     }
-    if until >= LastPhase::Connect && !extra.workday.is_zero() {
-        let day = workday::run(swarm, extra, progress);
-        full.workday = Some(swarm.phase(day).await);
+    if until >= LastPhase::Connect
+        && let Some(day) = &swarm.plan.workday
+    {
+        report.workday = Some(swarm.phase(workday::run(swarm, day, progress)).await);
     }
     swarm.stop();
     if let Some(command) = &swarm.plan.restart {

@@ -37,6 +37,10 @@ pub struct Report {
     /// The first error messages of the run.
     #[serde(default)]
     pub complaints: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reconnect: Option<Phase<Reconnect>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub workday: Option<Phase<Workday>>,
 }
 
 /// The combined usage of all server processes.
@@ -193,19 +197,8 @@ pub struct PolicyChange {
     pub all_sites_s: Option<f64>,
 }
 
-/// A [`Report`] with the results of the [`ExtraPhases`](super::ExtraPhases).
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct FullReport {
-    #[serde(flatten)]
-    pub base: Report,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub reconnect: Option<Phase<Reconnect>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub workday: Option<Phase<Workday>>,
-}
-
 /// Results for one kind of operation. The count and the latency exclude failed operations.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Operations {
     pub count: usize,
     pub failed: usize,
@@ -214,7 +207,7 @@ pub struct Operations {
 }
 
 /// Results of replacing the nodes' connections. Latency is the time to the first map.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Reconnect {
     #[serde(flatten)]
     pub operations: Operations,
@@ -224,7 +217,7 @@ pub struct Reconnect {
 }
 
 /// Results of the workday phase.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Workday {
     /// Registrations of CI nodes.
     pub registration: Operations,
@@ -244,7 +237,7 @@ pub struct Workday {
 }
 
 /// The TCP payload that each node in a group received, including handshakes and keepalives.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Traffic {
     pub nodes: usize,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -11,7 +11,7 @@ use super::node::Node;
 use super::phases::Times;
 use super::report::{Operations, Traffic, Workday};
 use super::token_watch::TokenWatch;
-use super::{ExtraPhases, Progress, SPARES, Swarm, storm};
+use super::{Progress, SPARES, Swarm, WorkdayPlan, storm};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -34,9 +34,9 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(150);
 
 /// Simulates a day, and runs its command alongside it.
-pub(super) async fn run(swarm: &Arc<Swarm>, extra: &ExtraPhases, progress: &Progress) -> Workday {
-    let (length, command) = (extra.workday, extra.workday_command.as_deref());
-    let day = Arc::new(Day::new(swarm.clone(), extra));
+pub(super) async fn run(swarm: &Arc<Swarm>, plan: &WorkdayPlan, progress: &Progress) -> Workday {
+    let (length, command) = (plan.duration, plan.command.as_deref());
+    let day = Arc::new(Day::new(swarm.clone(), plan));
     let (laptops, always_on): (Vec<_>, Vec<_>) = swarm.nodes().into_iter().partition(|node| is_laptop(node.number));
     let before = (received(&always_on), received(&laptops));
     swarm.recoveries.store(Some(Arc::default()));
@@ -97,15 +97,15 @@ struct Day {
 }
 
 impl Day {
-    fn new(swarm: Arc<Swarm>, extra: &ExtraPhases) -> Self {
+    fn new(swarm: Arc<Swarm>, plan: &WorkdayPlan) -> Self {
         let started = Instant::now();
         let [registrations, reconnects, updates, deliveries, logouts] = Default::default();
         Self {
             swarm,
             started,
-            end: started + extra.workday,
-            length: extra.workday_pace.unwrap_or(extra.workday),
-            redials: extra.workday_redial,
+            end: started + plan.duration,
+            length: plan.pace,
+            redials: plan.redials,
             registrations,
             reconnects,
             updates,

@@ -129,50 +129,50 @@ struct LeaderAnswer {
 const RENEWAL_OVERDUE: std::time::Duration = std::time::Duration::from_secs(14 * 24 * 60 * 60);
 
 /// The status of the cluster, with details about the responding replica.
-#[derive(JsonSchema, Serialize)]
-struct ClusterAnswer {
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+pub struct ClusterAnswer {
     #[serde(flatten)]
-    status: ClusterStatus,
+    pub status: ClusterStatus,
     /// The continuous archive, if a responding replica has written one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    archive: Option<archive::ArchiveStatus>,
+    pub archive: Option<archive::ArchiveStatus>,
     /// The number of clients that have to log in again after a restore.
-    stranded: usize,
+    pub stranded: usize,
     /// The reason and the remedy, if new clients cannot connect to the server URL.
     #[serde(skip_serializing_if = "Option::is_none")]
-    joins_fail: Option<String>,
+    pub joins_fail: Option<String>,
     /// The reason and the remedy, if only some addresses of the server URL work.
     #[serde(skip_serializing_if = "Option::is_none")]
-    joins_degraded: Option<String>,
+    pub joins_degraded: Option<String>,
     /// The server URL that clients use.
-    server_url: String,
+    pub server_url: String,
     /// Whether clients and browsers reach this replica over TLS.
-    has_tls: bool,
+    pub has_tls: bool,
     /// When the TLS certificate expires (RFC 3339), if known.
-    certificate_end: Option<String>,
+    pub certificate_end: Option<String>,
     /// Whether the TLS certificate should have been renewed by now.
-    certificate_overdue: bool,
+    pub certificate_overdue: bool,
     /// Whether the data still has the format of an earlier release, which a hold would keep.
-    has_earlier_format: bool,
+    pub has_earlier_format: bool,
     /// The total number of nodes.
-    nodes: usize,
-    nodes_online: usize,
+    pub nodes: usize,
+    pub nodes_online: usize,
     /// Whether an access policy is set.
-    has_policy: bool,
+    pub has_policy: bool,
     /// The number of pending requests and locked-out nodes in the caller's inbox.
-    inbox: usize,
+    pub inbox: usize,
     /// The number of logins, nodes and SSH sessions awaiting approval, regardless of the caller's role.
-    pending: usize,
+    pub pending: usize,
     /// The direct URL of each replica. Omits replicas that browsers can reach only through the shared name.
-    urls: Vec<ReplicaUrl>,
+    pub urls: Vec<ReplicaUrl>,
     /// The tailnet of the request, if the cluster has several.
     #[serde(skip_serializing_if = "Option::is_none")]
-    tailnet: Option<CurrentTailnet>,
+    pub tailnet: Option<CurrentTailnet>,
 }
 
-#[derive(JsonSchema, Serialize)]
-pub(super) struct ReplicaUrl {
-    id: u64,
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub struct ReplicaUrl {
+    pub id: u64,
     pub url: String,
 }
 
@@ -192,9 +192,6 @@ async fn status(
         Some(status) => (status, None),
         None => tokio::join!(options.cluster.status(), archive::status(&options.cluster)),
     };
-    // A program that embeds the API supplies this problem without reporting it to the cluster.
-    let delegation = local.as_ref().and_then(|local| local.delegation_problem.borrow().clone());
-    status.warnings.extend(delegation.filter(|problem| !status.warnings.contains(problem)));
     status.warnings.extend(quorumscale_admin::funnel::domains::problem(&view));
     let from_file = local.and_then(|Extension(local)| (local.certificate_end)());
     let end = from_file.or_else(from_ca);

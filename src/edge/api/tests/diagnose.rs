@@ -2,7 +2,7 @@
 
 use super::callers::Secret;
 use super::*;
-use quorumscale_cluster::{C2nError, C2nRequest, NodeQuery};
+use quorumscale_cluster::{C2nError, C2nRequest};
 use quorumscale_state::Role;
 
 /// Alice's laptop (node 1) may reach port 80 of bob's wiki (2). Bob's vault (3) is hidden from her.
@@ -17,19 +17,19 @@ async fn world() -> World {
     world
 }
 
-fn respond(world: &World, client: impl Fn(NodeQuery) -> Result<Value, C2nError> + Send + Sync + 'static) {
-    world.cluster.set_query_handler(move |_, query, _| {
+fn respond(world: &World, client: impl Fn(C2nRequest) -> Result<Value, C2nError> + Send + Sync + 'static) {
+    world.cluster.set_c2n_handler(move |_, query, _| {
         Box::pin(std::future::ready(client(query).map(|body| body.to_string().into())))
     });
 }
 
-fn working(query: NodeQuery) -> Result<Value, C2nError> {
+fn working(query: C2nRequest) -> Result<Value, C2nError> {
     Ok(match query {
-        NodeQuery::Preferences => json!({"RouteAll": true, "CorpDNS": true}),
-        NodeQuery::PathPing(_) => {
+        C2nRequest::Preferences => json!({"RouteAll": true, "CorpDNS": true}),
+        C2nRequest::PathPing(_) => {
             json!({"NodeIP": "100.64.0.2", "Endpoint": "192.0.2.7:41641", "LatencySeconds": 0.0123})
         }
-        NodeQuery::C2n(C2nRequest::Health) => json!({"Warnings": {"x": {"Text": "Disk is full.", "Severity": "high"}}}),
+        C2nRequest::Health => json!({"Warnings": {"x": {"Text": "Disk is full.", "Severity": "high"}}}),
         _ => json!({}),
     })
 }
@@ -79,12 +79,11 @@ async fn first_cause_follows_the_order_of_the_stages() {
 async fn lost_requests_are_never_a_verdict() {
     let world = world().await;
     let (old, timeout) = (C2nError::ReplicaTooOld(ReplicaId(2)), C2nError::TimedOut(Duration::from_secs(3)));
-    // An older replica only knows the released requests.
     for error in [old, timeout, C2nError::Unsupported, C2nError::ReplicaUnreachable(ReplicaId(2))] {
         let reason = error.to_string();
         respond(
             &world,
-            move |query| if matches!(query, NodeQuery::C2n(_)) { working(query) } else { Err(error.clone()) },
+            move |query| if matches!(query, C2nRequest::Health) { working(query) } else { Err(error.clone()) },
         );
         let found = diagnose(&world, "wiki:80").await;
         assert_eq!(found["verdict"], "unknown", "{found:#}");
@@ -96,7 +95,7 @@ async fn lost_requests_are_never_a_verdict() {
     for pong in [Err(C2nError::Busy), Ok(json!({"Endpoint": "<b>"})), Ok(json!(7)), Ok(negative), Ok(other_peer)] {
         respond(
             &world,
-            move |query| if matches!(query, NodeQuery::PathPing(_)) { pong.clone() } else { working(query) },
+            move |query| if matches!(query, C2nRequest::PathPing(_)) { pong.clone() } else { working(query) },
         );
         assert_eq!(diagnose(&world, "wiki:80").await["verdict"], "unknown");
     }
@@ -108,7 +107,7 @@ async fn offline_destination_is_judged_by_the_ping() {
     world.join("nas", Owner::User(UserId(1))).await;
     world.set_policy(json!({})).await;
     respond(&world, |query| match query {
-        NodeQuery::PathPing(_) => Ok(json!({"DERPRegionID": 7})),
+        C2nRequest::PathPing(_) => Ok(json!({"DERPRegionID": 7})),
         _ => working(query),
     });
     assert_eq!(diagnose(&world, "nas").await["path"]["through"], "region 7");
@@ -121,7 +120,7 @@ async fn offline_destination_is_judged_by_the_ping() {
 async fn failed_handshake_is_a_cause() {
     let world = world().await;
     respond(&world, |query| match query {
-        NodeQuery::TunnelPing(_) => Err(C2nError::TimedOut(Duration::from_secs(3))),
+        C2nRequest::TunnelPing(_) => Err(C2nError::TimedOut(Duration::from_secs(3))),
         _ => working(query),
     });
     assert_eq!(diagnose(&world, "wiki:80").await["cause"]["code"], "noTunnel");

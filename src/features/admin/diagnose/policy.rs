@@ -43,7 +43,7 @@ fn packets(
 ) -> Result<Finding, ExplainError> {
     let (protocol, port) = traffic.packets();
     let connection = Connection { source: &context.source, receiver, address: destination.address, protocol, port };
-    let (explanation, posture_misses) = connection.explain(context.view, budget)?;
+    let explanation = connection.explain(context.view, budget)?;
     let ports = traffic.port().unwrap_or_else(|| "traffic".into());
     let subject = format!("{ports} from {} to {}", context.source.given_name, destination.name);
     Ok(match explanation.verdict {
@@ -52,13 +52,13 @@ fn packets(
             Stage::Policy.passed(format!("{} allows {subject}.", rule_name(context, rule)))
         }
         AccessVerdict::Denied | AccessVerdict::Partly => {
-            denied(context, FindingCode::PolicyDenied, &subject, explanation.near_misses.first(), &posture_misses)
+            denied(context, FindingCode::PolicyDenied, &subject, explanation.near_misses.first())
         }
     })
 }
 
 fn ssh(context: &Context, user: &str, node: &Node, budget: &Budget) -> Result<Option<Finding>, ExplainError> {
-    let (explanation, posture_misses) = Connection::explain_ssh(context.view, &context.source, user, node, budget)?;
+    let explanation = Connection::explain_ssh(context.view, &context.source, user, node, budget)?;
     let subject = format!("logging in to {} as {user}", node.given_name);
     Ok(explanation.pairs.first().map(|pair| {
         let allows = format!("{} allows {subject}", rule_name(context, pair.rule.as_ref()));
@@ -66,8 +66,7 @@ fn ssh(context: &Context, user: &str, node: &Node, budget: &Budget) -> Result<Op
             "accept" => Stage::Policy.passed(format!("{allows}.")),
             "check" => Stage::Policy.warning(FindingCode::SshCheck, format!("{allows}, after a check in the browser.")),
             _ => {
-                let finding =
-                    denied(context, FindingCode::SshDenied, &subject, explanation.near_misses.first(), &posture_misses);
+                let finding = denied(context, FindingCode::SshDenied, &subject, explanation.near_misses.first());
                 let command = format!("policy explain ssh {} {user}@{}", context.source.given_name, node.given_name);
                 match explanation.near_misses.is_empty() {
                     // The reason can also be a missing recorder.
@@ -86,20 +85,14 @@ fn rule_name(context: &Context, rule: Option<&Place>) -> String {
     }
 }
 
-fn denied(
-    context: &Context,
-    code: FindingCode,
-    subject: &str,
-    closest: Option<&NearMiss>,
-    posture_misses: &[Place],
-) -> Finding {
+fn denied(context: &Context, code: FindingCode, subject: &str, closest: Option<&NearMiss>) -> Finding {
     let text = format!("The policy does not allow {subject}.");
-    let Some(NearMiss { rule, why }) = closest.filter(|_| context.member.is_none()) else {
+    let Some(NearMiss { rule, why, is_posture_unmet }) = closest.filter(|_| context.member.is_none()) else {
         let fix = if context.member.is_some() { "Ask an admin for access." } else { "Add a rule to the policy." };
         return Stage::Policy.failed(code, text).with_fix(fix);
     };
     let text = format!("{text} The closest rule is {}: {why}.", rule_name(context, Some(rule)));
-    match posture_misses.contains(rule) {
+    match is_posture_unmet {
         true => Stage::Policy
             .failed(FindingCode::PostureNotMet, text)
             .with_fix(format!("Make {} meet the posture, or change the rule.", context.source.given_name))

@@ -2,7 +2,7 @@
 
 use super::types::PathKind;
 use crate::nodes::health::{self, NodeHealth, safe_text};
-use quorumscale_cluster::{C2nError, Cluster, NodeQuery};
+use quorumscale_cluster::{C2nError, C2nRequest, Cluster};
 use quorumscale_state::{Node, NodeId};
 use serde::Deserialize;
 use std::net::{IpAddr, SocketAddr};
@@ -89,7 +89,7 @@ struct PingResponse {
 }
 
 pub async fn preferences(cluster: &Cluster, node: &Node) -> Result<Preferences, C2nError> {
-    let response = cluster.query_node(node.id, NodeQuery::Preferences, TIME_LIMIT).await?;
+    let response = cluster.ask_node(node.id, C2nRequest::Preferences, TIME_LIMIT).await?;
     serde_json::from_slice(&response.body).map_err(|_| C2nError::Malformed)
 }
 
@@ -104,8 +104,8 @@ pub async fn ping(cluster: &Cluster, order: Option<PingOrder>) -> Option<Pings> 
     let (order, started) = (order?, Instant::now());
     let mut best = Pings { path: Err(PingError::Silence), tunnel: Err(PingError::Silence) };
     for _ in 0..MAX_ROUNDS {
-        let tunnel = async { send(cluster, order.source, NodeQuery::TunnelPing(order.hop)).await.map(drop) };
-        let (path, tunnel) = tokio::join!(send(cluster, order.source, NodeQuery::PathPing(order.destination)), tunnel);
+        let tunnel = async { send(cluster, order.source, C2nRequest::TunnelPing(order.hop)).await.map(drop) };
+        let (path, tunnel) = tokio::join!(send(cluster, order.source, C2nRequest::PathPing(order.destination)), tunnel);
         best = Pings { path: or_earlier(path.and_then(Pong::of), best.path), tunnel: or_earlier(tunnel, best.tunnel) };
         let is_direct = best.path.as_ref().is_ok_and(|pong| pong.through.kind() == PathKind::Direct);
         let is_lost = matches!(best.path, Err(PingError::Request(_)));
@@ -122,8 +122,8 @@ fn or_earlier<T>(latest: Result<T, PingError>, earlier: Result<T, PingError>) ->
     latest.or_else(|error| earlier.or(Err(error)))
 }
 
-async fn send(cluster: &Cluster, source: NodeId, ping: NodeQuery) -> Result<PingResponse, PingError> {
-    let response = cluster.query_node(source, ping, TIME_LIMIT).await.map_err(|error| match error {
+async fn send(cluster: &Cluster, source: NodeId, ping: C2nRequest) -> Result<PingResponse, PingError> {
+    let response = cluster.ask_node(source, ping, TIME_LIMIT).await.map_err(|error| match error {
         C2nError::TimedOut(_) => PingError::Silence,
         other => PingError::Request(other),
     })?;

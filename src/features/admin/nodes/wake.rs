@@ -3,7 +3,7 @@
 use crate::auth::Principal;
 use crate::error::{ErrorKind, OperationError};
 use crate::{Options, WriteContext, edit_feature};
-use quorumscale_cluster::NodeQuery;
+use quorumscale_cluster::C2nRequest;
 use quorumscale_state::wake::{self, MacAddress, Wake};
 use quorumscale_state::{FeatureEdit, Node, NodeId, Owner};
 use quorumscale_util::outbound::is_private;
@@ -95,7 +95,7 @@ async fn send(options: &Options, sender: &Node, addresses: &[MacAddress]) -> Res
     for address in addresses {
         let response = options
             .cluster
-            .query_node(sender.id, NodeQuery::Wake(*address), TIME_LIMIT)
+            .ask_node(sender.id, C2nRequest::Wake(*address), TIME_LIMIT)
             .await
             .map_err(|it| failed(&it))?;
         if serde_json::from_slice::<serde_json::Value>(&response.body).unwrap_or_default()["SentTo"][0].is_null() {

@@ -6,7 +6,7 @@ use super::profile::profile;
 use super::sent_state::{SentState, fingerprint};
 use quorumscale_state::UserId;
 use quorumscale_tailcfg::plain;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Completes the message's profiles. If `may_differ` is set, also adds the known users whose groups have changed.
 pub(super) fn add(context: &RenderContext, may_differ: bool, sent: &mut SentState, message: &mut Message) {
@@ -15,18 +15,24 @@ pub(super) fn add(context: &RenderContext, may_differ: bool, sent: &mut SentStat
         return;
     }
     let included: BTreeSet<u64> = message.profiles.iter().map(|profile| profile.id).collect();
+    let mut shown = BTreeMap::new();
     for id in if may_differ { sent.users.iter().collect() } else { included.clone() } {
         let groups = visible.as_ref().zip(context.state.user(UserId(id))).map(|(groups_of, user)| groups_of(user));
         let has_changed = match groups.filter(|groups| !groups.is_empty()) {
             Some(groups) => {
-                message.groups.insert(id, groups.iter().map(|name| plain(name)).collect());
                 let now = fingerprint(&groups);
+                shown.insert(id, groups);
                 sent.groups.insert(id, now) != Some(now)
             }
             None => sent.groups.remove(&id).is_some(),
         };
         if has_changed && !included.contains(&id) {
             message.profiles.extend(profile(context.state, UserId(id)));
+        }
+    }
+    for profile in &mut message.profiles {
+        if let Some(groups) = shown.get(&profile.id) {
+            profile.groups = groups.iter().map(|name| plain(name)).collect();
         }
     }
 }

@@ -59,7 +59,7 @@ pub(super) fn add_changes(context: &RenderContext, sent: &mut SentState, message
 
 fn profile(guest: &Guest) -> UserProfile {
     let name = plain(&guest.peer.login_name);
-    UserProfile { id: guest.peer.user.0, login_name: name.clone(), display_name: name, profile_pic_url: String::new() }
+    UserProfile { id: guest.peer.user.0, login_name: name.clone(), display_name: name, ..UserProfile::default() }
 }
 
 fn add_profile(guest: &Guest, message: &mut Message) {
@@ -98,6 +98,7 @@ fn render(guest: &Guest) -> Json {
         online: Some(peer.is_online),
         machine_authorized: true,
         cap_map: Default::default(),
+        tailnet: None,
         expired: false,
         wireguard: Some(WireguardFields {
             is_jailed: guest.inbound.is_empty(),

@@ -26,8 +26,6 @@ pub struct Message {
     pub dns: Option<Object>,
     pub filter: Option<PacketFilter>,
     pub profiles: Vec<UserProfile>,
-    /// The groups to add to the profiles, by user ID.
-    pub groups: BTreeMap<u64, Vec<String>>,
     pub ssh: Option<Json>,
     pub dial_plan: Option<ControlDialPlan>,
     pub display_messages: Option<BTreeMap<&'static str, Option<DisplayMessage>>>,
@@ -129,32 +127,8 @@ impl Message {
             client_version: self.client_version.as_ref(),
             tka_info: self.tailnet_lock.as_ref(),
         };
-        if self.groups.is_empty() || self.profiles.is_empty() {
-            return serde_json::to_vec(&response).expect("all keys are strings");
-        }
-        let profiles =
-            self.profiles.iter().map(|profile| ProfileWithGroups { profile, groups: self.groups.get(&profile.id) });
-        let response =
-            ResponseWithGroups { rest: MapResponse { user_profiles: &[], ..response }, profiles: profiles.collect() };
         serde_json::to_vec(&response).expect("all keys are strings")
     }
-}
-
-/// Extends the released [`MapResponse`], which cannot get more fields.
-#[derive(serde::Serialize)]
-struct ResponseWithGroups<'m> {
-    #[serde(flatten)]
-    rest: MapResponse<'m>,
-    #[serde(rename = "UserProfiles")]
-    profiles: Vec<ProfileWithGroups<'m>>,
-}
-
-#[derive(serde::Serialize)]
-struct ProfileWithGroups<'m> {
-    #[serde(flatten)]
-    profile: &'m UserProfile,
-    #[serde(rename = "Groups", skip_serializing_if = "Option::is_none")]
-    groups: Option<&'m Vec<String>>,
 }
 
 fn refs(parts: &[Json]) -> Vec<&RawValue> {

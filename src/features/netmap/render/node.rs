@@ -148,25 +148,15 @@ pub fn own(
     let node = quorumscale_tailcfg::Node {
         user,
         hostinfo,
+        tailnet: (fields.node.cap_ver >= TAILNET_ID).then(|| TailnetId::of_node(fields.node.id).to_string()),
         ..complete(fields, visibility, &services.hosted_addresses(), &name)
     };
     let cap_map = own_cap_map(&fields.node, features, attributes, services);
-    let tailnet = (fields.node.cap_ver >= TAILNET_ID).then(|| TailnetId::of_node(fields.node.id).to_string());
     let Some(usable) = &services.usable else {
-        return Some(Object::Whole(to_json(&OwnNode { node: quorumscale_tailcfg::Node { cap_map, ..node }, tailnet })));
+        return Some(Object::Whole(to_json(&quorumscale_tailcfg::Node { cap_map, ..node })));
     };
-    let head =
-        format!(r#"{},"CapMap":{},"#, unclosed(&to_json(&OwnNode { node, tailnet })), unclosed(&to_json(&cap_map)));
+    let head = format!(r#"{},"CapMap":{},"#, unclosed(&to_json(&node)), unclosed(&to_json(&cap_map)));
     Some(Object::around(head, usable, "}}".into()))
-}
-
-/// A node with the fields that only its own client receives.
-#[derive(serde::Serialize)]
-struct OwnNode<'a> {
-    #[serde(flatten)]
-    node: quorumscale_tailcfg::Node<'a>,
-    #[serde(rename = "StableTailnetID", skip_serializing_if = "Option::is_none")]
-    tailnet: Option<String>,
 }
 
 /// Hashes the parts of [`own`] that the client didn't report itself. Sending changes to the other parts would make the
@@ -276,6 +266,7 @@ fn complete<'a>(
         online: Some(fields.online),
         machine_authorized: fields.access.is_granted(),
         cap_map: BTreeMap::new(),
+        tailnet: None,
         expired: node.expired || is_disabled,
         wireguard: node.wireguard.as_ref().map(|peer| {
             let masquerade = visibility.masquerade.unwrap_or(peer.masquerade);

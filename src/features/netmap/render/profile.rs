@@ -35,7 +35,7 @@ pub fn tagged_profile(fields: &NodeFields) -> Option<UserProfile> {
         id: own_user(&fields.node).0,
         login_name: fields.name().trim_end_matches('.').to_owned(),
         display_name: fields.node.given_name.clone(),
-        profile_pic_url: String::new(),
+        ..UserProfile::default()
     })
 }
 
@@ -46,7 +46,7 @@ pub fn profile(state: &State, id: UserId) -> Option<UserProfile> {
     }
     if let Some(peer) = id.jailed_peer() {
         let (login_name, display_name) = (format!("jailed-peer-{peer}"), "Jailed WireGuard peer".into());
-        return Some(UserProfile { id: id.0, login_name, display_name, profile_pic_url: String::new() });
+        return Some(UserProfile { id: id.0, login_name, display_name, ..UserProfile::default() });
     }
     state.user(id).map(|user| of(user))
 }
@@ -58,6 +58,7 @@ fn of(user: &User) -> UserProfile {
         login_name: first_of([&user.email, &user.name, &user.provider_id]),
         display_name: first_of([&user.display_name, &user.name, &user.email]),
         profile_pic_url: if is_url(&user.profile_pic_url) { user.profile_pic_url.clone() } else { String::new() },
+        groups: Vec::new(),
     }
 }
 

@@ -113,7 +113,11 @@ pub(super) fn explain(
         if found.verdict == AccessVerdict::Denied {
             let routed = evaluate(explainer, &sources, &[destination], protocol, port)?;
             let why = shortened(format!("the rule matches, but {reason}"));
-            let matching = routed.rules.into_iter().map(|found| NearMiss { rule: found.rule, why: why.clone() });
+            let matching = routed.rules.into_iter().map(|found| NearMiss {
+                rule: found.rule,
+                why: why.clone(),
+                is_posture_unmet: false,
+            });
             found.near_misses = matching.chain(routed.near_misses).take(MAX_NEAR_MISSES).collect();
         }
     }
@@ -160,11 +164,9 @@ pub(super) fn evaluate(
         Some(Outcome { pair, passes_filter: true, exception: Some(exception) }) => {
             let why = format!("the rule matches, but {}", exception.describe(explainer));
             let matching = matching_rules(explainer, &locations, &classes, &[pair])?;
-            near.extend(
-                matching
-                    .into_iter()
-                    .map(|found| (Distance::default(), NearMiss { rule: found.rule, why: why.clone() })),
-            );
+            near.extend(matching.into_iter().map(|found| {
+                (Distance::default(), NearMiss { rule: found.rule, why: why.clone(), is_posture_unmet: false })
+            }));
         }
         Some(Outcome { pair, .. }) => {
             let devices = pair.devices(explainer)?;
@@ -411,7 +413,7 @@ fn missed(
     if let Some(unmet) = explainer.unmet_postures(&rule.postures, pair.source)? {
         let for_any_posture = Rule { postures: Arc::default(), ..rule.clone() };
         if passes(&single_rule_filter(explainer, devices, for_any_posture, pair.node)?, &pair.packets) {
-            return Ok(Some((Distance::default(), explainer.posture_miss(locations.entry(section, number), &unmet))));
+            return Ok(Some((Distance::default(), NearMiss::of_posture(locations.entry(section, number), &unmet))));
         }
     }
     let everything = Access { protocol: None, destinations: vec![(Alias::Any, [Ports::ALL].into())] };
@@ -458,7 +460,7 @@ fn missed(
         targets.map(|(alias, ports)| 2 * u8::from(*alias == Alias::Any) + u8::from(ports.contains(&Ports::ALL)));
     Ok(Some((
         Distance { mismatch: rank, breadth: breadth.min().unwrap_or_default() },
-        NearMiss { rule: locations.entry(section, number), why: shortened(reason) },
+        NearMiss { rule: locations.entry(section, number), why: shortened(reason), is_posture_unmet: false },
     )))
 }
 

@@ -29,12 +29,9 @@ pub struct Connection<'a> {
     pub port: u16,
 }
 
-/// An explanation, and the rules that failed only because of the source's posture.
-type Explained<T> = (T, Vec<super::Place>);
-
 impl Connection<'_> {
     /// Evaluates the active policy, as if both ends had access to the tailnet.
-    pub fn explain(&self, state: &State, budget: &Budget) -> Result<Explained<AccessExplanation>, ExplainError> {
+    pub fn explain(&self, state: &State, budget: &Budget) -> Result<AccessExplanation, ExplainError> {
         let mut explainer = Explainer::new(state.policy().map_or("", |policy| &policy.text), state, budget)?;
         let policy = explainer.policy.clone();
         let own = |node| Subject::own(&Device::of(state, node, &policy));
@@ -44,8 +41,7 @@ impl Connection<'_> {
             Receiver::Service(name) => explainer.subject_of_service(name.clone()),
         };
         let ends = (&[own(self.source)], &[Subject { ips: vec![self.address], ..receiver }]);
-        let explanation = access::evaluate(&explainer, ends.0, ends.1, self.protocol, self.port)?;
-        Ok((explanation, explainer.posture_misses.take()))
+        access::evaluate(&explainer, ends.0, ends.1, self.protocol, self.port)
     }
 
     /// Evaluates the active policy for a Tailscale SSH session.
@@ -55,10 +51,8 @@ impl Connection<'_> {
         user: &str,
         destination: &Node,
         budget: &Budget,
-    ) -> Result<Explained<super::SshExplanation>, ExplainError> {
+    ) -> Result<super::SshExplanation, ExplainError> {
         let explainer = Explainer::new(state.policy().map_or("", |policy| &policy.text), state, budget)?;
-        let explanation =
-            super::ssh::explain(&explainer, &source.id.to_string(), &format!("{user}@{}", destination.id))?;
-        Ok((explanation, explainer.posture_misses.take()))
+        super::ssh::explain(&explainer, &source.id.to_string(), &format!("{user}@{}", destination.id))
     }
 }

@@ -107,6 +107,9 @@ pub enum AccessVerdict {
 pub struct NearMiss {
     pub rule: Place,
     pub why: String,
+    /// Whether the rule would have matched if the source had met its posture.
+    #[serde(skip)]
+    pub is_posture_unmet: bool,
 }
 
 /// A rule that allows the connection, with its matching aliases.
@@ -163,8 +166,6 @@ struct Explainer<'e> {
     /// The queried service, with a placeholder as its host. Other services don't affect the result.
     service: Option<PolicyService>,
     budget: &'e Budget,
-    /// The rules that would have matched if the source had met their posture. The released [`NearMiss`] has only text.
-    posture_misses: std::cell::RefCell<Vec<Place>>,
 }
 
 /// Rendering a filter and parsing it again needs this many times its size.
@@ -177,7 +178,7 @@ impl<'e> Explainer<'e> {
         let policy = Arc::new(Policy::parse_submitted(text, state)?);
         let tailnet = Tailnet::of(state, &policy);
         let users = membership::index(&tailnet.users);
-        Ok(Self { text, users, policy, state, tailnet, service: None, posture_misses: Default::default(), budget })
+        Ok(Self { text, users, policy, state, tailnet, service: None, budget })
     }
 
     /// Applies the whole policy to some nodes.

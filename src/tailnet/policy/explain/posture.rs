@@ -3,19 +3,20 @@
 use super::super::budget::OverBudget;
 use super::super::posture::{self, Posture, Postures};
 use super::subject::Subject;
-use super::{Explainer, MAX_NEAR_MISSES};
+use super::{Explainer, MAX_NEAR_MISSES, NearMiss, Place, shortened};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The maximum number of a rule's postures that are described.
 const MAX_POSTURES: usize = 3;
 
-impl Explainer<'_> {
-    pub(super) fn posture_miss(&self, rule: super::Place, unmet: &str) -> super::NearMiss {
-        self.posture_misses.borrow_mut().push(rule.clone());
-        super::NearMiss { rule, why: super::shortened(format!("the rule matches, but {unmet}")) }
+impl NearMiss {
+    pub(super) fn of_posture(rule: Place, unmet: &str) -> Self {
+        Self { rule, why: shortened(format!("the rule matches, but {unmet}")), is_posture_unmet: true }
     }
+}
 
+impl Explainer<'_> {
     /// Describes why a source meets none of a rule's postures. Returns `None` if the postures accept the source.
     pub(super) fn unmet_postures(&self, postures: &Postures, source: &Subject) -> Result<Option<String>, OverBudget> {
         if postures.is_empty() {

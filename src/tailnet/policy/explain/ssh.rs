@@ -306,7 +306,7 @@ impl SshEvaluator<'_> {
         if let Some(unmet) = self.explainer.unmet_postures(&rule.postures, session.from)?
             && self.accepts(SshRule { postures: Arc::default(), ..rule.clone() }, session)?
         {
-            return Ok(Some((0, self.explainer.posture_miss(self.locations.entry("ssh", number), &unmet))));
+            return Ok(Some((0, NearMiss::of_posture(self.locations.entry("ssh", number), &unmet))));
         }
         let all_nodes = || vec![Alias::Member, Alias::Tagged];
         let requested_user = || vec![SshUser::Literal(self.user.into())];
@@ -333,7 +333,7 @@ impl SshEvaluator<'_> {
         } else {
             return Ok(None);
         };
-        Ok(Some((rank, NearMiss { rule: self.locations.entry("ssh", number), why: reason })))
+        Ok(Some((rank, NearMiss { rule: self.locations.entry("ssh", number), why: reason, is_posture_unmet: false })))
     }
 
     /// Describes the unexpired approvals between the nodes.
