@@ -31,7 +31,7 @@ pub const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const VIEWPORTS: [(&str, u32, u32, &str); 3] =
     [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
 
-pub const PAGES: [(&str, &str); 29] = [
+pub const PAGES: [(&str, &str); 28] = [
     ("overview", "#/"),
     ("machines", "#/machines"),
     ("machine", "#/machines/1"),
@@ -47,7 +47,6 @@ pub const PAGES: [(&str, &str); 29] = [
     ("group", "#/groups/group:developers"),
     ("person", "#/users/1"),
     ("dns-settings", "#/network/advanced"),
-    ("diagram", "#/policy/diagram"),
     ("policy-tests", "#/policy/tests"),
     ("history", "#/policy/history"),
     ("users", "#/users"),

@@ -9,7 +9,6 @@ mod funnel;
 mod identity;
 mod log_streaming;
 mod markdown;
-mod moved_links;
 mod names;
 mod outages;
 mod page;

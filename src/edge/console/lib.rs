@@ -10,7 +10,6 @@ mod files;
 mod manual;
 mod markdown;
 mod mixed_releases;
-mod moved;
 #[cfg(test)]
 mod tests;
 

@@ -2,7 +2,6 @@
 
 use crate::files::File;
 use crate::markdown::{Page, escape};
-use crate::moved;
 use std::fmt::Write;
 use std::sync::LazyLock;
 
@@ -30,9 +29,6 @@ fn render() -> Vec<File> {
         }
         files.push(with_layout(&index, &page, title));
     }
-    for (url, html) in moved::removed_pages() {
-        files.push(with_layout(&index, &Page { url, html, sections: Vec::new() }, "Moved"));
-    }
     files.push(generated("manual/headings.txt", headings));
     files
 }
@@ -43,7 +39,7 @@ fn with_layout(index: &Page, page: &Page, title: &str) -> File {
         .replace("{version}", env!("CARGO_PKG_VERSION"))
         .replace("{pages}", &navigation(index, page))
         .replace("{outline}", &outline(page))
-        .replace("{content}", &format!("{}{}", page.html, moved::section_links(&page.url)));
+        .replace("{content}", &page.html);
     generated(page.url.trim_start_matches("/console/"), html)
 }
 

@@ -26,10 +26,8 @@ pub fn retry_elsewhere(view: &State, uri: &Uri, version: Version) -> Option<Resp
 
 fn next_attempt(uri: &Uri) -> Option<String> {
     let path = uri.path().strip_prefix("/console/")?;
-    // Release 0.2.0 has no directory for its scripts and styles.
-    let is_asset = path.starts_with("assets/") || path.ends_with(".js") || path.ends_with(".css");
     let retries: u8 = uri.query().map_or(Some(0), |query| query.strip_prefix("retry=")?.parse().ok())?;
-    let is_foreign = is_asset && path.is_ascii() && !path.starts_with(ASSET_PREFIX);
+    let is_foreign = path.starts_with("assets/") && path.is_ascii() && !path.starts_with(ASSET_PREFIX);
     (is_foreign && retries < MAX_RETRIES).then(|| format!("/console/{path}?retry={}", retries + 1))
 }
 
@@ -40,7 +38,7 @@ mod tests {
     #[test]
     fn only_foreign_assets_are_retried() {
         let own = format!("{ASSET_PREFIX}app.js");
-        for (path, retries) in [("assets/0/app.js", 18), ("app.js", 18), (&own, 0), ("manual/", 0), ("a.js?retry=x", 0)]
+        for (path, retries) in [("assets/0/app.js", 18), (&own, 0), ("manual/", 0), ("assets/0/a.js?retry=x", 0)]
         {
             let next = |url: &String| next_attempt(&url.parse().expect("a URL"));
             assert_eq!(std::iter::successors(Some(format!("/console/{path}")), next).count() - 1, retries, "{path}");

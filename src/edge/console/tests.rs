@@ -88,34 +88,6 @@ fn links_in_pages_resolve() {
     assert_eq!(links, BTreeSet::new());
 }
 
-#[test]
-fn links_to_released_manuals_resolve() {
-    let mut links = Vec::new();
-    for line in include_str!("released_manual.txt").lines().filter(|line| !line.starts_with("//")) {
-        let (page, anchors) = line.split_once(": ").expect("a page and its anchors");
-        links.extend(anchors.split(' ').map(|anchor| format!("{page}#{anchor}")));
-    }
-    assert!(links.len() > 400, "{links:?}");
-    links.retain(|link| !resolves(link));
-    assert_eq!(links, [""; 0], "add these to moved.txt");
-}
-
-#[test]
-fn moved_links_lead_to_current_sections() {
-    let is_removed = |page: &File| text(page).contains("id=\"moved-page\"");
-    for page in MANUAL.iter().filter(|file| file.content_type().starts_with("text/html")) {
-        for link in text(page).split("<a ").filter(|a| a.starts_with("hidden ") || a.starts_with("id=\"moved-page")) {
-            let parts: Vec<_> = link.split('"').collect();
-            let (id, target) = (parts[1], parts[3].trim_start_matches("/console/"));
-            assert_eq!(text(page).matches(&format!(" id=\"{id}\"")).count(), 1, "{}#{id} has not moved", page.name);
-            let (path, anchor) = target.split_once('#').unwrap_or((target, ""));
-            let has_moved = |to: &File| is_removed(to) || text(to).contains(&format!("hidden id=\"{anchor}\""));
-            assert!(resolves(target) && !find(path).is_some_and(has_moved), "{}#{id} leads to {target}", page.name);
-        }
-    }
-    assert!(find("manual/guides/keys").is_some_and(is_removed));
-}
-
 #[tokio::test]
 async fn pages_are_restricted_and_revalidated() {
     for path in ["/console/", "/console/manual/", "/console/manual/guides/console"] {

@@ -35,7 +35,7 @@ async fn settings_are_found_saved_and_reset() {
     open_page(&page.browser, "#/settings").await;
     let (network, other) = (control("dns.search_domains"), control("devices.approval"));
     page.browser.until(&format!("{other}?.disabled"), PAGE_TIMEOUT).await;
-    open_page(&page.browser, "#/settings/dns.search_domains").await;
+    open_page(&page.browser, "#/network/advanced/dns.search_domains").await;
     page.browser.until(&format!("{network}?.disabled === false"), PAGE_TIMEOUT).await;
 }
 
@@ -133,7 +133,7 @@ impl Page {
         }
         self.is_stored("cluster.load_balancer", "false").await;
 
-        open_page(browser, "#/settings?section=DNS").await;
+        open_page(browser, "#/network/advanced?section=DNS").await;
         self.fill("dns.override_local_dns", "false").await;
         self.fill("dns.base_domain", "renamed.internal").await;
         self.submit().await;

@@ -6,7 +6,7 @@ import { banner, readOnlyReason, remember, updateBanner } from "./core/replicas.
 import { currentTailnet, hostedTailnet, isVisiting, pinTailnet } from "./core/tailnet.js";
 import { pathSegments } from "./core/url.js";
 import { unknownStatus } from "./pages/cluster/unknown.js";
-import { findRoute, followMove, preload } from "./shell/routes.js";
+import { findRoute, preload } from "./shell/routes.js";
 import { markCurrent, relatedPages, renderSidebar, showPending, sidebar } from "./shell/sidebar.js";
 import { rememberPage, resume, signIn } from "./shell/signin.js";
 import { forgetTailnet, loadCluster, suspension } from "./shell/tailnet.js";
@@ -169,7 +169,6 @@ async function open() {
   runCleanUps();
   navigationId += 1;
   isWaiting = false;
-  followMove();
   const [name, ...path] = pathSegments();
   const route = findRoute(session);
   if (!route) return;

@@ -25,11 +25,9 @@ fn main() -> io::Result<()> {
     let (index, layout) = (take_template("index.html"), take_template("manual/layout.html"));
     files.insert("index.html".into(), index.into());
     let docs = read_sources("../../../docs")?;
-    println!("cargo::rerun-if-changed=moved.txt");
-    let moved = fs::read("moved.txt")?;
 
     println!("cargo::rustc-env=ASSET_PREFIX={prefix}/");
-    println!("cargo::rustc-env=MANUAL_ETAG=\"{}\"", fingerprint(&(&docs, &moved, &layout, env!("CARGO_PKG_VERSION"))));
+    println!("cargo::rustc-env=MANUAL_ETAG=\"{}\"", fingerprint(&(&docs, &layout, env!("CARGO_PKG_VERSION"))));
     fs::write(out.join("layout.html"), layout)?;
     write_table(&out, "docs", &docs)?;
     write_table(&out, "assets", &files)

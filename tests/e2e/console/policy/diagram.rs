@@ -43,7 +43,7 @@ async fn assert_no_overlap(browser: &Chromium, labels: usize) {
 }
 
 pub async fn labels_never_overlap(cluster: &Cluster, browser: &Chromium) {
-    open_page(browser, "#/policy/diagram").await;
+    open_page(browser, "#/diagnose").await;
     cluster.set_policy(1, r#"{"grants": []}"#);
     shows(browser, "All traffic is denied").await;
     cluster.set_policy(1, CROWDED);
@@ -69,7 +69,7 @@ pub async fn large_policy_is_paged(cluster: &Cluster, browser: &Chromium) {
     let grant =
         |n| format!(r#"{{"src": ["tag:t{:03}"], "dst": ["tag:t{:03}"], "ip": ["443"]}}"#, n / 4, (n / 4 + n % 4) % 500);
     let grants: Vec<_> = (0..2000).map(grant).collect();
-    open_page(browser, "#/policy/diagram").await;
+    open_page(browser, "#/diagnose").await;
     cluster.set_policy(1, &format!(r#"{{"tagOwners": {{{}}}, "grants": [{}]}}"#, tags.join(","), grants.join(",\n")));
     shows(browser, "2,000 rules between 500 names").await;
     assert_no_overlap(browser, 41).await;

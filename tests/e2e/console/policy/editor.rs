@@ -107,8 +107,6 @@ pub async fn releases_the_keyboard(browser: &Chromium) {
 
 pub async fn follows_links(browser: &Chromium) {
     set_text(browser, POLICY).await;
-    open_page(browser, "#/policy?find=tag:db").await;
-    has_selection(browser, "tag:db").await;
     open_page(browser, "#/diagnose?from=alice").await;
     browser.press("Line 7").await;
     has_selection(browser, POLICY.lines().nth(6).expect("the grant").trim()).await;

@@ -40,6 +40,13 @@ export function href(path, parameters = {}) {
   return text ? `#/${path}?${text}` : `#/${path}`;
 }
 
+/**
+ * Returns the link to a setting. The DNS settings have their own page.
+ * @param {string} key
+ */
+export const settingHref = (key) =>
+  href(`${key.startsWith("dns.") ? "network/advanced" : "settings"}/${encodeURIComponent(key)}`);
+
 const currentPath = () => location.hash.replace(/^#\/?|\?.*/g, "");
 
 /**

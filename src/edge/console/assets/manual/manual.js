@@ -8,9 +8,6 @@ import { copyButton } from "../ui/copy.js";
 import { h } from "../ui/dom.js";
 import { icon } from "../ui/icons.js";
 
-followMovedLink();
-addEventListener("hashchange", followMovedLink);
-
 document.querySelector(".brand")?.after(
   searchButton("Search the manual", () => [manualSource(20)]),
   menuToggle(),
@@ -24,12 +21,6 @@ for (const block of document.querySelectorAll("pre")) {
   const wrapper = h("div", { class: "manual-code" });
   block.replaceWith(wrapper);
   wrapper.append(block, copyButton(withoutPrompts(block.textContent.trimEnd()), "Copy"));
-}
-
-/** Opens the current location of a page or section that has moved. `moved.rs` renders the links. */
-function followMovedLink() {
-  const link = document.getElementById(location.hash.slice(1)) ?? document.getElementById("moved-page");
-  if (link instanceof HTMLAnchorElement) location.replace(link.href);
 }
 
 /**

@@ -228,17 +228,3 @@ export function findRoute(session) {
   const routes = isShareLink() ? ROUTES : routesFor(session);
   return routes.find(({ path }) => path === pathSegments()[0]) ?? routes[0];
 }
-
-/** @type {[RegExp, string][]} */
-const MOVED = [
-  [/^#\/policy(?=\?(line|find)=)/, "#/policy/edit"],
-  [/^#\/policy\/diagram/, "#/diagnose"],
-  [/^#\/settings\/(?=dns\.)/, "#/network/advanced/"],
-  [/^#\/settings(?=\?section=(DNS|HTTPS))/, "#/network/advanced"],
-];
-
-/** Keeps the URLs of earlier releases working. */
-export function followMove() {
-  const move = MOVED.find(([pattern]) => pattern.test(location.hash));
-  if (move) history.replaceState(null, "", location.hash.replace(...move));
-}

@@ -75,7 +75,6 @@ export async function signIn(problem, start) {
     document.body,
     h("main", { class: "alone" }, h("div", { class: "brand" }, "Quorumscale"), outage, panel, footer),
   );
-  // Older releases have neither this endpoint nor single sign-on for the console.
   /** @type {import("../../api").Responses["GET /console/signin"]} */
   const methods = await get("/console/signin").catch(() => ({ provider: false }));
   outage.hidden = methods.quorum !== false;

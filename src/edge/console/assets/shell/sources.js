@@ -2,7 +2,7 @@
 
 import { get } from "../core/api.js";
 import { currentTailnet, isHosted } from "../core/tailnet.js";
-import { href } from "../core/url.js";
+import { href, settingHref } from "../core/url.js";
 import { count } from "../ui/format.js";
 import { routesFor } from "./routes.js";
 import { loadSwitcher } from "./tailnet.js";
@@ -151,7 +151,7 @@ async function listSettings() {
     title: key === "oidc.issuer" ? "Single sign-on (SSO)" : label,
     keywords: `${label} ${help}`.toLowerCase(),
     detail: key,
-    href: href(`settings/${key}`),
+    href: settingHref(key),
   }));
 }
 

@@ -1,6 +1,6 @@
 // Access requests, for their authors and for admins, and what a user can reach.
 
-import { request, resync } from "../../core/api.js";
+import { get, request, resync } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
 import { statusDot } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
@@ -103,7 +103,7 @@ export function requestsToDecide(app, onCount) {
   const actions = (...buttons) => app.canWrite && h("div", { class: "actions" }, buttons);
   return live(
     app,
-    () => getOptional("/access"),
+    () => get("/access"),
     (/** @type {AccessRequests} */ { requests, unapprovedUsers }) => {
       onCount(unapprovedUsers.length + requests.filter(({ status }) => status === "pending").length);
       const rows = [

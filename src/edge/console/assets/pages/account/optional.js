@@ -1,4 +1,4 @@
-// Loads data that a session or an older replica may not have.
+// Loads data that only the sessions of users have.
 
 import { ApiError, get } from "../../core/api.js";
 

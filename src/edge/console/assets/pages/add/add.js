@@ -15,7 +15,7 @@ import { steps } from "./steps.js";
 /** @type {import("../../types").Page} */
 export default async function add(app) {
   // The console may be open at one replica's address, but machines must use the shared URL.
-  const [server, isLocked] = await Promise.all([loginServer(app), isLockEnabled()]);
+  const [server, isLocked] = await Promise.all([loginServer(), isLockEnabled()]);
   const options = fieldGroup(OPTIONS);
   const instructions = h("ol", { class: "add-steps" });
   const authKey = authKeyOption(app, () => {

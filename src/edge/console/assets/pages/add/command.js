@@ -1,7 +1,6 @@
 // Builds the `tailscale up` command from the options on the page.
 
 import { get } from "../../core/api.js";
-import { getOptional } from "../account/optional.js";
 
 /** @typedef {Record<string, string>} Values */
 
@@ -68,17 +67,8 @@ export const OPTIONS = [
   },
 ];
 
-/**
- * Returns the URL that clients log in to.
- * @param {import("../../types").App} app
- * @returns {Promise<string>}
- */
-export async function loginServer(app) {
-  const server = await getOptional("/auth/server");
-  if (server) return server.url;
-  // During an upgrade, the request can reach a replica that lacks the operation.
-  return app.isMember ? location.origin : (await get("/cluster")).server_url.replace(/\/$/, "");
-}
+/** Returns the URL that clients log in to. */
+export const loginServer = async () => (await get("/auth/server")).url;
 
 /**
  * Returns the command. It is pasted into a shell, so a route that is not a prefix is an error.

@@ -5,15 +5,6 @@ import { copyValue, copyable } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { card } from "../../ui/layout.js";
 
-/**
- * Returns the warnings about peers whose name servers are not used.
- * @returns {Promise<string[]>}
- */
-export async function peerWarnings() {
-  // During an upgrade, the request can reach a replica that lacks this operation.
-  return (await get("/wireguard/warnings").catch(() => null))?.warnings ?? [];
-}
-
 /** @param {string} id */
 export async function peerConfig(id) {
   const { config, publicKey } = await get(`/node/${id}/wireguard`);

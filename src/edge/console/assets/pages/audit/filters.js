@@ -37,8 +37,6 @@ export function apiFilters() {
  */
 export async function fetchEntries(filters, limit, before) {
   const page = await get(`/audit?${new URLSearchParams({ ...filters, limit: String(limit), before: before ?? "" })}`);
-  if (page.q !== filters.q || page.resource !== filters.resource)
-    throw new Error("The replica that responded does not support this filter. Try again after the upgrade.");
   return page.records;
 }
 

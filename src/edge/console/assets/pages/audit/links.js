@@ -1,7 +1,7 @@
 // Links the resources in audit log entries to their pages.
 
 import { isHosted } from "../../core/tailnet.js";
-import { href } from "../../core/url.js";
+import { href, settingHref } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
 import { dateTime } from "../../ui/format.js";
 import { MENTION, resourceFromText } from "./from-text.js";
@@ -39,7 +39,7 @@ const KINDS = { apikey: "API key", authkey: "auth key", node: "machine", "scim-g
 export function subjectLink({ action, subject, resource, values }) {
   const exists = !/\.(delete|remove|release)$|^service\.rename$/.test(action);
   if (action.startsWith("settings."))
-    return subject.split(", ").map((key, n) => [n > 0 && ", ", link(key, `#/settings/${encodeURIComponent(key)}`)]);
+    return subject.split(", ").map((key, n) => [n > 0 && ", ", link(key, settingHref(key))]);
   if (/^(dns|addresses)\./.test(action)) return link(subject, exists && "#/network");
   if (action.startsWith("logstream.")) return link(subject, exists && "#/audit/stream");
   if (values?.source && values.destination) return [valueLink(values.source), " to ", valueLink(values.destination)];

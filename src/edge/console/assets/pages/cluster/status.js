@@ -1,5 +1,6 @@
 // The cluster status components that the Overview and Cluster pages share.
 
+import { settingHref } from "../../core/url.js";
 import { badge } from "../../ui/badges.js";
 import { copyValue } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
@@ -154,7 +155,7 @@ export function healthBadge(member) {
  * @param {string} text
  */
 export function settingLink(key, text) {
-  return h("a", { href: `#/settings/${key}` }, text);
+  return h("a", { href: settingHref(key) }, text);
 }
 
 /** @param {Member} member */

@@ -5,7 +5,6 @@ import { follow } from "../../core/follow.js";
 import { h, show } from "../../ui/dom.js";
 import { pageHeader } from "../../ui/layout.js";
 import { pager } from "../../ui/table.js";
-import { getOptional } from "../account/optional.js";
 import { customDomains } from "./domains.js";
 import { publicMachines } from "./machines.js";
 import { ingresses, requirements } from "./readiness.js";
@@ -19,11 +18,7 @@ export default async function funnel(app) {
   const content = h("div");
   const toggle = funnelSwitch(app.canWrite, () => reload());
   const load = () =>
-    Promise.all([
-      get("/funnel"),
-      get(`/funnel/nodes?offset=${offset}&limit=${PAGE_SIZE}`),
-      getOptional("/funnel/domains"),
-    ]);
+    Promise.all([get("/funnel"), get(`/funnel/nodes?offset=${offset}&limit=${PAGE_SIZE}`), get("/funnel/domains")]);
   const onPage = (/** @type {number} */ next) => {
     offset = next;
     return reload();
@@ -37,7 +32,7 @@ export default async function funnel(app) {
       !isSetUp && requirements(status.checks),
       status.enabled && ingresses(status.ingresses),
       (status.enabled || total > 0) && publicMachines(nodes, pages),
-      custom && (status.enabled || custom.domains.length > 0) && customDomains(custom.domains, app.canWrite, reload),
+      (status.enabled || custom.domains.length > 0) && customDomains(custom.domains, app.canWrite, reload),
       isSetUp && requirements(status.checks),
     );
   });

@@ -113,7 +113,7 @@ async function loadPage(offset) {
  */
 function heading(app, reload) {
   const create = async () => {
-    const [server, isLocked] = await Promise.all([loginServer(app), isLockEnabled()]);
+    const [server, isLocked] = await Promise.all([loginServer(), isLockEnabled()]);
     const created = await createAuthKey(app);
     if (!created) return;
     const usage = [

@@ -7,7 +7,6 @@ import { linkButton, writeButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { emptyState, pageHeader } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
-import { getOptional } from "../account/optional.js";
 import { peerConfig } from "../add/wireguard.js";
 import { connectivitySection } from "../connectivity/section.js";
 import { addRule } from "../policy/rule-form.js";
@@ -74,9 +73,7 @@ async function fetchMachine(app, id) {
     const wireguard = machine.wireguard && !app.isMember && (await peerConfig(id));
     return { machine, connection, attributes: posture?.attributes, wireguard };
   } catch (error) {
-    // During an upgrade, an older replica also returns 404 for an operation that it does not have.
-    // Every release has this one.
-    if (error instanceof ApiError && error.status === 404 && !(await getOptional(`/node/${id}`))) return null;
+    if (error instanceof ApiError && error.status === 404) return null;
     throw error;
   }
 }

@@ -7,9 +7,7 @@ import { h, show } from "../../ui/dom.js";
 import { breakable } from "../../ui/format.js";
 import { callout, emptyState, pageHeader, section, tabs } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
-import { peerWarnings } from "../add/wireguard.js";
 import { settingLink } from "../cluster/status.js";
-import { getOptional } from "../account/optional.js";
 import { settingsView } from "../settings/settings.js";
 import { httpsCard } from "./https.js";
 import { addresses } from "./addresses.js";
@@ -48,19 +46,19 @@ async function general(app) {
       get("/dns"),
       get("/settings"),
       get("/reservations"),
-      peerWarnings(),
-      getOptional("/dns/https"),
+      get("/wireguard/warnings"),
+      get("/dns/https"),
     ]);
     // Rendering again would move the keyboard focus.
     if (sequence !== latest || JSON.stringify(data) === shown) return;
     shown = JSON.stringify(data);
-    const [network, dns, { settings }, { reservations }, warnings, https] = data;
+    const [network, dns, { settings }, { reservations }, { warnings }, https] = data;
     show(
       container,
       differences(network),
       warnings.map((warning) => callout("warn", "", warning)),
       magicDns(dns, settings, editor),
-      https && httpsCard(https, { canWrite: app.canWrite, reload }),
+      httpsCard(https, { canWrite: app.canWrite, reload }),
       nameservers(dns, editor),
       records(dns, editor),
       addresses(network, reservations, editor),

@@ -99,12 +99,11 @@ function meanLatency(points) {
  * @param {Activity} activity
  * @param {ActivityPoint[]} points
  */
-function caveats({ unreachable, unsupported }, points) {
+function caveats({ unreachable }, points) {
   return [
     points.some((point) => point.missing.length) &&
       "Yellow intervals lack the writes and relay traffic of at least one replica.",
     unreachable.length > 0 && `There is no response from ${replicaNames(unreachable)}.`,
-    unsupported.length > 0 && `Upgrade ${replicaNames(unsupported)}: older releases do not report their activity.`,
   ]
     .filter(Boolean)
     .join(" ");

@@ -35,7 +35,7 @@ export async function hostedOverview(app) {
   );
   const columns = h("div", { class: "overview-columns" }, h("div", {}, recent.element), side);
   const body = h("div", {}, alerts.element, relayed.element, columns);
-  const load = () => Promise.all([get("/dns"), loginServer(app)]);
+  const load = () => Promise.all([get("/dns"), loginServer()]);
   /** @type {() => Promise<void>} */
   const reload = () => refresh();
   const refresh = await followStatus(app, load, (data) => {

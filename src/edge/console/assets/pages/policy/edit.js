@@ -150,11 +150,10 @@ async function save(workspace) {
 }
 
 /**
- * Selects the line or the name that the URL points to.
+ * Selects the line that the URL points to.
  * @param {PolicyEditor} editor
  */
 function followLink(editor) {
-  const [line, name] = [Number(query().get("line")), query().get("find")];
+  const line = Number(query().get("line"));
   if (line >= 1) editor.goTo(line);
-  else if (name && !editor.find(name)) notify(`The policy does not mention ${name}.`);
 }

@@ -1,6 +1,6 @@
 // The policy's text field. Like a <textarea>, it has a `value` and fires `input` events.
 
-import { commonEnds, findName, indentUnit, lineEnding, spanAt, withLineFeeds } from "./text.js";
+import { commonEnds, indentUnit, lineEnding, spanAt, withLineFeeds } from "./text.js";
 
 /** @typedef {import("./types").TextViewOptions} Options */
 
@@ -56,16 +56,6 @@ export class PolicyEditor extends HTMLElement {
    */
   goTo(line, column) {
     this.#view.select(spanAt(this.#view.text(), line, column));
-  }
-
-  /**
-   * Selects a name, and returns false if the policy doesn't mention it.
-   * @param {string} name
-   */
-  find(name) {
-    const span = findName(this.#value, name);
-    if (span) this.select(span);
-    return span !== null;
   }
 
   /** @param {import("./types").Diagnostic[]} diagnostics */

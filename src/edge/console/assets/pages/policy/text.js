@@ -66,20 +66,6 @@ export function spanAt(text, line, column) {
 }
 
 /**
- * Returns the definition of a name, or else its first mention.
- * @param {string} text
- * @param {string} name
- * @returns {Span | null}
- */
-export function findName(text, name) {
-  const patterns = [`"${name}":`, `"${name}"`, `"${name}:`, `"${name}@`, name];
-  const pattern = patterns.find((candidate) => text.includes(candidate));
-  if (!pattern) return null;
-  const from = text.indexOf(name, text.indexOf(pattern));
-  return { from, to: from + name.length };
-}
-
-/**
  * Returns the lengths of the common prefix and suffix of two sequences. The two never overlap.
  * @param {ArrayLike<string>} a
  * @param {ArrayLike<string>} b

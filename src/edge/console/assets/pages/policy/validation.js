@@ -66,7 +66,6 @@ export async function diagnose(policy) {
  * @returns {Diagnostic[]}
  */
 function errorsOf({ reason, message }) {
-  // A replica with an older release sends only the message.
   const errors = reason && "errors" in reason ? reason.errors : [{ message }];
   return errors.map((error) => ({
     ...error,

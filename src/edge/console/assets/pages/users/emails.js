@@ -1,12 +1,12 @@
 // The state of outgoing email.
 
+import { get } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
 import { statusDot } from "../../ui/badges.js";
 import { h, show } from "../../ui/dom.js";
 import { relativeTime } from "../../ui/format.js";
 import { section } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
-import { getOptional } from "../account/optional.js";
 
 /** @type {Record<string, import("../../ui/types").Kind>} */
 const KINDS = { sent: "good", retrying: "warn", failed: "bad" };
@@ -19,9 +19,9 @@ export async function emailLog(app) {
   const element = h("div");
   await follow(
     app,
-    () => getOptional("/emails"),
-    (all) => {
-      const rows = (all?.emails ?? []).map(({ to, subject, state, error, time }) => [
+    () => get("/emails"),
+    ({ emails }) => {
+      const rows = emails.map(({ to, subject, state, error, time }) => [
         cell(to, subject),
         deliveryState(state, error),
         relativeTime(time),

@@ -1,6 +1,6 @@
 // Invitations and account resets.
 
-import { request, resync } from "../../core/api.js";
+import { get, request, resync } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
 import { button, writeButton } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
@@ -10,7 +10,6 @@ import { form } from "../../ui/form.js";
 import { date, relativeTime } from "../../ui/format.js";
 import { callout, card, section } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
-import { getOptional } from "../account/optional.js";
 import { deliveryState } from "./emails.js";
 import { ROLES } from "./actions.js";
 
@@ -127,17 +126,16 @@ export async function openInvites(app) {
       writeButton("Revoke", () => request("DELETE", `/invites/${invite.id}`).then(resync), { class: "small" }),
     ),
   ];
-  /** @param {{ invites: Invite[] } | null} all */
+  /** @param {{ invites: Invite[] }} all */
   const render = (all) =>
     show(
       element,
-      all &&
-        all.invites.length > 0 &&
+      all.invites.length > 0 &&
         section(
           { title: "Open invitations" },
           pagedTable(["User", "Email", "Expires", "Actions"], all.invites.map(row), ""),
         ),
     );
-  await follow(app, () => getOptional("/invites"), render, 2000)();
+  await follow(app, () => get("/invites"), render, 2000)();
   return element;
 }
