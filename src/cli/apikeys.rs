@@ -93,9 +93,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::List => list(context).await,
         Command::Create(args) => {
             let mut body = json!({ "expiration": from_now(&args.expiration)? });
-            // Omit default values, so that the command also works with older servers that don't support these fields.
+            // Without these flags, the request is the same as Headscale's.
             if args.role != "admin" {
-                body["role"] = wire_role(&args.role).into();
+                body["role"] = args.role.as_str().into();
             }
             if !args.owner.is_empty() {
                 body["owner"] = args.owner.as_str().into();
@@ -162,11 +162,6 @@ fn owner(key: &ApiKey) -> String {
         (owner, None) => owner.into(),
         (owner, Some(user)) => format!("{owner} (user {user})"),
     }
-}
-
-/// Returns the spelling of a role that servers of every release accept for keys and links.
-pub(super) fn wire_role(text: &str) -> &str {
-    text.parse().map_or(text, |role: Role| role.wire_name())
 }
 
 /// Deletes a key. The API needs its prefix, so an ID is looked up first.

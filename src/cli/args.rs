@@ -26,7 +26,7 @@ pub(super) struct Globals {
     #[arg(short, long, global = true, value_name = "string", value_parser = Format::named)]
     pub(super) output: Option<Format>,
     /// Do not ask for confirmation
-    #[arg(long, global = true, alias = "yes")]
+    #[arg(long, global = true)]
     pub(super) force: bool,
     /// Comma-separated server URLs to use instead of the local socket, tried in order
     #[arg(long, global = true, value_name = "urls")]

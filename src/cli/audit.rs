@@ -88,13 +88,9 @@ struct Filter {
     before: u64,
 }
 
-/// A list of entries, and the filters that the server confirms. Release 0.2.0 ignores these two.
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Deserialize)]
 struct Response {
     records: Vec<Entry>,
-    q: Option<String>,
-    resource: Option<String>,
 }
 
 #[derive(Deserialize, serde::Serialize)]
@@ -116,12 +112,6 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 
 async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
     let response: Response = context.client()?.call("reading the audit log", filter.route(context).await?).await?;
-    if filter.search.is_some() && response.q.is_none() {
-        return Err(Error::needs_upgrade("--search"));
-    }
-    if (filter.node.is_some() || filter.user.is_some()) && response.resource.is_none() {
-        return Err(Error::needs_upgrade("--node or --user"));
-    }
     let mut table = FittedTable::new(COLUMNS);
     for Entry { record, .. } in &response.records {
         table.row(vec![

@@ -1,7 +1,7 @@
 //! The `connectivity` command.
 
 use super::context::Context;
-use super::diagnose::{paragraph, suggest_upgrade};
+use super::diagnose::paragraph;
 use super::error::Error;
 use super::identifier::{self, Identifier};
 use super::nodes;
@@ -24,14 +24,13 @@ pub(super) struct Connectivity {
 
 pub(super) async fn run(context: &mut Context<'_>, args: Connectivity) -> Result<(), Error> {
     let (client, style) = (context.client()?, context.terminal.style());
-    let upgrade = |error| suggest_upgrade(error, "connectivity");
     let Some(node) = args.node else {
         let route = V1::listRelayedNodes.param("limit", LISTED_NODES);
-        let relayed: RelayedNodes = client.call(ACTION, route).await.map_err(upgrade)?;
+        let relayed: RelayedNodes = client.call(ACTION, route).await?;
         return context.show(list(&relayed, style), &relayed);
     };
     let route = V1::getNodeConnectivity.at([&nodes::id_of(context, &node).await?]);
-    let connectivity: NodeConnectivity = client.call(ACTION, route).await.map_err(upgrade)?;
+    let connectivity: NodeConnectivity = client.call(ACTION, route).await?;
     context.show(describe(&connectivity, style), &connectivity)
 }
 

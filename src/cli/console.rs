@@ -24,7 +24,7 @@ pub(super) struct Console {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, args: &Console) -> Result<(), Error> {
-    let body = json!({"role": super::apikeys::wire_role(&args.role), "owner": args.owner});
+    let body = json!({"role": args.role, "owner": args.owner});
     let client = context.client()?.with_min_timeout(TIMEOUT);
     let link: ConsoleLink = client.send("creating a sign-in link", V1::createConsoleLink, &body).await?;
     context.show(link.url.clone(), &link)?;

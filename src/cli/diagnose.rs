@@ -33,20 +33,9 @@ pub(super) async fn run(context: &mut Context<'_>, args: Diagnose) -> Result<(),
     let body =
         json!({ "source": args.source, "destination": args.destination, "protocol": args.proto.unwrap_or_default() });
     let client = context.client()?.with_min_timeout(TIME_LIMIT);
-    let response = client.send("diagnosing the connection", V1::diagnose, &body).await;
-    let diagnosis: Diagnosis = response.map_err(|error| suggest_upgrade(error, "diagnose"))?;
+    let diagnosis: Diagnosis = client.send("diagnosing the connection", V1::diagnose, &body).await?;
     context.show(context.scoped(&render(&diagnosis, context.terminal.style())), &diagnosis)?;
     if args.exit_code && diagnosis.verdict != Reachability::Reachable { Err(Error::Shown) } else { Ok(()) }
-}
-
-/// Replaces the error of a server that is too old for a command.
-pub(super) fn suggest_upgrade(error: Error, command: &str) -> Error {
-    match &error {
-        Error::Api(response) if response.is_unknown_operation() => {
-            Error::message(format!("the server does not support {command}: upgrade it to 0.4.0 or later"))
-        }
-        _ => error,
-    }
 }
 
 fn render(diagnosis: &Diagnosis, style: TableStyle) -> String {

@@ -56,20 +56,7 @@ impl Error {
         }
     }
 
-    /// Creates the error for a command or flag that the server is too old for.
-    pub(super) fn needs_upgrade(feature: &str) -> Self {
-        Self::message(format!("the server does not support {feature}: upgrade all replicas to 0.3.0 or later"))
-    }
-
-    /// Replaces the error of a server that does not have the requested operation.
-    pub(super) fn suggest_upgrade(self, feature: &str) -> Self {
-        match &self {
-            Self::Api(response) if response.is_unknown_operation() => Self::needs_upgrade(feature),
-            _ => self,
-        }
-    }
-
-    /// Returns true if the server has no such resource or no such operation.
+    /// Returns true if the server has no such resource.
     pub(super) fn is_not_found(&self) -> bool {
         matches!(self, Self::Api(response) if response.status == StatusCode::NOT_FOUND)
     }

@@ -58,14 +58,13 @@ struct Consistency {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
-    let result = match group.command {
+    match group.command {
         Command::Enable(args) => enable::run(context, args).await,
         Command::Domains(command) => domains::run(context, command).await,
         Command::Disable => disable(context).await,
         Command::Status(Consistency { stale }) => status(context, stale).await,
         Command::List(Consistency { stale }) => list(context, stale).await,
-    };
-    result.map_err(|error| error.suggest_upgrade("Funnel"))
+    }
 }
 
 async fn disable(context: &mut Context<'_>) -> Result<(), Error> {

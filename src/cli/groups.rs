@@ -28,7 +28,6 @@ pub(super) enum Command {
         users: Vec<String>,
     },
     /// Add users to a group, by name or email address
-    #[command(alias = "add")]
     AddMembers(Members),
     /// Remove users from a group
     RemoveMembers(Members),

@@ -96,10 +96,7 @@ impl Choices {
 
 pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(TIMEOUT);
-    let current: HttpsStatus = client
-        .call("reading the HTTPS status", V1::getHttps)
-        .await
-        .map_err(|it| it.suggest_upgrade("DNS providers"))?;
+    let current: HttpsStatus = client.call("reading the HTTPS status", V1::getHttps).await?;
     let status = match command {
         Command::Status => current,
         Command::Disable => {

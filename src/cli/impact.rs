@@ -21,8 +21,8 @@ impl Preview {
             return Ok(true);
         }
         let impact = match fetch(context, &[&target]).await {
-            Err(error) if self.dry_run => return Err(error.suggest_upgrade("--dry-run")),
-            // Older servers have no preview.
+            Err(error) if self.dry_run => return Err(error),
+            // The command itself has its own permission and its own errors.
             impact => impact.unwrap_or_default(),
         };
         let mut lines = list(&impact);

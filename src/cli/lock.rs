@@ -53,7 +53,7 @@ struct AllowInit {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
-    let result = match group.command {
+    match group.command {
         Command::Status(Status { stale }) => status(context, stale).await.map_err(|error| error.suggest_stale(stale)),
         Command::AllowInit(args) => match (args.node.as_slice(), args.revoke) {
             ([], true) => revoke(context).await,
@@ -61,8 +61,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             ([] | [_], false) => allow(context, args.node.first()).await,
             (_, false) => Err(Error::message("--node takes one value: choose the node that will enable the lock")),
         },
-    };
-    result.map_err(|error| error.suggest_upgrade("tailnet lock"))
+    }
 }
 
 async fn status(context: &mut Context<'_>, stale: bool) -> Result<(), Error> {

@@ -345,24 +345,18 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Connectivity(args) => connectivity::run(context, args).await,
         Command::Services(group) => services::run(context, group).await,
         Command::Trash(group) => trash::run(context, group).await,
-        Command::Access(group) => {
-            access::run(context, group).await.map_err(|error| error.suggest_upgrade("access requests"))
-        }
-        Command::Scim(group) => scim::run(context, group).await.map_err(|error| error.suggest_upgrade("SCIM")),
+        Command::Access(group) => access::run(context, group).await,
+        Command::Scim(group) => scim::run(context, group).await,
         Command::Lock(group) => lock::run(context, group).await,
         Command::Auth(group) => auth::run(context, group).await,
         Command::Recordings(group) => recordings::run(context, group).await,
         Command::Policy(group) => policy::run(context, group).await,
-        Command::Groups(command) => {
-            groups::run(context, command).await.map_err(|error| error.suggest_upgrade("\"groups\""))
-        }
+        Command::Groups(command) => groups::run(context, command).await,
         Command::Dns(group) => dns::run(context, group).await,
         Command::Settings(group) => settings::run(context, group).await,
         Command::Addresses(group) => addresses::run(context, group).await,
-        Command::Tailnets(group) => {
-            tailnets::run(context, group).await.map_err(|error| error.suggest_upgrade("several tailnets"))
-        }
-        Command::Shares(group) => shares::run(context, group).await.map_err(|error| error.suggest_upgrade("sharing")),
+        Command::Tailnets(group) => tailnets::run(context, group).await,
+        Command::Shares(group) => shares::run(context, group).await,
         Command::Cluster(group) => cluster::run(context, group).await,
         Command::Backup(group) => cluster::snapshot::run(context, group).await,
         Command::Approvals => approvals::run(context).await,

@@ -57,7 +57,7 @@ struct Create {
     #[arg(long)]
     ephemeral: bool,
     /// Skip device approval for nodes registered with this key (see devices.approval)
-    #[arg(long, aliases = ["pre-approved", "preauthorized"])]
+    #[arg(long)]
     preapproved: bool,
     /// How long the key is valid, such as 30m, 24h or 90d
     #[arg(short, long, value_name = "string", default_value = "1h")]
@@ -126,7 +126,7 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
         (_, Ok(id)) => body["user"] = id.to_string().into(),
         (name, Err(_)) => body["user"] = users::id_of(context, &Identifier::Name(name.into())).await?.into(),
     }
-    // Older servers reject unknown fields.
+    // Without these flags, the request is the same as Headscale's.
     if args.preapproved {
         body["preapproved"] = true.into();
     }

@@ -89,7 +89,7 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
         } else if !setup.ignore_old_cluster && !context.globals.force {
             entry.check_unused()?;
         }
-        // Scripts for 0.4.0 rehearse a restore next to a running cluster, so this is not an error.
+        // A restore may be a rehearsal next to the running cluster, so this is not an error.
         if let Some(Err(running)) =
             (existing.is_empty() && !setup.ignore_old_cluster).then(|| old.check_stopped(&entry, address))
         {

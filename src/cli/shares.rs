@@ -62,11 +62,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::Create { node, reusable, exit_node, ports } => {
             let node = nodes::lookup::id_of(context, &node).await?.to_string();
-            let mut body = json!({"nodeId": node, "isMultiUse": reusable, "allowsExitNode": exit_node});
-            // Release 0.4.0 rejects the field.
-            if !ports.is_empty() {
-                body["ports"] = ports.into();
-            }
+            let body = json!({"nodeId": node, "isMultiUse": reusable, "allowsExitNode": exit_node, "ports": ports});
             let share: SentShare = client.send("sharing the node", V1::createShare, &body).await?;
             context.show(share.code.clone().unwrap_or_default(), &share)?;
             if context.is_on_screen() {

@@ -285,9 +285,7 @@ async fn import(
         let (name, time) = (state.tailnet_name(), state.clock());
         context.require_confirmation(&format!("Discard all changes to the tailnet {name} since {time}?"))?;
     }
-    let mut body = json!({"export": export, "name": name, "replace": replace});
-    // Earlier releases reject this field.
-    domain.into_iter().for_each(|domain| body["domain"] = domain.into());
+    let body = json!({"export": export, "name": name, "domain": domain, "replace": replace});
     let mut imported: ImportedTailnet = client.send("importing the tailnet", V1::importTailnet, &body).await?;
     imported.left_out.extend(export.left_out);
     let tailnet = &imported.tailnet;

@@ -47,13 +47,12 @@ enum Command {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
-    let result = match group.command {
+    match group.command {
         Command::List => list(context).await,
         Command::Restore { targets } => restore(context, &targets).await,
         Command::Purge { targets, all } if all == targets.is_empty() => purge(context, &targets).await,
         Command::Purge { .. } => Err(Error::message("specify either the items to erase, or --all")),
-    };
-    result.map_err(|error| error.suggest_upgrade("the trash"))
+    }
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {

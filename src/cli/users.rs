@@ -135,9 +135,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Rename(args) => rename(context, args).await,
         Command::Disable(selector) => disable(context, &selector).await,
         Command::Enable(selector) => enable(context, &selector).await,
-        Command::People(command) => {
-            people::run(context, command).await.map_err(|error| error.suggest_upgrade("this command"))
-        }
+        Command::People(command) => people::run(context, command).await,
         Command::Roles => roles(context).await,
         Command::SetRole { role, selector } => set_role(context, &selector, &role).await,
     }
@@ -199,7 +197,7 @@ async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, prev
 async fn rename(context: &mut Context<'_>, args: Rename) -> Result<(), Error> {
     let client = context.client()?;
     let user = find_one(context, &client, &args.selector).await?;
-    // Headscale and older servers lack this check, so errors are ignored.
+    // The rename has its own permission and its own errors.
     let assets: Result<UserAssets, _> = client.call("checking the policy", V1::listUserAssets.at([&user.id])).await;
     let is_named = assets.is_ok_and(|assets| assets.is_named_in_policy);
     let question = format!("The policy names {:?}. Replace it with {:?} there too?", user.name, args.new_name);
@@ -221,7 +219,7 @@ async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), E
     let response: UserResponse = client.send("disabling user", V1::disableUser.at([&id]), &json!({})).await?;
     let program = context.invocation();
     let mut text = format!("User {name} is disabled. To undo this, run \"{program} users enable --identifier {id}\".");
-    // Scripts may depend on these keys. Until all replicas run 0.4.0, they also stay valid.
+    // Scripts may depend on these keys.
     let is_labeled =
         |key: &ApiKey| key.user.is_none() && !key.owner.is_empty() && [&name, &email].contains(&&key.owner);
     let is_valid = |key: &ApiKey| {
@@ -233,8 +231,8 @@ async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), E
         let (prefix, id) = (&key.prefix, &key.id);
         listed.push(format!("api-key:{id}"));
         text += &format!(
-            "\nTheir API key {prefix} stops working too, if all replicas run 0.4.0 or later. To revoke it \
-             permanently, run \"{program} apikeys expire --id {id}\"."
+            "\nTheir API key {prefix} stops working too. To revoke it permanently, run \
+             \"{program} apikeys expire --id {id}\"."
         );
     }
     let assets: Result<UserAssets, _> = client.call("listing the user's items", V1::listUserAssets.at([&id])).await;

@@ -77,9 +77,9 @@ async fn import_keeps_logins_and_addresses() {
         assert!(output.contains(expected), "{expected}: {output}");
     }
     assert!(cluster.nodes(2).is_empty());
-    let done = cluster.json(1, &[&arguments[..], &["--yes"]].concat());
+    let done = cluster.json(1, &[&arguments[..], &["--force"]].concat());
     assert_eq!((&done["result"], &done["counts"]["nodes"]), (&Value::from("Imported"), &Value::from(3)), "{done}");
-    let again = cluster.json(2, &[&arguments[..], &["--yes"]].concat());
+    let again = cluster.json(2, &[&arguments[..], &["--force"]].concat());
     assert_eq!(again["result"], "Nothing to do: the same was imported before");
 
     for id in 1..=3 {
@@ -141,7 +141,7 @@ async fn first_start_imports_or_explains_why_not() {
     laptop.restart().await;
     cluster.shows_online(1, "laptop", true, RECONNECT_TIMEOUT).await;
     let config = cluster.replica_dir(1).join("config.yaml");
-    let again = cluster.cli(1, &format!("import headscale --headscale-config {} --yes", config.display()));
+    let again = cluster.cli(1, &format!("import headscale --headscale-config {} --force", config.display()));
     assert!(again.contains("Nothing to do"), "{again}");
 
     cluster.cli(1, "nodes delete -i 1 --force");

@@ -15,7 +15,7 @@ const KEYS: u32 = NODES;
 async fn imports_10k_nodes_atomically() {
     let cluster = Cluster::start(3).await;
     let config = headscale(cluster.dir());
-    let import = ["import", "headscale", "--yes", "--headscale-config", &config];
+    let import = ["import", "headscale", "--force", "--headscale-config", &config];
     let started = std::time::Instant::now();
     let done = cluster.json(1, &import);
     eprintln!("imported {NODES} nodes in {:.1?}", started.elapsed());

@@ -64,7 +64,7 @@ async fn postgres_import_matches_sqlite() {
     );
     let import = |config: &Path, extra: &[&str]| {
         let config = config.to_str().expect("a UTF-8 path").to_owned();
-        [&["import", "headscale", "--yes", "--headscale-config", &config][..], extra]
+        [&["import", "headscale", "--force", "--headscale-config", &config][..], extra]
             .concat()
             .iter()
             .map(|s| s.to_string())

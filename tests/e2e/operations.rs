@@ -261,7 +261,7 @@ async fn bad_cluster_commands_change_nothing() {
         (&["cluster", "add", "2", &own], "replica 2 is already a voter"),
         (&["cluster", "add", "9", &own], "is in use by replica 2"),
         (&["cluster", "add", "9", "127.0.0.1:1"], "start it first, with cluster.id 9"),
-        (&["cluster", "recover", "--yes"], "there is nothing to recover"),
+        (&["cluster", "recover", "--force"], "there is nothing to recover"),
         (&["cluster", "snapshot", "inspect", "no-such-file", "--key-file", "secret"], "no-such-file"),
         (&["cluster", "snapshot", "save", "config.yaml", "--key-file", "secret"], "is not a backup file"),
     ];

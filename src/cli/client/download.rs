@@ -40,7 +40,6 @@ impl Client {
     /// Starts downloading secret data, which requires the socket or a private connection. With several servers, uses
     /// the first one that responds.
     pub(in crate::cli) async fn download(&self, action: &'static str, route: Route) -> Result<Download, Error> {
-        self.check_tailnet().await?;
         let (tailnet, path) = (self.tailnet.as_ref(), &route.uri());
         let api_request = ApiRequest {
             action,

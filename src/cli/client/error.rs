@@ -90,12 +90,6 @@ impl ErrorResponse {
         let request_id = response.status.is_server_error().then(|| request_id(response)).flatten();
         Self { message: message(response), status: response.status, request_id }
     }
-
-    /// Returns true if the server does not have the operation. The status is 405 if the path matches another one.
-    pub(in crate::cli) fn is_unknown_operation(&self) -> bool {
-        self.status == StatusCode::METHOD_NOT_ALLOWED
-            || (self.status == StatusCode::NOT_FOUND && self.message.starts_with("no such operation"))
-    }
 }
 
 fn message(response: &Response) -> String {

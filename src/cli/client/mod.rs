@@ -41,8 +41,6 @@ pub(super) struct Client {
     /// The timeout for one server's response.
     timeout: Duration,
     tailnet: Option<HeaderValue>,
-    /// Set once a server is known to support several tailnets.
-    has_tailnets: tokio::sync::OnceCell<()>,
 }
 
 enum Target {
@@ -80,8 +78,7 @@ impl Client {
     /// Creates a client from the configuration. `roots` is a file of additional trusted root certificates.
     pub(super) fn new(program: &str, socket: PathBuf, cli: &CliConfig, roots: Option<&Path>) -> Result<Self, Error> {
         let connector = Connector::new(program, cli.insecure, roots);
-        let with_target =
-            |target| Self { target, connector, timeout: cli.timeout, tailnet: None, has_tailnets: Default::default() };
+        let with_target = |target| Self { target, connector, timeout: cli.timeout, tailnet: None };
         if cli.address.is_empty() {
             return Ok(with_target(Target::Socket(socket)));
         }
@@ -107,22 +104,6 @@ impl Client {
         Ok(Self { tailnet: name.map(header).transpose()?, ..self })
     }
 
-    /// Fails on an older server, which would ignore the tailnet and change the default one.
-    async fn check_tailnet(&self) -> Result<(), Error> {
-        const ACTION: &str = "selecting the tailnet";
-        let check = async || {
-            let status: serde_json::Value = parse(ACTION, &self.request(ACTION, V1::getCluster, None).await?)?;
-            status
-                .get("tailnet")
-                .map(drop)
-                .ok_or_else(|| Error::message("this cluster has only one tailnet: remove --tailnet"))
-        };
-        match &self.tailnet {
-            Some(name) if name != "default" => self.has_tailnets.get_or_try_init(check).await.copied(),
-            _ => Ok(()),
-        }
-    }
-
     /// Raises the timeout to at least this duration.
     pub(super) fn with_min_timeout(mut self, at_least: Duration) -> Self {
         self.timeout = self.timeout.max(at_least);
@@ -139,7 +120,6 @@ impl Client {
 
     /// Calls an operation without a request body.
     pub(super) async fn call<T: DeserializeOwned>(&self, action: &'static str, route: Route) -> Result<T, Error> {
-        self.check_tailnet().await?;
         parse(action, &self.request(action, route, None).await?)
     }
 
@@ -152,7 +132,6 @@ impl Client {
     ) -> Result<T, Error> {
         let body = serde_json::to_vec(body).map_err(|error| Error::message(format!("{action}: {error}")))?;
         private_keys::reject(action, &body)?;
-        self.check_tailnet().await?;
         parse(action, &self.request(action, route, Some(body.into())).await?)
     }
 

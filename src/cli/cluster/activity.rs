@@ -24,8 +24,8 @@ pub(super) struct Period {
 }
 
 pub(super) async fn show(context: &mut Context<'_>, Period { range }: &Period) -> Result<(), Error> {
-    let fetched = context.client()?.call("reading the activity", V1::getClusterActivity.param("range", range)).await;
-    let activity: Activity = fetched.map_err(|error| error.suggest_upgrade("\"cluster activity\""))?;
+    let activity: Activity =
+        context.client()?.call("reading the activity", V1::getClusterActivity.param("range", range)).await?;
     let series = |value: fn(&ActivityPoint) -> Option<f64>| activity.points.iter().map(value).collect::<Vec<_>>();
     let mut table = FittedTable::new(COLUMNS);
     table.row(row("Nodes online", 0, &series(|point| Some(point.nodes_online? as f64))));

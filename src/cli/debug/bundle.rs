@@ -23,8 +23,7 @@ pub(super) struct Bundle {
 
 pub(super) async fn run(context: &mut Context<'_>, args: Bundle) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(TIMEOUT);
-    let bundle = client.call("collecting the debug bundle", V1::getDebugBundle).await;
-    let bundle: DebugBundle = bundle.map_err(|error| error.suggest_upgrade("\"debug bundle\""))?;
+    let bundle: DebugBundle = client.call("collecting the debug bundle", V1::getDebugBundle).await?;
     let (mut included, mut missing) = (Vec::new(), Vec::new());
     for replica in &bundle.replicas {
         match &replica.error {

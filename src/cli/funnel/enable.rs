@@ -82,13 +82,9 @@ async fn setup(context: &mut Context<'_>, client: &Client, args: &Enable) -> Res
     if args.domain.is_none() && [&args.name_server, &args.address, &args.allow].iter().all(|list| list.is_empty()) {
         return Ok(json!({}));
     }
-    // An older server would ignore the fields.
     let SettingList { settings, .. } = client.call("reading the settings", V1::listSettings).await?;
-    let value = |key: &str| settings.iter().find(|setting| setting.key == key).map(|setting| &setting.value);
-    if value("funnel.addresses").is_none() {
-        return Err(Error::message("the server's release cannot set up Funnel's requirements: upgrade all replicas"));
-    }
-    let current = value("dns.base_domain").and_then(Value::as_str).unwrap_or_default();
+    let current = settings.iter().find(|setting| setting.key == "dns.base_domain");
+    let current = current.and_then(|setting| setting.value.as_str()).unwrap_or_default();
     if let Some(domain) = args.domain.as_ref().filter(|new| !new.trim_end_matches('.').eq_ignore_ascii_case(current)) {
         Preview { dry_run: false }.proceeds(context, "domain".into()).await?;
         context.require_confirmation(&format!(

@@ -74,14 +74,12 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     }
 }
 
-/// Returns a node's custom attributes for `nodes get`. Replicas of earlier releases have none, and a caller that can
-/// view a node may lack the permission to view its attributes.
+/// Returns a node's custom attributes for `nodes get`. A caller that can view a node may lack the permission to view
+/// its attributes.
 pub(super) async fn custom(client: &Client, id: u64) -> Result<Vec<NodeAttribute>, Error> {
     match list(client, id).await {
         Ok(all) => Ok(all.into_iter().filter(|attribute| attribute.name.starts_with(PostureName::PREFIX)).collect()),
-        Err(Error::Api(response)) if [StatusCode::NOT_FOUND, StatusCode::FORBIDDEN].contains(&response.status) => {
-            Ok(Vec::new())
-        }
+        Err(Error::Api(response)) if response.status == StatusCode::FORBIDDEN => Ok(Vec::new()),
         Err(error) => Err(error),
     }
 }

@@ -102,8 +102,7 @@ pub(super) async fn tag(context: &mut Context<'_>, args: &Tag) -> Result<(), Err
 pub(super) async fn set_owner(context: &mut Context<'_>, args: &SetOwner) -> Result<(), Error> {
     let route = V1::setNodeOwner.at([&args.selector.id(context).await?]);
     let body = json!({ "user": users::id_of(context, &args.user).await? });
-    let moved = context.client()?.send("changing the owner", route, &body).await;
-    let NodeResponse { node } = moved.map_err(|error| error.suggest_upgrade("\"nodes set-owner\""))?;
+    let NodeResponse { node } = context.client()?.send("changing the owner", route, &body).await?;
     let owner = node.user.as_ref().map_or("", super::labels::user_name);
     context.show(sanitize(&format!("Node {} now belongs to {owner}", node.given_name)), &node)
 }

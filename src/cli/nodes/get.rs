@@ -50,15 +50,10 @@ pub(super) struct Relay {
 pub(super) async fn run(context: &mut Context<'_>, args: &Get) -> Result<(), Error> {
     let (client, id) = (context.client()?, args.selector.id(context).await?);
     let is_detailed = args.details || context.is_on_screen();
-    let NodeResponse { node } = client.call(ACTION, V1::getNode.at([&id])).await?;
-    let mut machine = labels::without_details(node);
-    if is_detailed {
-        match client.call::<MachineDetails>(ACTION, V1::getNodeDetails.at([&id])).await {
-            Ok(details) => machine = details.machine,
-            Err(error) if error.is_not_found() && !args.details => {}
-            Err(error) => return Err(error.suggest_upgrade("--details")),
-        }
-    }
+    let machine = match is_detailed {
+        true => client.call::<MachineDetails>(ACTION, V1::getNodeDetails.at([&id])).await?.machine,
+        false => labels::without_details(client.call::<NodeResponse>(ACTION, V1::getNode.at([&id])).await?.node),
+    };
     let connection = client.call(ACTION, V1::getNodeConnection.at([&id])).await?;
     let health = if machine.node.online { health::fetch(&client, id).await } else { None };
     if let Some(NodeHealth { status: NodeHealthStatus::Unavailable, message, .. }) = &health {

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// Twice the time that the server waits for the node.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
 
-/// Returns a node's health, or `None` if the server is too slow or too old. The rest of `nodes get` doesn't depend on it.
+/// Returns a node's health, or `None` if the server is too slow or fails. The rest of `nodes get` doesn't depend on it.
 pub(super) async fn fetch(client: &Client, id: u64) -> Option<NodeHealth> {
     let route = V1::getNodeHealth.at([&id]);
     tokio::time::timeout(TIME_LIMIT, client.call("getting the node's health", route)).await.ok()?.ok()

@@ -6,7 +6,7 @@ use crate::cli::table::Color;
 use jiff::Timestamp;
 use quorumscale_api::types::{Machine, Node, User};
 
-/// Returns the details that can be derived from a node, for servers that don't report any.
+/// Returns the details that can be derived from a node in Headscale's format.
 pub(super) fn without_details(node: Node) -> Machine {
     let (_, pending) = partition(&node.available_routes, &node.approved_routes);
     Machine {

@@ -108,18 +108,11 @@ fn with_warnings(mut text: String, page: &MachinePage) -> String {
 
 async fn fetch(context: &Context<'_>, args: &List) -> Result<MachinePage, Error> {
     let filters = args.filters()?;
-    let paged_only_flag = filters.first().map(|(name, _)| *name).or(args.details.then_some("details"));
     // Headscale's list cannot distinguish rejected nodes from pending ones.
-    if paged_only_flag.is_none() && !args.pending && args.limit.is_none() && !context.is_on_screen() {
+    if filters.is_empty() && !args.details && !args.pending && args.limit.is_none() && !context.is_on_screen() {
         return fetch_unpaged(context, args).await;
     }
-    match fetch_pages(context, args, &filters).await {
-        Err(error) if error.is_not_found() => match paged_only_flag {
-            Some(flag) => Err(Error::needs_upgrade(&format!("--{flag}"))),
-            None => fetch_unpaged(context, args).await,
-        },
-        result => result,
-    }
+    fetch_pages(context, args, &filters).await
 }
 
 /// Reads pages in the order of IDs, so that concurrent changes cannot skip or repeat a node.
@@ -150,13 +143,12 @@ async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)
     }
 }
 
-/// Reads Headscale's list, which every server has.
+/// Reads Headscale's list.
 async fn fetch_unpaged(context: &Context<'_>, args: &List) -> Result<MachinePage, Error> {
     let route = V1::listNodes.filters(&[("user", args.user.as_str())]).stale(args.stale);
     let listed = context.client()?.call("listing nodes", route).await;
-    let NodeList { mut nodes } = users::explain_unknown(context, &args.user, args.stale, listed).await?;
-    nodes.retain(|node| node.awaits_approval || !args.pending);
+    let NodeList { nodes } = users::explain_unknown(context, &args.user, args.stale, listed).await?;
     let total = nodes.len();
-    let machines = nodes.into_iter().take(args.limit()).map(labels::without_details).collect();
+    let machines = nodes.into_iter().map(labels::without_details).collect();
     Ok(MachinePage { list: MachineList { machines, total, ..MachineList::default() }, ..MachinePage::default() })
 }

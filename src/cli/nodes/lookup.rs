@@ -3,7 +3,6 @@
 //! Only exact names and addresses match, and both are unique in a tailnet. Host names never match, because any node can
 //! report the host name of another.
 
-use super::NodeList;
 use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -14,7 +13,6 @@ use clap::Args;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::{MachineList, Node};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 const ACTION: &str = "looking up node";
 
@@ -39,7 +37,7 @@ pub(in crate::cli) async fn id_of(context: &Context<'_>, node: &Identifier) -> R
         Identifier::Name(name) => name,
     };
     let client = context.client()?;
-    let problem = match find(&client, name).await?.as_slice() {
+    let problem = match search(&client, "name", name).await?.as_slice() {
         [Node { id, .. }] => {
             return id.parse().map_err(|_| Error::message(format!("the server returned an invalid node ID {id:?}")));
         }
@@ -56,21 +54,6 @@ pub(in crate::cli) async fn id_of(context: &Context<'_>, node: &Identifier) -> R
         several => format!("multiple nodes match; specify the node by ID:{}", candidates(several)),
     };
     Err(Error::message(format!("{ACTION} {name:?}: {problem}")))
-}
-
-async fn find(client: &Client, name: &str) -> Result<Vec<Node>, Error> {
-    match search(client, "name", name).await {
-        // Release 0.2.0 does not have the paged list of nodes.
-        Err(error) if error.is_not_found() => {
-            let NodeList { mut nodes } = client.call(ACTION, V1::listNodes).await?;
-            nodes.retain(|node| match name.parse::<IpAddr>() {
-                Ok(address) => node.ip_addresses.contains(&address.to_string()),
-                Err(_) => node.given_name.eq_ignore_ascii_case(name),
-            });
-            Ok(nodes)
-        }
-        result => result,
-    }
 }
 
 async fn search(client: &Client, filter: &str, text: &str) -> Result<Vec<Node>, Error> {

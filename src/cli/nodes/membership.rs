@@ -62,8 +62,7 @@ pub(super) async fn approve(context: &mut Context<'_>, Approve { selector, revok
 
 pub(super) async fn reject(context: &mut Context<'_>, selector: &NodeSelector) -> Result<(), Error> {
     let route = V1::rejectNode.at([&selector.id(context).await?]);
-    let rejected = context.client()?.send("rejecting node", route, &json!({})).await;
-    let NodeResponse { node } = rejected.map_err(|error| error.suggest_upgrade("\"nodes reject\""))?;
+    let NodeResponse { node } = context.client()?.send("rejecting node", route, &json!({})).await?;
     let undo = format!("{} nodes approve -i {}", context.invocation(), node.id);
     context.show(format!("Node {} rejected. It has no access until you run \"{undo}\".", node.given_name), &node)
 }

@@ -22,8 +22,7 @@ pub(super) struct Absent {
 pub(super) async fn absent(context: &mut Context<'_>, args: &Absent) -> Result<(), Error> {
     context.older_json = false;
     let route = V1::listAbsentNodes.filters(&[("owners", &args.owners.join(",")), ("after", &args.after)]);
-    let preview: CleanupPreview =
-        context.client()?.call("listing absent nodes", route).await.map_err(|it| it.suggest_upgrade("the cleanup"))?;
+    let preview: CleanupPreview = context.client()?.call("listing absent nodes", route).await?;
     let mut table = Table::new(&["ID", "Node", "Last seen", "Deletion"]);
     for node in &preview.nodes {
         let [seen, deletion] = [node.last_seen.as_deref(), Some(&node.delete_at)]
@@ -54,8 +53,7 @@ pub(super) struct Wake {
 
 pub(super) async fn wake(context: &mut Context<'_>, Wake { node, mac, via }: Wake) -> Result<(), Error> {
     let route = V1::wakeNode.at([&node.id(context).await?]);
-    let sent = context.client()?.send("waking the node", route, &WakeRequest { mac, via }).await;
-    let sent: WakeResult = sent.map_err(|error| error.suggest_upgrade("Wake-on-LAN"))?;
+    let sent: WakeResult = context.client()?.send("waking the node", route, &WakeRequest { mac, via }).await?;
     let text = format!(
         "Sent through {}. If the node stays offline, enable Wake-on-LAN in its firmware.",
         sent.senders.join(", ")

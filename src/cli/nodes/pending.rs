@@ -44,8 +44,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Pending) -> Result<(),
     let filters =
         [("kind", args.kind.as_deref().unwrap_or_default()), ("rejected", if args.rejected { "true" } else { "" })];
     let split = |page: Inbox| (page.items, page.total);
-    let items = context.client()?.get_all("listing requests", V1::listInbox, &filters, split).await;
-    let items = items.map_err(|error| error.suggest_upgrade("\"nodes pending\""))?;
+    let items = context.client()?.get_all("listing requests", V1::listInbox, &filters, split).await?;
     if args.kind.is_none() && !args.rejected && context.format == Format::Human {
         mention_locked_out(context).await?;
     }

@@ -73,8 +73,7 @@ pub(super) async fn approve(context: &mut Context<'_>, args: &ApproveRoutes) -> 
     };
     let body = json!({ "routes": args.routes.concat() });
     let route = if args.add { V1::approveRoutes } else { V1::setApprovedRoutes }.at([&id]);
-    let NodeResponse { node } =
-        client.send(ACTION, route, &body).await.map_err(|error| error.suggest_upgrade("--add"))?;
+    let NodeResponse { node } = client.send(ACTION, route, &body).await?;
     context.show("Node updated", &node)?;
     if let Some(before) = &before
         && context.format == Format::Human
@@ -89,8 +88,7 @@ pub(super) async fn approve(context: &mut Context<'_>, args: &ApproveRoutes) -> 
 pub(super) async fn reject(context: &mut Context<'_>, args: &RejectRoutes) -> Result<(), Error> {
     let routes = args.routes.concat();
     let route = V1::rejectRoutes.at([&args.selector.id(context).await?]);
-    let rejected = context.client()?.send("rejecting routes", route, &json!({ "routes": routes })).await;
-    let NodeResponse { node } = rejected.map_err(|error| error.suggest_upgrade("\"nodes reject-routes\""))?;
+    let NodeResponse { node } = context.client()?.send("rejecting routes", route, &json!({ "routes": routes })).await?;
     context.show(format!("Rejected {} on node {}", routes.join(", "), node.given_name), &node)
 }
 

@@ -33,7 +33,7 @@ pub(super) struct Add {
     #[arg(short, long, value_name = "string")]
     user: Option<String>,
     /// Tags to assign to the peer
-    #[arg(short, long, alias = "tag", value_name = "strings", value_parser = go_format::strings)]
+    #[arg(short, long, value_name = "strings", value_parser = go_format::strings)]
     tags: Vec<Vec<String>>,
     /// Subnets that the peer routes; 0.0.0.0/0 makes it an exit node
     #[arg(short, long, value_name = "strings", value_parser = go_format::strings)]
@@ -179,7 +179,7 @@ pub(in crate::cli) async fn warn_about_peer_dns(context: &mut Context<'_>, clien
     struct Warnings {
         warnings: Vec<String>,
     }
-    // The change has succeeded, so the command must not fail if an older server lacks this operation.
+    // The change has succeeded, so the command must not fail if this check does.
     if let Ok(Warnings { warnings }) = client.call("checking WireGuard peers", V1::listWireguardWarnings).await {
         warnings.iter().for_each(|warning| context.warn(warning));
     }

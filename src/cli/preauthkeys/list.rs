@@ -71,11 +71,8 @@ async fn search(context: &Context<'_>, args: &List) -> Result<Option<Vec<AuthKey
     let filters =
         [("q", args.search.as_deref().unwrap_or_default()), ("status", args.status.as_deref().unwrap_or_default())];
     let split = |page: AuthKeyList| (page.keys, page.total);
-    match context.client()?.get_all(ACTION, V1::searchPreAuthKeys, &filters, split).await {
-        Ok(keys) => Ok(Some(keys.into_iter().rev().collect())),
-        Err(error) if error.is_not_found() && !is_required => Ok(None),
-        Err(error) => Err(error.suggest_upgrade("--search, --status or --details")),
-    }
+    let keys = context.client()?.get_all(ACTION, V1::searchPreAuthKeys, &filters, split).await?;
+    Ok(Some(keys.into_iter().rev().collect()))
 }
 
 fn row(details: &AuthKeyDetails, now: Timestamp) -> Vec<Cell> {
@@ -90,7 +87,7 @@ fn row(details: &AuthKeyDetails, now: Timestamp) -> Vec<Cell> {
         owner(key),
         Cell::list(&kinds),
         Cell::good(details.status.as_str(), details.status == "active"),
-        // Earlier releases did not count uses, so only the remaining nodes are known.
+        // Without a stored count, only the remaining nodes are known.
         details.uses.map_or_else(|| format!("{}+", details.nodes), |uses| uses.to_string()).into(),
         relative_time::short(Some(&key.created_at), now).into(),
         relative_time::short(key.expiration.as_deref(), now).into(),

@@ -9,8 +9,8 @@ use quorumscale_api::types::{AuditRecord, Recorder, RecorderState, RecordingRule
 
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let client = context.client()?;
-    let status = client.call("reading the status of session recording", V1::getSessionRecording).await;
-    let status: RecordingStatus = status.map_err(|error| error.suggest_upgrade("session recording"))?;
+    let status: RecordingStatus =
+        client.call("reading the status of session recording", V1::getSessionRecording).await?;
     let render = |table: Table| table.render(context.terminal.style()).trim_end().to_owned();
     let mut parts = if status.rules.iter().all(|rule| rule.recorder_tags.is_empty()) {
         vec!["No sessions are recorded. To record them, add \"recorder\" to an SSH rule in the policy.".into()]

@@ -362,7 +362,7 @@ fn last_voter_cannot_be_removed() {
     let output = call("cluster remove 1 --force").at(&fake);
     assert_eq!(output, fails("replica 1 is the only voter and cannot be removed: add another voter first"));
     assert_eq!(fake.requests().len(), 1, "only the status should be requested");
-    assert_eq!(call("cluster remove 2 --yes").at(&fake).code, 0, "--yes should remove a learner without a prompt");
+    assert_eq!(call("cluster remove 2 --force").at(&fake).code, 0, "--force should remove a learner without a prompt");
 }
 
 #[test]

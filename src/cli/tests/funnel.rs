@@ -62,17 +62,3 @@ fn disable_asks_only_if_nodes_are_public() {
     assert!(output.code == 1 && output.err.contains("2 nodes will no longer be public"), "{output:?}");
     assert_eq!(fake.lines(), ["GET /api/v1/funnel"]);
 }
-
-#[test]
-fn older_server_needs_an_upgrade() {
-    let output = call("funnel status").at(&Fake::rejecting(404, "no such operation: GET /api/v1/funnel"));
-    assert!(output.err.contains("upgrade all replicas"), "{output:?}");
-}
-
-#[test]
-fn setup_needs_a_newer_server() {
-    let fake = Fake::responding(200, r#"{"version": 1, "settings": [], "warnings": []}"#);
-    let output = call("funnel enable --allow tag:web").at(&fake);
-    assert!(output.code == 1 && output.err.contains("upgrade all replicas"), "{output:?}");
-    assert_eq!(fake.lines(), ["GET /api/v1/settings"]);
-}

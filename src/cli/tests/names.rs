@@ -1,4 +1,4 @@
-//! Tests for selecting nodes and users by name, and for servers of release 0.2.0.
+//! Tests for selecting nodes and users by name.
 
 use super::*;
 use serde_json::{Value, json};
@@ -15,17 +15,6 @@ fn server() -> Fake {
             _ => json!({"node": web(), "users": []}),
         };
         (200, body.to_string())
-    })
-}
-
-/// Returns a server that, like release 0.2.0, lacks the newer operations and ignores unknown parameters.
-fn older_server() -> Fake {
-    Fake::new(|received| match received.line.split([' ', '?']).nth(1).unwrap().trim_start_matches("/api/v1") {
-        "/node" | "/node/7" | "/node/7/expire" | "/node/7/connection" | "/audit" | "/preauthkey" => {
-            (200, json!({"nodes": [web()], "node": web(), "records": [{}], "preAuthKeys": []}).to_string())
-        }
-        "/user/search" => (405, String::new()),
-        path => (404, json!({"detail": format!("no such operation: {path}")}).to_string()),
     })
 }
 
@@ -85,43 +74,5 @@ fn user_is_found_by_name_or_email() {
         assert_eq!(fake.lines().pop().unwrap(), "DELETE /api/v1/user/7");
         assert_eq!(call("nodes set-owner -i web-1 -u").arg(user).at(&fake).code, 0);
         assert_eq!(fake.requests().pop().unwrap().body, r#"{"user":"7"}"#);
-    }
-}
-
-#[test]
-fn older_server_supports_names_and_terminals() {
-    let fake = older_server();
-    for node in ["WEB-1", "100.64.0.7", "fd7a:115c:a1e0:0::7"] {
-        assert_eq!(call("nodes expire -i").arg(node).at(&fake), prints("Node expired\n"), "{node}");
-    }
-    for node in ["web", "host", "web-1.example.org"] {
-        assert!(call("nodes expire -i").arg(node).at(&fake).err.contains("node not found"), "{node}");
-    }
-    for (line, text) in [("nodes list", "web-1"), ("nodes get -i 7", "web-1"), ("preauthkeys list", "KEY/PREFIX")] {
-        let output = call(line).on_terminal(80).at(&fake);
-        assert!(output.code == 0 && output.out.contains(text), "{line}: {output:?}");
-    }
-    assert_eq!(call("nodes list --pending").on_terminal(80).at(&fake), prints("No nodes found.\n"));
-}
-
-#[test]
-fn older_server_never_ignores_a_flag() {
-    let fake = older_server();
-    for line in [
-        "nodes list --os linux",
-        "nodes list --details",
-        "nodes get -i 7 --details",
-        "nodes approve-routes -i 7 --add -r 10.0.0.0/8",
-        "nodes set-owner -i 7 -u 1",
-        "nodes pending",
-        "users list --role admin",
-        "preauthkeys list --status active",
-        "audit list --search web",
-        "audit list --node 7",
-        "audit list --user 1",
-        "cluster activity",
-    ] {
-        let output = call(line).at(&fake);
-        assert!(output.code == 1 && output.out.is_empty() && output.err.contains("upgrade all"), "{line}: {output:?}");
     }
 }

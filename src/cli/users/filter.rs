@@ -67,8 +67,8 @@ impl Filter {
         if filters.iter().all(|(_, value)| value.is_empty()) {
             return Ok(None);
         }
-        let found = client.get_all("listing users", V1::searchUsers, &filters, |page: Page| (page.users, page.total));
-        let found = found.await.map_err(|error| error.suggest_upgrade("--search, --role or --status"))?;
+        let found =
+            client.get_all("listing users", V1::searchUsers, &filters, |page: Page| (page.users, page.total)).await?;
         Ok(Some(found.into_iter().map(|found| found.user).collect()))
     }
 }

@@ -139,8 +139,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
 }
 
 async fn emails(context: &mut Context<'_>) -> Result<(), Error> {
-    let listed = context.client()?.call("listing emails", V1::listEmails).await;
-    let Emails { emails } = listed.map_err(|error| error.suggest_upgrade("the mail queue"))?;
+    let Emails { emails } = context.client()?.call("listing emails", V1::listEmails).await?;
     let mut table = Table::new(&["To", "Subject", "State", "Time", "Error"]);
     for Email { to, subject, state, time, error, .. } in &emails {
         let time = relative_time::short(Some(time), Timestamp::now());
