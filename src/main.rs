@@ -7,7 +7,7 @@ use std::process::ExitCode;
 const BUILT: Built = Built { commit: option_env!("QUORUMSCALE_COMMIT"), time: option_env!("QUORUMSCALE_BUILD_TIME") };
 
 fn main() -> ExitCode {
-    quorumscale::cli::run(std::env::args_os(), BUILT, |config| {
+    quorumscale::cli::invocation::run(std::env::args_os(), BUILT, |config| {
         Box::pin(async { quorumscale_server::run(config).await.map_err(Into::into) })
     })
 }

@@ -4,15 +4,14 @@ use super::client::Client;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
-use super::preauthkeys::{expiration, from_now};
+use super::key_expiry::{expiration, from_now};
 use super::table::{Cell, Table};
-use super::users::role_name;
+use super::users::lookup::role_name;
 use clap::{Args, Subcommand};
 use quorumscale_api::apikeys::ListedApiKey;
 use quorumscale_api::people::lifecycle::Offboarded;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::ApiKey;
-use quorumscale_state::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

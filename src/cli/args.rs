@@ -1,20 +1,9 @@
-//! The command line and its global flags. Value names follow the type names in the help output of cobra, the library that Headscale uses.
+//! The global flags. Value names follow the type names in the help output of cobra, the library that Headscale uses.
 
-use super::Command;
 use super::output::Format;
-use clap::{Args, Parser};
+use clap::Args;
 use quorumscale_util::sensitive::Sensitive;
 use std::path::PathBuf;
-
-/// The whole command line.
-#[derive(Debug, Parser)]
-#[command(about = "A highly available control server for Tailscale clients")]
-pub(super) struct Cli {
-    #[command(flatten)]
-    pub(super) globals: Globals,
-    #[command(subcommand)]
-    pub(super) command: Command,
-}
 
 /// Flags that every command has.
 #[derive(Clone, Debug, Default, Args)]

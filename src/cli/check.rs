@@ -3,9 +3,10 @@
 
 use super::context::Context;
 use super::error::Error;
-use super::{policy, server};
+use super::{input, policy};
 use clap::{Args, Subcommand};
 use quorumscale_config::Notice;
+use quorumscale_dns::delegation;
 use quorumscale_policy::Policy;
 use quorumscale_state::State;
 use std::path::PathBuf;
@@ -72,7 +73,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::All(configuration) => {
             configuration.apply_to(context);
-            server::configtest(context).await?;
+            configtest(context).await?;
             context.terminal.print(VALID)
         }
         Command::DerpMap(args) => {
@@ -87,7 +88,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             }
         }
         Command::Policy(args) => {
-            let text = policy::read(&args.file)?;
+            let text = input::read_text(&args.file)?;
             let invalid = |error: quorumscale_policy::PolicyError| Error::message(error.to_string());
             Policy::refuse_empty(&text).map_err(invalid)?;
             // The policy may name users that do not exist yet.
@@ -124,4 +125,21 @@ pub(super) fn load(context: &mut Context<'_>) -> Result<quorumscale_config::Conf
 /// Returns the error for an invalid configuration.
 pub(super) fn failed(reason: &str) -> Error {
     Error::message(format!("configuration error: {reason}"))
+}
+
+/// Checks the configuration and the files it references, as the server does at startup. Warnings are printed but don't
+/// cause a failure.
+pub(super) async fn configtest(context: &mut Context<'_>) -> Result<(), Error> {
+    let config = load(context)?;
+    let files = quorumscale_server::check_files(&config).await;
+    for warning in &files.warnings {
+        context.warn(warning);
+    }
+    if let Some(server) = &config.dns.authoritative
+        && let Some(problem) =
+            delegation::problem(&config.dns.base_domain, &server.zone.name_servers, &server.resolvers).await
+    {
+        context.eprintln(&format!("Warning: {problem}"));
+    }
+    if files.faults.is_empty() { Ok(()) } else { Err(failed(&files.text())) }
 }

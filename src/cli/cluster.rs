@@ -3,6 +3,7 @@
 mod activity;
 mod backup_status;
 mod client_access;
+mod data_dir;
 pub(super) mod encryption;
 mod events;
 mod invitations;
@@ -10,18 +11,20 @@ mod recover;
 mod show;
 pub(super) mod snapshot;
 mod stateful_set;
+mod status;
 mod upgrade;
 
-use super::client::Client;
+use super::client::CHANGE_TIMEOUT;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
 use quorumscale_api::types::ClusterAnswer;
-use quorumscale_cluster::{ClusterStatus, Rotation, Verification};
+use quorumscale_cluster::{Rotation, Verification};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use status::{can_write, get_status};
 use std::time::Duration;
 
 pub(super) const EXAMPLES: &[&str] = &[
@@ -45,25 +48,6 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
 /// The timeout for a verification, in which every replica reads all of its records, possibly
 /// several times.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(120);
-
-/// The timeout for a membership or leadership change, which may require an election.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Returns an error if the data directory belongs to another user: the server could not read files
-/// that this user creates there.
-fn check_data_dir_owner(data_dir: &std::path::Path) -> Result<(), Error> {
-    use std::os::unix::fs::MetadataExt;
-    // A missing directory is created for the current user.
-    let Ok(metadata) = std::fs::metadata(data_dir) else { return Ok(()) };
-    if metadata.uid() == rustix::process::geteuid().as_raw() {
-        return Ok(());
-    }
-    Err(Error::message(format!(
-        "{} belongs to another user, so the server could not read the files that this command writes: run it as \
-         that user, for example with \"runuser -u quorumscale -- ...\"",
-        data_dir.display()
-    )))
-}
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -224,14 +208,6 @@ impl Selector {
     }
 }
 
-async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
-    let status: ClusterStatus = client.call("getting cluster status", V1::getCluster).await?;
-    match super::tailnets::is_hosted(&status) {
-        true => Err(Error::message("only a cluster operator can see the replicas: run \"cluster status\" instead")),
-        false => Ok(status),
-    }
-}
-
 /// Shows the status. Fails if the cluster cannot write or clients cannot join, so that scripts notice.
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let answer: ClusterAnswer = context.client()?.call("getting cluster status", V1::getCluster).await?;
@@ -241,11 +217,7 @@ async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let text = show::status(&answer, context.terminal.style(), &context.invocation());
     context.show(text.trim_end_matches('\n'), &answer)?;
     let status = answer.status;
-    if show::can_write(&status)
-        && status.leader.is_some()
-        && status.writes_refused.is_none()
-        && answer.joins_fail.is_none()
-    {
+    if can_write(&status) && status.leader.is_some() && status.writes_refused.is_none() && answer.joins_fail.is_none() {
         Ok(())
     } else {
         Err(Error::Shown)

@@ -42,7 +42,12 @@ pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> 
     };
     let mut script = Vec::new();
     let program = context.program.clone();
-    clap_complete::generate(shell, &mut visible_commands(&parse::command(&program), &options), program, &mut script);
+    clap_complete::generate(
+        shell,
+        &mut visible_commands(&parse::command(context.catalog, &program), &options),
+        program,
+        &mut script,
+    );
     context.terminal.print(&String::from_utf8_lossy(&script))
 }
 

@@ -1,12 +1,11 @@
 //! The context of a command.
 
 use super::args::Globals;
+use super::catalog::Catalog;
 use super::client::Client;
 use super::error::Error;
-use super::help;
 use super::legacy_json;
 use super::output::{self, Format};
-use super::parse;
 use super::terminal::Terminal;
 use quorumscale_api::types::error_text::scrub;
 use quorumscale_config::Environment;
@@ -16,6 +15,7 @@ use std::path::PathBuf;
 
 /// The state of one invocation of the program.
 pub(super) struct Context<'a> {
+    pub(super) catalog: &'static Catalog,
     /// The name that the program was invoked as.
     pub(super) program: String,
     pub(super) globals: Globals,
@@ -80,7 +80,7 @@ impl Context<'_> {
 
     /// Makes the commands that the server suggests apply to this command's tailnet.
     pub(super) fn scoped(&self, message: &str) -> String {
-        super::hints::in_tailnet(message, self.globals.tailnet.as_deref())
+        super::hints::in_tailnet(self.catalog, message, self.globals.tailnet.as_deref())
     }
 
     /// Prints a result: a line of text, or the payload in the requested format.
@@ -126,12 +126,5 @@ impl Context<'_> {
         } else {
             Err(Error::message("nothing was changed: answer yes, or use --force"))
         }
-    }
-
-    /// Prints the help of a command or group.
-    pub(super) fn help(&mut self, path: &[&str]) -> Result<(), Error> {
-        let command = parse::command(&self.program);
-        let text = help::of(&command, path, &self.program)?;
-        self.terminal.print(&text)
     }
 }

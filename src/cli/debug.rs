@@ -3,12 +3,14 @@
 mod bundle;
 mod create_node;
 mod fleet;
+mod keys;
 mod swarm;
 mod table;
 
 use super::context::Context;
 use super::error::Error;
-use super::go_format;
+use super::input::read_text;
+use super::runtime::runtime;
 use clap::{Args, Subcommand};
 
 pub(super) const EXAMPLES: &[&str] = &["debug bundle"];
@@ -46,10 +48,10 @@ enum Command {
 
 pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
-        Command::Bundle(args) => super::runtime()?.block_on(bundle::run(context, args)),
-        Command::CreateNode(args) => super::runtime()?.block_on(create_node::run(context, args)),
+        Command::Bundle(args) => runtime()?.block_on(bundle::run(context, args)),
+        Command::CreateNode(args) => runtime()?.block_on(create_node::run(context, args)),
         Command::Swarm(args) => swarm::run(context, *args),
-        Command::SwarmWorker => super::runtime()?.block_on(quorumscale_swarm::run_worker()).map_err(|error| {
+        Command::SwarmWorker => runtime()?.block_on(quorumscale_swarm::run_worker()).map_err(|error| {
             Error::message(format!("cannot use standard input: {error}. This command is internal to \"debug swarm\""))
         }),
         Command::SwarmTable { files } => swarm_table(context, &files),
@@ -61,8 +63,7 @@ fn swarm_table(context: &mut Context<'_>, files: &[std::path::PathBuf]) -> Resul
         return Err(Error::message("missing argument FILE: specify one or more reports from \"debug swarm -o json\""));
     }
     let read = |path: &std::path::PathBuf| {
-        let text = quorumscale_util::text_file::read(path)
-            .map_err(|error| Error::message(go_format::open_error(path, &error)))?;
+        let text = read_text(path)?;
         // The parser's message would quote the content of a file that was given by mistake.
         serde_json::from_str(&text).map_err(|error| {
             let (path, line, column) = (path.display(), error.line(), error.column());

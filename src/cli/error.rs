@@ -1,6 +1,6 @@
 //! The CLI's error type.
 
-use super::client::{ErrorResponse, RequestError};
+use super::client::error::{ErrorResponse, RequestError};
 use http::StatusCode;
 use quorumscale_util::request_id::TraceId;
 

@@ -1,15 +1,16 @@
 //! Formats help text in cobra's layout.
 
+use super::catalog::Catalog;
 use super::error::Error;
-use super::parse::operands;
-use super::{examples, suggest};
+use super::parse::operands::{self, positionals, value_name};
+use super::suggest;
 use clap::{Arg, ArgAction, Command};
 
 /// The width of a line on a terminal.
 const WIDTH: usize = 100;
 
 /// Returns the help text for the command at `path`.
-pub(super) fn of(root: &Command, path: &[&str], program: &str) -> Result<String, Error> {
+pub(super) fn of(catalog: &Catalog, root: &Command, path: &[&str], program: &str) -> Result<String, Error> {
     let globals: Vec<Arg> = root.get_arguments().cloned().collect();
     let (mut command, mut full) = (root, program.to_owned());
     for name in path {
@@ -20,10 +21,10 @@ pub(super) fn of(root: &Command, path: &[&str], program: &str) -> Result<String,
         command = command.find_subcommand(name).ok_or_else(unknown)?;
         full = format!("{full} {}", command.get_name());
     }
-    Ok(render(command, &full, &globals, path.is_empty()))
+    Ok(render(catalog, command, &full, &globals, path.is_empty()))
 }
 
-fn render(command: &Command, path: &str, globals: &[Arg], is_root: bool) -> String {
+fn render(catalog: &Catalog, command: &Command, path: &str, globals: &[Arg], is_root: bool) -> String {
     let mut text = String::new();
     if let Some(about) = about(command, WIDTH) {
         text += &format!("{about}\n\n");
@@ -43,10 +44,10 @@ fn render(command: &Command, path: &str, globals: &[Arg], is_root: bool) -> Stri
         text += &format!("\nAliases:\n  {}, {}\n", command.get_name(), aliases.join(", "));
     }
     if let Some((program, names)) = path.split_once(' ').filter(|_| subcommands.is_empty()) {
-        let examples: String = examples::of(names).map(|example| format!("  {program} {example}\n")).collect();
+        let examples: String = catalog.examples_of(names).map(|example| format!("  {program} {example}\n")).collect();
         text += &if examples.is_empty() { examples } else { format!("\nExamples:\n{examples}") };
     }
-    text += &if is_root { commands_by_task(command) } else { list_of_commands(&subcommands) };
+    text += &if is_root { commands_by_task(catalog, command) } else { list_of_commands(&subcommands) };
     let help_line = (Some('h'), "help".to_owned(), String::new(), format!("help for {}", command.get_name()));
     let is_global = |arg: &&Arg| globals.iter().any(|global| global.get_id() == arg.get_id());
     let own = command.get_arguments().filter(|arg| is_root || !is_global(arg));
@@ -82,13 +83,6 @@ fn wrap(paragraph: &str, width: usize) -> String {
     text
 }
 
-/// Returns the positional arguments of a command for its usage line.
-pub(super) fn positionals(command: &Command) -> String {
-    let mut shown: Vec<_> = command.get_positionals().filter(|arg| !arg.is_hide_set()).collect();
-    shown.sort_by_key(|arg| arg.get_index());
-    shown.into_iter().map(|arg| format!(" {}", value_name(arg))).collect()
-}
-
 /// Returns the flags that every command has.
 pub(super) fn global_flags(root: &Command) -> Vec<Flag> {
     root.get_arguments().filter_map(flag).collect()
@@ -99,12 +93,14 @@ pub(super) fn own_flags(command: &Command) -> Vec<Flag> {
     command.get_arguments().filter(|arg| !arg.is_global_set()).filter_map(flag).collect()
 }
 
-fn commands_by_task(root: &Command) -> String {
+fn commands_by_task(catalog: &Catalog, root: &Command) -> String {
     let width = root.get_subcommands().map(|sub| sub.get_name().len()).max().unwrap_or_default();
     let line = |name| Some(format!("  {name:width$} {}\n", root.find_subcommand(name)?.get_about()?));
-    super::TASKS
+    catalog
+        .tasks
+        .iter()
         .map(|(title, names)| format!("\n{title}:\n{}", names.split(' ').filter_map(line).collect::<String>()))
-        .concat()
+        .collect()
 }
 
 fn list_of_commands(subcommands: &[&Command]) -> String {
@@ -147,8 +143,4 @@ fn flags(title: &str, mut flags: Vec<Flag>) -> String {
     let width = flags.iter().map(|flag| left(flag).len()).max().unwrap_or(0);
     let lines: String = flags.iter().map(|flag| format!("{:width$}   {}\n", left(flag), flag.3)).collect();
     format!("\n{title}:\n{lines}")
-}
-
-fn value_name(arg: &Arg) -> String {
-    arg.get_value_names().and_then(|names| names.first()).map_or_else(|| "string".into(), ToString::to_string)
 }

@@ -1,13 +1,14 @@
 //! Adds `--tailnet` to the commands that a message suggests. Without it, they would change the default tailnet.
 
+use super::catalog::Catalog;
 use super::parse;
 
 const PROGRAM: &str = "quorumscale ";
 const CLUSTER_WIDE: [&str; 4] = ["backup", "cluster", "funnel", "tailnets"];
 
-pub(super) fn in_tailnet(message: &str, tailnet: Option<&str>) -> String {
+pub(super) fn in_tailnet(catalog: &Catalog, message: &str, tailnet: Option<&str>) -> String {
     let Some(name) = tailnet.and_then(|name| shlex::try_quote(name).ok()) else { return message.into() };
-    let root = parse::command(PROGRAM.trim());
+    let root = parse::command(catalog, PROGRAM.trim());
     let scope = |(position, part): (usize, &str)| {
         let command = part.strip_prefix(PROGRAM).unwrap_or(part);
         let (program, mut words) = (&part[..part.len() - command.len()], command.split(' '));
@@ -28,17 +29,18 @@ pub(super) fn in_tailnet(message: &str, tailnet: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::CATALOG;
 
     #[test]
     fn only_commands_for_a_tailnet_get_the_flag() {
         let message = r#"run "quorumscale users reset alice", or see "nodes list""#;
-        assert_eq!(in_tailnet(message, None), message);
+        assert_eq!(in_tailnet(&CATALOG, message, None), message);
         assert_eq!(
-            in_tailnet(message, Some("lab")),
+            in_tailnet(&CATALOG, message, Some("lab")),
             r#"run "quorumscale --tailnet lab users reset alice", or see "--tailnet lab nodes list""#
         );
         let others =
             r#"nodes list "users" "quorumscale cluster status" "quorumscale --tailnet lab nodes list" "tailscale up""#;
-        assert_eq!(in_tailnet(others, Some("lab")), others);
+        assert_eq!(in_tailnet(&CATALOG, others, Some("lab")), others);
     }
 }

@@ -3,18 +3,11 @@
 use super::context::Context;
 use super::error::Error;
 use super::terminal::Terminal;
-use super::{dispatch, hints, output, parse};
-use futures::future::LocalBoxFuture;
-use quorumscale_config::{Config, Environment};
+use super::{CATALOG, Cli, Serve, dispatch, hints, output, parse};
+use quorumscale_config::Environment;
 use quorumscale_util::Built;
 use std::ffi::OsString;
 use std::process::ExitCode;
-
-/// Why `serve` exited without being asked to stop.
-pub type ServeError = Box<dyn std::error::Error + Send + Sync>;
-/// The function that runs the server. It is a function pointer, so that the commands are compiled
-/// only once and not for each caller.
-pub type Serve = fn(Config) -> LocalBoxFuture<'static, Result<(), ServeError>>;
 
 /// Runs one command with this process's arguments, environment and standard streams. `built` is reported by `version`.
 /// `serve` runs the server with the given configuration and returns when it stops. The exit code is 0 on success and 1
@@ -33,14 +26,15 @@ pub(super) fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment:
     let program = parse::program(&args);
     let mut format = output::Format::in_args(&args);
     let mut tailnet = None;
-    let result = match parse::parse(&program, args) {
+    let result = match parse::parse::<Cli>(&CATALOG, &program, args) {
         Err(error) => Err(error),
         Ok(parse::Parsed::Help(text)) => terminal.print(&text),
         Ok(parse::Parsed::Command { cli, ignored }) => {
             let globals = cli.globals.clone();
             format = globals.output.unwrap_or(output::Format::Human);
             tailnet = globals.tailnet.clone().filter(|_| format == output::Format::Human);
-            let mut context = Context { program, globals, format, older_json: false, terminal, environment };
+            let mut context =
+                Context { catalog: &CATALOG, program, globals, format, older_json: false, terminal, environment };
             for argument in ignored {
                 context.warn(&format!("the argument {argument:?} has no effect"));
             }
@@ -51,7 +45,7 @@ pub(super) fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment:
         Ok(()) => 0,
         Err(Error::Shown) => 1,
         Err(error) => {
-            terminal.eprintln(&hints::in_tailnet(&output::error(format, &error), tailnet.as_deref()));
+            terminal.eprintln(&hints::in_tailnet(&CATALOG, &output::error(format, &error), tailnet.as_deref()));
             1
         }
     }

@@ -79,7 +79,7 @@ async fn status(context: &mut Context<'_>, stale: bool) -> Result<(), Error> {
 
 async fn allow(context: &mut Context<'_>, node: Option<&Identifier>) -> Result<(), Error> {
     let body = match node {
-        Some(node) => json!({"node": nodes::id_of(context, node).await?.to_string()}),
+        Some(node) => json!({"node": nodes::lookup::id_of(context, node).await?.to_string()}),
         None => json!({}),
     };
     let status: LockStatus = context.client()?.send("allowing initialization", V1::allowLockInit, &body).await?;
@@ -98,12 +98,6 @@ async fn allow(context: &mut Context<'_>, node: Option<&Identifier>) -> Result<(
 async fn revoke(context: &mut Context<'_>) -> Result<(), Error> {
     let response: Empty = context.client()?.call("withdrawing consent", V1::revokeLockInit).await?;
     context.show("Consent withdrawn. No node can enable tailnet lock.", &response)
-}
-
-/// Returns a hint if `name` is a subcommand of `tailscale lock`. The server has no keys to run those with.
-pub(super) fn client_command_hint(name: &str) -> Option<String> {
-    let is_client_command = ["init", "sign", "add", "remove", "revoke-keys", "disable", "log"].contains(&name);
-    is_client_command.then(|| format!("; run \"tailscale lock {name}\" on a signing node"))
 }
 
 /// Returns the instructions for signing a new auth key, if the lock is enabled. Errors are ignored, because the key

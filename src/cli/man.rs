@@ -1,10 +1,9 @@
 //! The `generate man` command, which writes a man page for each command.
 
-use super::args::Cli;
+use super::catalog::Catalog;
 use super::context::Context;
 use super::error::Error;
-use super::examples;
-use clap::{Arg, Args, Command, CommandFactory};
+use clap::{Arg, Args, Command};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]
@@ -14,7 +13,7 @@ pub(super) struct Man {
 }
 
 pub(super) fn run(context: &mut Context<'_>, man: &Man) -> Result<(), Error> {
-    let count = write(&man.directory, &context.program).map_err(|error| {
+    let count = write(context.catalog, &man.directory, &context.program).map_err(|error| {
         let directory = man.directory.display();
         Error::message(format!("cannot write the man pages to {directory}: {error}; choose a writable directory"))
     })?;
@@ -23,19 +22,19 @@ pub(super) fn run(context: &mut Context<'_>, man: &Man) -> Result<(), Error> {
 }
 
 /// Writes the pages of all visible commands as `PROGRAM-COMMAND.1`, and returns how many were written.
-fn write(directory: &Path, program: &str) -> std::io::Result<usize> {
+fn write(catalog: &Catalog, directory: &Path, program: &str) -> std::io::Result<usize> {
     std::fs::create_dir_all(directory)?;
-    let mut root = Cli::command().name(program.to_owned()).disable_help_subcommand(true);
+    let mut root = (catalog.declare)().name(program.to_owned()).disable_help_subcommand(true);
     root.build();
-    pages(directory, program, root, "")
+    pages(catalog, directory, program, root, "")
 }
 
 /// Writes the page of a command, and those of its subcommands. `path` is the command's full name
 /// followed by a space, or empty for the root.
-fn pages(directory: &Path, program: &str, command: Command, path: &str) -> std::io::Result<usize> {
+fn pages(catalog: &Catalog, directory: &Path, program: &str, command: Command, path: &str) -> std::io::Result<usize> {
     let mut count = 1;
     for subcommand in command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set()) {
-        count += pages(directory, program, subcommand.clone(), &format!("{path}{} ", subcommand.get_name()))?;
+        count += pages(catalog, directory, program, subcommand.clone(), &format!("{path}{} ", subcommand.get_name()))?;
     }
     let has_commands = command.get_subcommands().next().is_some();
     let is_empty = |arg: &Arg| arg.get_default_values().iter().all(|value| value.is_empty());
@@ -44,7 +43,7 @@ fn pages(directory: &Path, program: &str, command: Command, path: &str) -> std::
     let page = clap_mangen::Man::new(command);
     let mut text = Vec::new();
     page.render(&mut text)?;
-    let examples: Vec<&str> = if has_commands { Vec::new() } else { examples::of(path.trim_end()).collect() };
+    let examples: Vec<&str> = if has_commands { Vec::new() } else { catalog.examples_of(path.trim_end()).collect() };
     if !examples.is_empty() {
         text.extend(b".SH EXAMPLES\n.nf\n");
         examples.iter().for_each(|example| {
@@ -63,7 +62,7 @@ mod tests {
     #[test]
     fn each_command_has_a_man_page() {
         let dir = tempfile::tempdir().unwrap();
-        let count = write(&dir.path().join("new"), "quorumscale").unwrap();
+        let count = write(&crate::cli::CATALOG, &dir.path().join("new"), "quorumscale").unwrap();
         assert!(count > 40, "{count}");
         for (page, words) in [
             ("quorumscale.1", "configtest"),

@@ -3,11 +3,12 @@
 //! Commands communicate with a server only through the REST API (`client`), either over the admin socket or by URL with
 //! an API key. Names, flags and piped output match Headscale's, because scripts depend on them.
 //! Messages use the name that the program was invoked as. Each command group has its own file, is listed only
-//! in this one, and uses `context::Context`.
+//! in this one, and uses `context::Context`. Imports only point downward, so code that a group's commands share is
+//! in a file next to them, and not in the group's file.
 //!
 //! | File | Contents |
 //! |---|---|
-//! | `invocation.rs`, `args.rs`, `parse.rs`, `help.rs`, `examples.rs`, `suggest.rs` | the command line, and help and errors in cobra's format |
+//! | `invocation.rs`, `args.rs`, `parse.rs`, `help.rs`, `catalog.rs`, `suggest.rs` | the command line, and help and errors in cobra's format |
 //! | `context.rs`, `output.rs`, `legacy_json.rs`, `table.rs`, `yaml.rs`, `terminal.rs` | the output of commands |
 //! | `identifier.rs`, `nodes/lookup.rs`, `users/lookup.rs` | selecting a node or a user by ID or name |
 //! | `setup.rs`, `join.rs`, `machine/` | setting up a replica on this machine |
@@ -22,6 +23,7 @@ mod args;
 mod audit;
 mod auth;
 mod backup_source;
+mod catalog;
 mod check;
 mod client;
 mod cluster;
@@ -33,7 +35,6 @@ mod debug;
 mod diagnose;
 mod dns;
 mod error;
-mod examples;
 mod federated_identities;
 mod funnel;
 mod generate;
@@ -46,8 +47,10 @@ mod id_tokens;
 mod identifier;
 mod impact;
 mod import;
-mod invocation;
+mod input;
+pub mod invocation;
 mod join;
+mod key_expiry;
 mod legacy_json;
 mod lock;
 mod machine;
@@ -62,6 +65,7 @@ mod recorder;
 mod recordings;
 mod reference;
 mod relative_time;
+mod runtime;
 mod s3;
 mod scim;
 mod server;
@@ -83,11 +87,25 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
-use args::Cli;
-use clap::Subcommand;
+use args::Globals;
+use catalog::Catalog;
+use clap::{CommandFactory, Parser, Subcommand};
 use context::Context;
 use error::Error;
-pub use invocation::{Serve, ServeError, run};
+use runtime::runtime;
+pub use server::{Serve, ServeError};
+
+const CATALOG: Catalog = Catalog { declare: Cli::command, tasks: &TASKS, examples: EXAMPLES };
+
+/// The whole command line.
+#[derive(Debug, Parser)]
+#[command(about = "A highly available control server for Tailscale clients")]
+struct Cli {
+    #[command(flatten)]
+    globals: Globals,
+    #[command(subcommand)]
+    command: Command,
+}
 
 /// The top-level commands.
 #[derive(Debug, Subcommand)]
@@ -239,7 +257,6 @@ impl Command {
     }
 }
 
-/// The sections of the top-level help.
 const TASKS: [(&str, &str); 7] = [
     ("Get started", "setup console join import"),
     ("People and access", "users groups policy approvals access diagnose audit scim"),
@@ -300,7 +317,7 @@ fn dispatch(cli: Cli, context: &mut Context<'_>, serve: Serve) -> Result<(), Err
         Command::Serve(args) => server::serve(context, &args, serve),
         Command::Setup(args) => runtime()?.block_on(setup::run(context, &args)),
         Command::Join(args) => runtime()?.block_on(join::run(context, &args)),
-        Command::Configtest => runtime()?.block_on(server::configtest(context)),
+        Command::Configtest => runtime()?.block_on(check::configtest(context)),
         Command::Check(group) => runtime()?.block_on(check::run(context, group)),
         Command::Recorder(args) => recorder::run(context, args),
         Command::Version => server::version(context),
@@ -308,18 +325,14 @@ fn dispatch(cli: Cli, context: &mut Context<'_>, serve: Serve) -> Result<(), Err
         Command::Completion(group) => completion::run(context, group),
         Command::Help { commands } => {
             let path: Vec<&str> = commands.iter().map(String::as_str).collect();
-            context.help(&path)
+            let root = parse::command(&CATALOG, &context.program);
+            context.terminal.print(&help::of(&CATALOG, &root, &path, &context.program)?)
         }
         Command::Debug(group) => debug::run(context, group),
         Command::DumpConfig => Err(Error::message("dumpConfig is not supported")),
         Command::Mockoidc => Err(Error::message("mockoidc is not supported")),
         remote => runtime()?.block_on(dispatch_remote(remote, context)),
     }
-}
-
-fn runtime() -> Result<tokio::runtime::Runtime, Error> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| Error::message(format!("cannot start the async runtime: {error}")))
 }
 
 /// Runs the commands that need a server.

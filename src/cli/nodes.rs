@@ -6,6 +6,7 @@ mod edit;
 mod expire;
 mod get;
 mod health;
+mod info;
 mod labels;
 mod list;
 pub(super) mod lookup;
@@ -25,8 +26,7 @@ use super::context::Context;
 use super::error::Error;
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
-use quorumscale_api::types::{Node, WireguardConfig};
-use serde::Deserialize;
+use quorumscale_api::types::WireguardConfig;
 
 pub(super) const EXAMPLES: &[&str] = &[
     "nodes list --user alice",
@@ -147,16 +147,6 @@ enum Command {
     /// Assign missing IP addresses and remove those whose family has no prefix
     #[command(name = "backfillips")]
     BackfillIps,
-}
-
-#[derive(Deserialize)]
-struct NodeResponse {
-    node: Node,
-}
-
-#[derive(Deserialize)]
-struct NodeList {
-    nodes: Vec<Node>,
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {

@@ -3,20 +3,20 @@
 
 pub(super) mod operands;
 
-use super::args::Cli;
+use super::catalog::Catalog;
 use super::error::Error;
 use super::{go_format, help, suggest};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{Arg, ArgAction, ArgMatches, Command, CommandFactory, FromArgMatches};
+use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches};
 use std::ffi::OsString;
 use std::path::Path;
 
 /// The result of parsing the arguments.
-pub(super) enum Parsed {
+pub(super) enum Parsed<T> {
     /// The help text to print.
     Help(String),
     Command {
-        cli: Box<Cli>,
+        cli: Box<T>,
         /// Arguments that the command does not use. Headscale ignores them, too.
         ignored: Vec<String>,
     },
@@ -32,12 +32,12 @@ pub(super) fn program(args: &[OsString]) -> String {
 }
 
 /// Returns the command tree.
-pub(super) fn command(program: &str) -> Command {
-    like_cobra(declared(program))
+pub(super) fn command(catalog: &Catalog, program: &str) -> Command {
+    like_cobra(declared(catalog, program))
 }
 
-fn declared(program: &str) -> Command {
-    super::spellings::accept_all(Cli::command()).name(program.to_owned()).bin_name(program.to_owned())
+fn declared(catalog: &Catalog, program: &str) -> Command {
+    super::spellings::accept_all((catalog.declare)()).name(program.to_owned()).bin_name(program.to_owned())
 }
 
 /// Empties the groups that the command line does not name. Parsing copies the tree up to three times.
@@ -50,8 +50,12 @@ fn only_group(root: Command, word: Option<&OsString>) -> Command {
 }
 
 /// Parses all arguments, including the program's name.
-pub(super) fn parse(program: &str, args: Vec<OsString>) -> Result<Parsed, Error> {
-    let root = declared(program);
+pub(super) fn parse<T: FromArgMatches>(
+    catalog: &Catalog,
+    program: &str,
+    args: Vec<OsString>,
+) -> Result<Parsed<T>, Error> {
+    let root = declared(catalog, program);
     let args = commands_first(&root, args);
     let command = like_cobra(only_group(root, args.get(1)));
     let words: Vec<String> = args.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned()).collect();
@@ -60,11 +64,11 @@ pub(super) fn parse(program: &str, args: Vec<OsString>) -> Result<Parsed, Error>
     let has_operands = adapted.is_some();
     let matches = match adapted.unwrap_or_else(|| command.clone()).try_get_matches_from(args) {
         Ok(matches) => matches,
-        Err(error) => return explain(&error, &command, &words, program),
+        Err(error) => return explain(catalog, &error, &command, &words, program),
     };
     let ignored = ignored(&matches);
     check_ignored(&path, &ignored, has_operands)?;
-    let cli = Cli::from_arg_matches(&matches).map_err(|error| Error::message(first_line(&error)))?;
+    let cli = T::from_arg_matches(&matches).map_err(|error| Error::message(first_line(&error)))?;
     Ok(Parsed::Command { cli: Box::new(cli), ignored })
 }
 
@@ -152,7 +156,13 @@ fn check_ignored(path: &[&str], ignored: &[String], has_operands: bool) -> Resul
 }
 
 /// Converts clap's error to cobra's wording.
-fn explain(error: &clap::Error, command: &Command, words: &[String], program: &str) -> Result<Parsed, Error> {
+fn explain<T>(
+    catalog: &Catalog,
+    error: &clap::Error,
+    command: &Command,
+    words: &[String],
+    program: &str,
+) -> Result<Parsed<T>, Error> {
     let text = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.clone(),
         Some(ContextValue::Strings(texts)) => texts.join(" "),
@@ -161,7 +171,7 @@ fn explain(error: &clap::Error, command: &Command, words: &[String], program: &s
     let flag = |arg: &str| long_name(arg).to_owned();
     let message = match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand | ErrorKind::MissingSubcommand => {
-            return Ok(Parsed::Help(help::of(command, &path(command, words), program)?));
+            return Ok(Parsed::Help(help::of(catalog, command, &path(command, words), program)?));
         }
         ErrorKind::InvalidSubcommand => unknown_command(&text(ContextKind::InvalidSubcommand), command, words),
         ErrorKind::UnknownArgument => {
@@ -206,7 +216,7 @@ fn unknown_command(name: &str, root: &Command, words: &[String]) -> String {
     let full_name = [&[root.get_name()], path.as_slice()].concat().join(" ");
     // At the top level, the message is the same as Headscale's.
     let see_help = || (!path.is_empty()).then(|| format!("; run \"{full_name} --help\" to see all commands"));
-    let on_client = (path == ["lock"]).then(|| super::lock::client_command_hint(name)).flatten();
+    let on_client = (path == ["lock"]).then(|| suggest::lock_command(name)).flatten();
     let synonym = || path.is_empty().then(|| suggest::synonym(name)).flatten();
     let hint =
         on_client.or_else(synonym).or_else(|| suggest::subcommands(group, name)).or_else(see_help).unwrap_or_default();

@@ -6,15 +6,14 @@ mod preview;
 
 use super::context::Context;
 use super::error::Error;
-use super::go_format;
+use super::input::read_text;
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
 use quorumscale_api::types::PolicyComparison;
 use quorumscale_policy::Diagnostic;
-use quorumscale_util::text_file;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 pub(super) const EXAMPLES: &[&str] = &[
     "policy get > policy.hujson",
@@ -166,7 +165,7 @@ impl Bypass {
 impl File {
     fn body(&self, context: &mut Context<'_>) -> Result<Value, Error> {
         self.bypass.warn(context);
-        Ok(json!({ "policy": read(&self.file)? }))
+        Ok(json!({ "policy": read_text(&self.file)? }))
     }
 }
 
@@ -183,10 +182,6 @@ fn access_changes(comparison: &PolicyComparison) -> String {
         text.push_str("The comparison reached its work limit, so changes may be missing.\n");
     }
     text
-}
-
-pub(super) fn read(path: &Path) -> Result<String, Error> {
-    text_file::read(path).map_err(|error| Error::message(go_format::open_error(path, &error)))
 }
 
 #[cfg(test)]

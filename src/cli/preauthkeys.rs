@@ -6,12 +6,11 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::identifier::Identifier;
-use super::table::Cell;
+use super::key_expiry::from_now;
 use super::{tags, users};
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
 use quorumscale_api::types::PreAuthKey;
-use quorumscale_config::duration;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -106,13 +105,6 @@ impl Selector {
     }
 }
 
-/// Formats an expiration time. Times in the past are red.
-pub(super) fn expiration(time: Option<&str>) -> Cell {
-    let Some(time) = time else { return "-".into() };
-    let is_future = time.parse::<jiff::Timestamp>().is_ok_and(|time| time > jiff::Timestamp::now());
-    Cell::good(go_format::table_time(time), is_future)
-}
-
 async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
     let mut body = json!({
         "reusable": args.reusable,
@@ -144,13 +136,4 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
     tags::warn_if_undefined(context, &args.tags.concat()).await;
     let hint = if context.is_on_screen() { super::lock::auth_key_hint(&client, &key.key).await } else { None };
     context.show(hint.map_or_else(|| key.key.clone(), |hint| format!("{}\n\n{hint}", key.key)), key)
-}
-
-/// Parses a duration and returns the time that far in the future.
-pub(super) fn from_now(text: &str) -> Result<String, Error> {
-    let lifetime =
-        duration::prometheus(text).map_err(|error| Error::message(format!("invalid --expiration: {error}")))?;
-    let time = jiff::Timestamp::now().checked_add(lifetime);
-    let time = time.map_err(|_| Error::message(format!("invalid --expiration: {text:?} is too long")))?;
-    Ok(time.to_string())
 }

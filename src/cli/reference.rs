@@ -1,8 +1,9 @@
 //! The `generate reference` command, which generates the pages in `docs/reference` from the program's definitions.
 
+use super::catalog::Catalog;
 use super::context::Context;
 use super::error::Error;
-use super::{examples, help, parse};
+use super::{help, parse};
 use clap::{Args, Command};
 use std::path::{Path, PathBuf};
 
@@ -33,7 +34,7 @@ pub(super) struct Reference {
 
 pub(super) fn run(context: &mut Context<'_>, reference: &Reference) -> Result<(), Error> {
     let directory = &reference.directory;
-    write(directory).map_err(|error| {
+    write(context.catalog, directory).map_err(|error| {
         Error::message(format!(
             "cannot write the reference to {}: {error}; choose a writable directory",
             directory.display()
@@ -43,31 +44,32 @@ pub(super) fn run(context: &mut Context<'_>, reference: &Reference) -> Result<()
     context.show(summary, &serde_json::json!({ "directory": directory }))
 }
 
-fn write(directory: &Path) -> std::io::Result<()> {
+fn write(catalog: &Catalog, directory: &Path) -> std::io::Result<()> {
     std::fs::create_dir_all(directory)?;
-    pages().into_iter().try_for_each(|(name, text)| std::fs::write(directory.join(name), text))
+    pages(catalog).into_iter().try_for_each(|(name, text)| std::fs::write(directory.join(name), text))
 }
 
-fn pages() -> [(&'static str, String); 2] {
-    [("commands.md", commands()), ("configuration.md", quorumscale_config::reference())]
+fn pages(catalog: &Catalog) -> [(&'static str, String); 2] {
+    [("commands.md", commands(catalog)), ("configuration.md", quorumscale_config::reference())]
 }
 
-fn commands() -> String {
-    let root = parse::command("quorumscale");
+fn commands(catalog: &Catalog) -> String {
+    let root = parse::command(catalog, "quorumscale");
     let mut page = HEAD.to_owned();
     page += &format!("\n## Global flags\n\n{}", flags(help::global_flags(&root)));
     for command in root.get_subcommands() {
-        describe(&mut page, command, "", 2);
+        describe(catalog, &mut page, command, "", 2);
     }
     page
 }
 
 /// Adds a command and its subcommands to the page.
-fn describe(page: &mut String, command: &Command, parent: &str, level: usize) {
+fn describe(catalog: &Catalog, page: &mut String, command: &Command, parent: &str, level: usize) {
     // Hidden commands have no description.
     let Some(about) = help::about(command, WIDTH) else { return };
     let path = format!("{parent}{}", command.get_name());
-    *page += &format!("\n{} quorumscale {path}{}\n\n{about}\n", "#".repeat(level), help::positionals(command));
+    *page +=
+        &format!("\n{} quorumscale {path}{}\n\n{about}\n", "#".repeat(level), parse::operands::positionals(command));
     let aliases: Vec<String> = command.get_visible_aliases().map(|alias| format!("`{alias}`")).collect();
     if !aliases.is_empty() {
         *page += &format!("\nAliases: {}.\n", aliases.join(", "));
@@ -78,11 +80,12 @@ fn describe(page: &mut String, command: &Command, parent: &str, level: usize) {
         }
         let flags = flags(help::own_flags(command));
         *page += &if flags.is_empty() { flags } else { format!("\n{flags}") };
-        let examples: Vec<String> = examples::of(&path).map(|text| format!("    $ quorumscale {text}\n")).collect();
+        let examples: Vec<String> =
+            catalog.examples_of(&path).map(|text| format!("    $ quorumscale {text}\n")).collect();
         *page += &if examples.is_empty() { String::new() } else { format!("\nFor example:\n\n{}", examples.concat()) };
     }
     for subcommand in command.get_subcommands() {
-        describe(page, subcommand, &format!("{path} "), (level + 1).min(4));
+        describe(catalog, page, subcommand, &format!("{path} "), (level + 1).min(4));
     }
 }
 
@@ -101,11 +104,12 @@ fn flags(flags: Vec<help::Flag>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::CATALOG;
 
     #[test]
     fn reference_docs_are_up_to_date() {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference");
-        for (name, text) in pages() {
+        for (name, text) in pages(&CATALOG) {
             let written = std::fs::read_to_string(directory.join(name)).unwrap_or_default();
             assert!(
                 written == text,
@@ -117,8 +121,8 @@ mod tests {
 
     #[test]
     fn examples_name_existing_commands() {
-        let page = commands();
-        for example in examples::all() {
+        let page = commands(&CATALOG);
+        for example in CATALOG.examples.concat() {
             assert!(page.contains(&format!("$ quorumscale {example}\n")), "{example}");
         }
     }

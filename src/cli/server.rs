@@ -1,20 +1,23 @@
 //! The commands for the server itself: `serve`, `configtest`, `health`, `version`.
 
-use super::Serve;
-use super::check;
 use super::context::Context;
 use super::error::Error;
 use super::machine;
 use clap::Args;
+use futures::future::LocalBoxFuture;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::VersionInfo;
 use quorumscale_api::types::error_text::scrub;
-use quorumscale_config::Notice;
-use quorumscale_dns::delegation;
-use quorumscale_server::check_files;
+use quorumscale_config::{Config, Notice};
 use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] = &["configtest -c config.yaml"];
+
+/// Why `serve` exited without being asked to stop.
+pub type ServeError = Box<dyn std::error::Error + Send + Sync>;
+/// The function that runs the server. It is a function pointer, so that the commands are compiled
+/// only once and not for each caller.
+pub type Serve = fn(Config) -> LocalBoxFuture<'static, Result<(), ServeError>>;
 
 #[derive(Debug, Args)]
 pub(super) struct ServeArgs {
@@ -56,23 +59,6 @@ fn json_line(note: &Notice) -> String {
         Notice::Info(message) => json!({ "level": "INFO", "message": scrub(message) }).to_string(),
         Notice::Warning(message) => json!({ "level": "WARN", "message": scrub(message) }).to_string(),
     }
-}
-
-/// Checks the configuration and the files it references, as the server does at startup. Warnings are printed but don't
-/// cause a failure.
-pub(super) async fn configtest(context: &mut Context<'_>) -> Result<(), Error> {
-    let config = check::load(context)?;
-    let files = check_files(&config).await;
-    for warning in &files.warnings {
-        context.warn(warning);
-    }
-    if let Some(server) = &config.dns.authoritative
-        && let Some(problem) =
-            delegation::problem(&config.dns.base_domain, &server.zone.name_servers, &server.resolvers).await
-    {
-        context.eprintln(&format!("Warning: {problem}"));
-    }
-    if files.faults.is_empty() { Ok(()) } else { Err(check::failed(&files.text())) }
 }
 
 /// Succeeds if the server can read and write.

@@ -31,11 +31,11 @@ fn with_aliases(arg: Arg) -> Arg {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::{TASKS, help, parse};
+    use crate::cli::{CATALOG, TASKS, help, parse};
 
     #[test]
     fn every_command_shows_one_spelling_and_accepts_all() {
-        let mut commands = vec![parse::command("quorumscale")];
+        let mut commands = vec![parse::command(&CATALOG, "quorumscale")];
         while let Some(command) = commands.pop() {
             let name = command.get_name();
             let flags = command
@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn help_lists_every_command_under_one_task() {
-        let root = parse::command("quorumscale");
+        let root = parse::command(&CATALOG, "quorumscale");
         let mut listed: Vec<_> = TASKS.iter().flat_map(|(_, names)| names.split(' ')).collect();
         let mut all: Vec<_> = root.get_subcommands().filter(|it| !it.is_hide_set()).map(Command::get_name).collect();
         assert_eq!(listed[0], "setup");

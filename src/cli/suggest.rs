@@ -103,3 +103,9 @@ fn nearest<'a, Rank: Copy + Ord>(ranked: impl Iterator<Item = (Rank, &'a str)>) 
 fn hint(nearest: &[&str]) -> String {
     if nearest.is_empty() { String::new() } else { format!("; did you mean \"{}\"?", nearest.join("\" or \"")) }
 }
+
+/// Returns a hint if `name` is a subcommand of `tailscale lock`. The server has no keys to run those with.
+pub(super) fn lock_command(name: &str) -> Option<String> {
+    let is_client_command = ["init", "sign", "add", "remove", "revoke-keys", "disable", "log"].contains(&name);
+    is_client_command.then(|| format!("; run \"tailscale lock {name}\" on a signing node"))
+}

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use usage::mebibytes;
 
 pub(super) const EXAMPLES: &[&str] = &[
     "tailnets create acme --domain acme.example.org --nodes 50",
@@ -207,10 +208,6 @@ async fn confirm(context: &mut Context<'_>, verb: &str, name: &str) -> Result<Ta
     context
         .require_confirmation(&format!("{verb} {name}, and disconnect its nodes ({nodes}, {nodes_online} online)?"))?;
     Ok(tailnet)
-}
-
-fn mebibytes(bytes: Option<u64>) -> String {
-    bytes.map(|bytes| format!("{:.1}", bytes as f64 / f64::from(1 << 20))).unwrap_or_default()
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {

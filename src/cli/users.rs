@@ -15,12 +15,10 @@ use clap::{Args, Subcommand};
 use filter::Filter;
 use http::StatusCode;
 use jiff::Timestamp;
-use lookup::{Selector, find_one};
+use lookup::{Selector, UserResponse, find_one, role_name};
 use quorumscale_api::people::lifecycle::UserAssets;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::{ApiKey, User, UserRole, UserRoles};
-use quorumscale_state::Role;
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] = &[
@@ -120,11 +118,6 @@ struct Rename {
     /// Also replace the name in the policy, in the same change
     #[arg(long)]
     update_policy: bool,
-}
-
-#[derive(Deserialize)]
-struct UserResponse {
-    user: User,
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
@@ -279,11 +272,6 @@ fn status(user: &UserRole) -> Cell {
         }
         _ => Cell::good("active", true),
     }
-}
-
-/// Returns the current name of a role that may be given by an alias.
-pub(super) fn role_name(text: &str) -> &str {
-    text.parse().map_or(text, |role: Role| role.name())
 }
 
 async fn set_role(context: &mut Context<'_>, selector: &Selector, role: &str) -> Result<(), Error> {

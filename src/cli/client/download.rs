@@ -1,6 +1,7 @@
 //! Streams responses of any size.
 
-use super::{ApiRequest, Client, ErrorResponse, NoResponse, RequestError, Response, Target, is_retryable, url};
+use super::error::{ErrorResponse, RequestError, Response};
+use super::{ApiRequest, Client, NoResponse, Target, is_retryable, url};
 use crate::cli::client::connect::AnyStream;
 use crate::cli::error::Error;
 use bytes::Bytes;
@@ -63,7 +64,7 @@ impl Client {
                 )
             }
             Target::Servers { urls, authorization } => {
-                require_encryption(urls)?;
+                url::require_encryption(urls)?;
                 let mut failures = Vec::new();
                 for url in urls {
                     let connect = async {
@@ -110,16 +111,4 @@ impl Client {
 
 fn into_download(result: Result<Download, Response>) -> Result<Download, Error> {
     result.map_err(|rejection| Error::Api(ErrorResponse::new(&rejection)))
-}
-
-/// Returns an error if one of the URLs would send data unencrypted over a network.
-pub(super) fn require_encryption(urls: &[url::Url]) -> Result<(), Error> {
-    match urls.iter().find(|url| !url.is_private()) {
-        None => Ok(()),
-        Some(url) => Err(Error::message(format!(
-            "refusing to transfer secrets over the unencrypted connection to {}: use https, or run this command on \
-             a replica without --server",
-            url.base
-        ))),
-    }
 }

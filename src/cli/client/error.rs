@@ -1,13 +1,20 @@
-//! Errors from requests to a server.
+//! A server's responses, and the errors of requests.
 
-use super::Response;
-use http::StatusCode;
+use bytes::Bytes;
+use http::{HeaderMap, StatusCode};
 use quorumscale_api::types::{Problem, ProblemDetail};
 use quorumscale_util::request_id::TraceId;
 use rustls_pki_types::InvalidDnsNameError;
 use serde::Deserialize;
 use std::io;
 use std::path::PathBuf;
+
+/// A server's response.
+pub(super) struct Response {
+    pub status: StatusCode,
+    pub headers: HeaderMap,
+    pub body: Bytes,
+}
 
 /// Why a server returned no usable response.
 #[derive(Debug, thiserror::Error)]

@@ -6,7 +6,7 @@
 
 mod connect;
 mod download;
-mod error;
+pub(super) mod error;
 mod paging;
 mod private_keys;
 mod url;
@@ -14,9 +14,10 @@ mod url;
 use super::error::Error;
 use bytes::Bytes;
 use connect::{AnyStream, Connector};
-use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
+use error::{ErrorResponse, RequestError, Response};
+use http::{HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt, Full, Limited};
-use quorumscale_api::route::{Route, V1, V2};
+use quorumscale_api::route::{Route, V2};
 use quorumscale_config::CliConfig;
 use quorumscale_util::http_client;
 use serde::Serialize;
@@ -25,11 +26,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::Instant;
 
-pub(super) use error::{ErrorResponse, RequestError};
-pub(super) use paging::PAGE_SIZE;
-
 /// The size limit of a response, enough for about 50,000 nodes in JSON.
 const MAX_RESPONSE: usize = 64 << 20;
+
+/// The timeout for a membership or leadership change, which may require an election.
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The largest page that the server returns.
+pub(super) const PAGE_SIZE: usize = 1000;
 
 /// The delay before retrying the list of servers.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
@@ -58,13 +62,6 @@ struct ApiRequest<'a> {
     idempotency_key: Option<String>,
     tailnet: Option<&'a HeaderValue>,
     timeout: Duration,
-}
-
-/// A server's response.
-struct Response {
-    status: StatusCode,
-    headers: HeaderMap,
-    body: Bytes,
 }
 
 /// Why there is no response from a server.
@@ -114,7 +111,7 @@ impl Client {
     pub(super) fn must_be_private(&self) -> Result<(), Error> {
         match &self.target {
             Target::Socket(_) => Ok(()),
-            Target::Servers { urls, .. } => download::require_encryption(urls),
+            Target::Servers { urls, .. } => url::require_encryption(urls),
         }
     }
 

@@ -1,12 +1,9 @@
 //! Reads lists that the server returns in pages.
 
-use super::Client;
+use super::{Client, PAGE_SIZE};
 use crate::cli::error::Error;
 use quorumscale_api::route::Route;
 use serde::de::DeserializeOwned;
-
-/// The largest page that the server returns.
-pub(in crate::cli) const PAGE_SIZE: usize = 1000;
 
 impl Client {
     /// Reads every page of a list that takes an offset. `split` returns a page's items and the length of the whole list.

@@ -59,6 +59,18 @@ impl Url {
     }
 }
 
+/// Returns an error if one of the URLs would send data unencrypted over a network.
+pub(super) fn require_encryption(urls: &[Url]) -> Result<(), Error> {
+    match urls.iter().find(|url| !url.is_private()) {
+        None => Ok(()),
+        Some(url) => Err(Error::message(format!(
+            "refusing to transfer secrets over the unencrypted connection to {}: use https, or run this command on \
+             a replica without --server",
+            url.base
+        ))),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

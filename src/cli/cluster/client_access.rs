@@ -12,7 +12,7 @@ pub(super) fn summary(status: &ClusterStatus, color: bool, program: &str) -> Str
         let holder = match access.virtual_ip_holder {
             Some(id) => format!("held by replica {id}"),
             None if status.outside.is_some() => "holder unknown, because this replica is cut off".to_owned(),
-            None if !super::show::can_write(status) => highlight("not held, because there is no quorum", Color::Red),
+            None if !super::status::can_write(status) => highlight("not held, because there is no quorum", Color::Red),
             None if access.virtual_ip_candidates.is_empty() => highlight("not held", Color::Red),
             None => highlight("not held yet; a move takes up to 5 seconds", Color::Yellow),
         };

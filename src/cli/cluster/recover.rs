@@ -1,7 +1,9 @@
 //! The `cluster recover` command, which creates a new cluster from a surviving replica after the majority is
 //! permanently lost.
 
-use super::{check_data_dir_owner, get_status, show, stateful_set};
+use super::data_dir::check_data_dir_owner;
+use super::stateful_set;
+use super::status::{can_write, get_status};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::table::{Cell, Table, TableStyle};
@@ -59,12 +61,12 @@ async fn running_pod(context: &Context<'_>, config: &quorumscale_config::Config)
         return Ok(None);
     }
     let Ok(status) = get_status(&context.client()?).await else { return Ok(None) };
-    if config.cluster.stateful_set.is_some() && !show::can_write(&status) {
+    if config.cluster.stateful_set.is_some() && !can_write(&status) {
         return Ok(Some(status.answered_by));
     }
     let id = config.cluster.id;
     let healthy_ids: Vec<String> = status.members.iter().filter(|m| m.healthy).map(|m| m.id.to_string()).collect();
-    Err(Error::message(match show::can_write(&status) {
+    Err(Error::message(match can_write(&status) {
         true if config.cluster.stateful_set.is_some() => "the cluster has a quorum: there is nothing to recover".into(),
         true => format!(
             "the cluster has a quorum (replicas {}): there is nothing to recover. To replace a failed replica, use \

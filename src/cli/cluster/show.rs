@@ -1,5 +1,6 @@
 //! Formats the status of the cluster.
 
+use super::status::{can_write, is_cut_off, votes};
 use crate::cli::error::Error;
 use crate::cli::go_format::table_time;
 use crate::cli::table::{Cell, Color, Column, FittedTable, Table, TableStyle, paint};
@@ -80,15 +81,6 @@ fn headline(answer: &ClusterAnswer) -> (String, Color) {
     };
     let tolerates = tolerates(status.failures_tolerated);
     (format!("{label}: {healthy_count} of {total} {replicas}, leader {leader}, {tolerates}"), status_color)
-}
-
-/// Returns whether the cluster can accept writes. The responding replica takes a few seconds to notice a lost quorum,
-/// so this also checks that a majority of the voters is reachable. A replica that serves no clients still stores
-/// writes, so it counts.
-pub(super) fn can_write(status: &ClusterStatus) -> bool {
-    let voters = status.members.iter().filter(|member| votes(member));
-    let (storing, unhealthy): (Vec<_>, Vec<_>) = voters.partition(|member| member.healthy || is_cut_off(member));
-    status.has_quorum && storing.len() > unhealthy.len()
 }
 
 fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
@@ -283,11 +275,6 @@ fn is_healthy(member: &MemberStatus) -> bool {
     member.healthy && member.problems.is_empty()
 }
 
-/// Returns whether the replica responds and follows its leader, but serves no clients.
-fn is_cut_off(member: &MemberStatus) -> bool {
-    member.problems.iter().any(|problem| problem.kind.serves_nobody())
-}
-
 /// Returns "healthy" or "unhealthy", and the names of the replica's problems.
 fn health(member: &MemberStatus) -> String {
     let name = |kind: ProblemKind| if kind == ProblemKind::Other { "see warning" } else { kind.name() };
@@ -299,8 +286,4 @@ fn health(member: &MemberStatus) -> String {
         (false, _) => Some("unhealthy"),
     };
     state.into_iter().chain(problems).collect::<Vec<_>>().join(", ")
-}
-
-fn votes(member: &MemberStatus) -> bool {
-    member.role != "learner"
 }

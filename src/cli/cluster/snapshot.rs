@@ -141,7 +141,7 @@ async fn restore(context: &mut Context<'_>, file: &File, source: &SourceArgs) ->
     let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
         .map_err(|error| Error::message(format!("loading configuration: {error}")))?
         .config;
-    super::check_data_dir_owner(&config.data_dir)?;
+    super::data_dir::check_data_dir_owner(&config.data_dir)?;
     let target = RestoreTarget {
         id: ReplicaId(config.cluster.id),
         data_dir: config.data_dir.clone(),

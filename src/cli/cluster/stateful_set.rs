@@ -1,6 +1,6 @@
 //! The commands for replicas that are pods of a StatefulSet.
 
-use super::check_data_dir_owner;
+use super::data_dir::check_data_dir_owner;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use clap::Args;

@@ -1,6 +1,6 @@
 //! Prepares a cluster for `debug swarm --policy fleet`.
 
-use super::swarm::{CreatedKey, KEY_CONCURRENCY, create_key};
+use super::keys::{CreatedKey, KEY_CONCURRENCY, create_key};
 use crate::cli::client::Client;
 use crate::cli::error::Error;
 use futures::{StreamExt, TryStreamExt};

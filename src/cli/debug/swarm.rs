@@ -1,19 +1,19 @@
 //! The `debug swarm` command, which measures how many clients a cluster can serve.
 
 use super::fleet;
+use super::keys::{CreatedKey, KEY_CONCURRENCY, create_key};
 use super::table::table;
 use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
+use crate::cli::input::read_text;
 use crate::cli::{go_format, users};
 use clap::Args;
 use futures::{StreamExt, TryStreamExt};
 use quorumscale_api::route::V1;
-use quorumscale_api::types::PreAuthKey;
 use quorumscale_config::duration;
 use quorumscale_swarm::{AuthKeys, Dialer, LastPhase, Plan, Progress, Report, SPARES, Server, WorkdayPlan};
-use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -21,10 +21,6 @@ const MAX_NODES: u64 = 500_000;
 /// The latency of each reconnect and each workday operation is kept in memory.
 const MAX_RECONNECTS: u64 = 10_000_000;
 const MAX_WORKDAY: Duration = Duration::from_secs(7 * 24 * 3600);
-/// How many keys are created at the same time.
-pub(super) const KEY_CONCURRENCY: usize = 32;
-/// How long the created keys are valid, in case the command is killed before it deletes them.
-const KEY_LIFETIME: &str = "1h";
 
 #[derive(Debug, Args)]
 pub(super) struct Swarm {
@@ -110,12 +106,6 @@ pub(super) struct Swarm {
     /// Allow load testing servers on other machines
     #[arg(long)]
     yes_really_load: bool,
-}
-
-/// A key that this command created.
-pub(super) struct CreatedKey {
-    id: String,
-    pub key: String,
 }
 
 pub(super) fn run(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
@@ -257,8 +247,7 @@ fn until(phase: &str) -> Result<LastPhase, Error> {
 fn given_keys(given: &str, nodes: usize) -> Result<AuthKeys, Error> {
     let Some(file) = given.strip_prefix('@') else { return Ok(AuthKeys::One(given.into())) };
     let path = std::path::Path::new(file);
-    let text =
-        quorumscale_util::text_file::read(path).map_err(|error| Error::message(go_format::open_error(path, &error)))?;
+    let text = read_text(path)?;
     if quorumscale_api::types::error_text::has_private_key(&text) {
         return Err(Error::message(format!("{file} contains a private key: specify a file of auth keys")));
     }
@@ -284,19 +273,6 @@ async fn create_keys(
     let count = if args.single_use { nodes } else { 1 };
     let make = |_| create_key(client, json!({ "user": user, "reusable": !args.single_use }));
     futures::stream::iter(0..count).map(make).buffer_unordered(KEY_CONCURRENCY).try_collect().await
-}
-
-/// Creates an ephemeral key with the properties in `body`.
-pub(super) async fn create_key(client: &Client, mut body: Value) -> Result<CreatedKey, Error> {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct KeyResponse {
-        pre_auth_key: PreAuthKey,
-    }
-    body["ephemeral"] = true.into();
-    body["expiration"] = json!(crate::cli::preauthkeys::from_now(KEY_LIFETIME)?);
-    let KeyResponse { pre_auth_key } = client.send("creating auth key", V1::createPreAuthKey, &body).await?;
-    Ok(CreatedKey { id: pre_auth_key.id, key: pre_auth_key.key })
 }
 
 fn keys_of(created: &[CreatedKey]) -> AuthKeys {

@@ -2,7 +2,7 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
-use super::ReplicaPaths;
+use super::paths::ReplicaPaths;
 use super::service::{has_service, run};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;

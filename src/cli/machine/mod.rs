@@ -12,7 +12,6 @@ pub(super) use paths::ReplicaPaths;
 pub(super) use service::{start, stop};
 pub(super) use welcome::welcome;
 
-use super::context::Context;
 use super::error::Error;
 use clap::Args;
 use quorumscale_config::ServerUrl;
@@ -75,13 +74,4 @@ fn address_towards(other: SocketAddr) -> Option<IpAddr> {
     let socket = UdpSocket::bind(any).ok()?;
     socket.connect(other).ok()?;
     Some(socket.local_addr().ok()?.ip()).filter(|ip| !ip.is_unspecified())
-}
-
-/// Prints the warnings about a new configuration.
-fn print_warnings(context: &mut Context<'_>, notes: &[quorumscale_config::Notice]) {
-    for note in notes {
-        if let quorumscale_config::Notice::Warning(warning) = note {
-            context.warn(warning);
-        }
-    }
 }

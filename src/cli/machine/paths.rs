@@ -2,7 +2,7 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
-use super::InitialSettings;
+use super::initial_settings::InitialSettings;
 use quorumscale_cluster::NEW_CLUSTER;
 use quorumscale_config::Config;
 use quorumscale_settings::INITIAL_SETTINGS;
@@ -126,7 +126,7 @@ impl ReplicaPaths {
             let _ = fs::remove_file(&new);
             Error::message(format!("the generated configuration is invalid: {error}"))
         })?;
-        super::print_warnings(context, &loaded.notes);
+        print_warnings(context, &loaded.notes);
         if self.config.exists() && fs::read_to_string(&self.config).is_ok_and(|before| before != EXAMPLE) {
             let old = self.config.with_extension("yaml.before");
             fs::rename(&self.config, &old).map_err(|error| failed(&old, &error))?;
@@ -193,4 +193,13 @@ fn chown_contents(directory: &Path, (user, group): (u32, u32)) -> io::Result<()>
 
 fn failed(path: &Path, error: &io::Error) -> Error {
     Error::message(format!("writing {}: {error}", path.display()))
+}
+
+/// Prints the warnings about a new configuration.
+fn print_warnings(context: &mut Context<'_>, notes: &[quorumscale_config::Notice]) {
+    for note in notes {
+        if let quorumscale_config::Notice::Warning(warning) = note {
+            context.warn(warning);
+        }
+    }
 }

@@ -2,7 +2,7 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
-use super::ReplicaPaths;
+use super::paths::ReplicaPaths;
 use super::welcome::welcome;
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt, chown};

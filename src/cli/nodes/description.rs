@@ -1,6 +1,6 @@
 //! The description that `nodes get` shows on a terminal.
 
-use super::get::{Connection, NodeInfo};
+use super::info::{Connection, NodeInfo};
 use super::routes::partition;
 use super::{attributes, health, labels};
 use crate::cli::relative_time;

@@ -1,6 +1,6 @@
 //! The commands that change a node's name, addresses or owner.
 
-use super::{NodeResponse, NodeSelector};
+use super::lookup::{NodeResponse, NodeSelector};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};

@@ -1,6 +1,6 @@
 //! The `nodes expire` command.
 
-use super::{NodeResponse, NodeSelector};
+use super::lookup::{NodeResponse, NodeSelector};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;

@@ -1,6 +1,7 @@
 //! The `nodes list` command.
 
-use super::{NodeList, labels, show, summary};
+use super::lookup::NodeList;
+use super::{labels, show, summary};
 use crate::cli::client::PAGE_SIZE;
 use crate::cli::context::Context;
 use crate::cli::error::Error;

@@ -12,6 +12,7 @@ use crate::cli::table::sanitize;
 use clap::Args;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::{MachineList, Node};
+use serde::Deserialize;
 use std::collections::BTreeSet;
 
 const ACTION: &str = "looking up node";
@@ -74,4 +75,14 @@ async fn suggestion(client: &Client, typed: &str) -> Option<String> {
 fn candidates(nodes: &[Node]) -> String {
     let describe = |node: &Node| format!("ID {}: {} ({})", node.id, node.given_name, node.ip_addresses.join(", "));
     nodes.iter().map(|node| format!("\n  {}", sanitize(&describe(node)))).collect()
+}
+
+#[derive(Deserialize)]
+pub(super) struct NodeResponse {
+    pub node: Node,
+}
+
+#[derive(Deserialize)]
+pub(super) struct NodeList {
+    pub nodes: Vec<Node>,
 }

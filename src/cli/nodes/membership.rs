@@ -1,6 +1,6 @@
 //! The commands that admit a node to the tailnet or remove it.
 
-use super::{NodeResponse, NodeSelector};
+use super::lookup::{NodeResponse, NodeSelector};
 use crate::cli::auth::{RegisteredNode, show_registered};
 use crate::cli::context::Context;
 use crate::cli::error::Error;

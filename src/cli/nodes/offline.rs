@@ -42,7 +42,7 @@ pub(super) async fn absent(context: &mut Context<'_>, args: &Absent) -> Result<(
 #[derive(Debug, Args)]
 pub(super) struct Wake {
     #[command(flatten)]
-    node: super::NodeSelector,
+    node: super::lookup::NodeSelector,
     /// MAC address of the node; it is remembered
     #[arg(long, value_name = "string", default_value = "")]
     mac: String,

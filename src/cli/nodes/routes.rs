@@ -1,7 +1,7 @@
 //! The commands that list, approve and reject routes.
 
-use super::lookup::id_of;
-use super::{NodeList, NodeResponse, NodeSelector, show};
+use super::lookup::{NodeList, NodeResponse, NodeSelector, id_of};
+use super::show;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;

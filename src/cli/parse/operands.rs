@@ -35,7 +35,18 @@ pub(in crate::cli) fn flags(path: &[&str], command: &Command) -> Vec<&'static st
 /// Returns the arguments for a usage line, such as ` NODE NEW_NAME`, if the command has flags that they can replace.
 pub(in crate::cli) fn usage(path: &[&str], command: &Command) -> Option<String> {
     let flags = flags(path, command);
-    (!flags.is_empty()).then(|| crate::cli::help::positionals(&as_arguments(command.clone(), path, &flags)))
+    (!flags.is_empty()).then(|| positionals(&as_arguments(command.clone(), path, &flags)))
+}
+
+/// Returns the positional arguments of a command for its usage line.
+pub(in crate::cli) fn positionals(command: &Command) -> String {
+    let mut shown: Vec<_> = command.get_positionals().filter(|arg| !arg.is_hide_set()).collect();
+    shown.sort_by_key(|arg| arg.get_index());
+    shown.into_iter().map(|arg| format!(" {}", value_name(arg))).collect()
+}
+
+pub(in crate::cli) fn value_name(arg: &Arg) -> String {
+    arg.get_value_names().and_then(|names| names.first()).map_or_else(|| "string".into(), ToString::to_string)
 }
 
 /// Returns the tree for a command line that has its target as an argument, or `None` for any other.

@@ -5,7 +5,7 @@ use super::super::error::Error;
 use super::super::identifier::Identifier;
 use super::super::nodes;
 use super::super::table::{Cell, Table, TableStyle};
-use super::read;
+use crate::cli::input::read_text;
 use clap::Args;
 use quorumscale_api::route::V1;
 use quorumscale_policy::explain::{
@@ -109,7 +109,7 @@ pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Res
 
 fn with_policy(mut body: Value, file: Option<PathBuf>) -> Result<Value, Error> {
     if let Some(file) = file {
-        body["policy"] = json!(read(&file)?);
+        body["policy"] = json!(read_text(&file)?);
     }
     Ok(body)
 }

@@ -3,7 +3,7 @@
 use super::super::context::Context;
 use super::super::error::Error;
 use super::super::table::{Cell, Table};
-use super::read;
+use crate::cli::input::read_text;
 use clap::Args;
 use quorumscale_api::route::V1;
 use quorumscale_policy::explain::PreviewMatch;
@@ -26,7 +26,7 @@ struct Preview {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, args: PreviewArgs) -> Result<(), Error> {
-    let body = json!({ "subject": args.subject, "policy": args.file.as_deref().map(read).transpose()? });
+    let body = json!({ "subject": args.subject, "policy": args.file.as_deref().map(read_text).transpose()? });
     let Preview { matches } = context.client()?.send("previewing policy", V1::previewRules, &body).await?;
     if matches.is_empty() {
         return context.show(format!("No rule applies to {}", args.subject), &matches);

@@ -1,8 +1,8 @@
 //! The `preauthkeys list` command.
 
-use super::expiration;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::key_expiry::expiration;
 use crate::cli::table::{Cell, Column, FittedTable, Table};
 use crate::cli::{go_format, relative_time, suggest};
 use clap::Args;

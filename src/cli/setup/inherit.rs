@@ -6,6 +6,7 @@ use super::source::OpenedBackup;
 use crate::cli::error::Error;
 use crate::cli::machine::InitialSettings;
 use quorumscale_cluster::backup::EncryptionKey;
+use quorumscale_cluster::invite::PEER_PORT;
 use quorumscale_config::ServerUrl;
 use quorumscale_state::State;
 use std::net::{IpAddr, TcpStream, UdpSocket};
@@ -93,8 +94,7 @@ impl OldCluster {
     pub(super) fn check_stopped(&self, new: &EntryPoint, own: IpAddr) -> Result<(), Error> {
         // Every loopback address is local, but a replica there is still another one.
         let is_local = |ip: &IpAddr| !ip.is_loopback() && UdpSocket::bind((*ip, 0)).is_ok();
-        let responds =
-            |ip: &&IpAddr| TcpStream::connect_timeout(&(**ip, super::PEER_PORT).into(), PROBE_TIMEOUT).is_ok();
+        let responds = |ip: &&IpAddr| TcpStream::connect_timeout(&(**ip, PEER_PORT).into(), PROBE_TIMEOUT).is_ok();
         let replica = self.replicas.iter().filter(|ip| **ip != own && !is_local(ip)).find(responds).copied();
         let holder = || new.virtual_ip().filter(|ip| UdpSocket::bind((*ip, 0)).is_err() && new.check_unused().is_err());
         replica.or_else(holder).map_or(Ok(()), |ip| Err(Error::message(format!(

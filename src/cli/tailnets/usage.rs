@@ -1,6 +1,5 @@
 //! The `tailnets usage` command.
 
-use super::mebibytes;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::table::Table;
@@ -72,4 +71,8 @@ pub(super) async fn show(
         table.row(cells.into_iter().map(Into::into).collect());
     }
     context.show(table.render(context.terminal.style()), &usage)
+}
+
+pub(super) fn mebibytes(bytes: Option<u64>) -> String {
+    bytes.map(|bytes| format!("{:.1}", bytes as f64 / f64::from(1 << 20))).unwrap_or_default()
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cli::parse::{self, Parsed, operands};
+use crate::cli::{CATALOG, Cli};
 use clap::Command;
 
 /// The flags that usually select an object.
@@ -17,7 +18,7 @@ fn leaves<'a>(command: &'a Command, path: &[&'a str]) -> Vec<(Vec<&'a str>, &'a 
 
 /// Returns the command that a line is parsed into.
 fn parsed(line: &str) -> String {
-    match parse::parse("headscale", call(line).args.into_iter().map(Into::into).collect()) {
+    match parse::parse::<Cli>(&CATALOG, "headscale", call(line).args.into_iter().map(Into::into).collect()) {
         Ok(Parsed::Command { cli, ignored }) if ignored.is_empty() => format!("{cli:?}"),
         Ok(_) => panic!("{line}: an argument is unused"),
         Err(error) => panic!("{line}: {error}"),
@@ -26,7 +27,7 @@ fn parsed(line: &str) -> String {
 
 #[test]
 fn every_target_flag_can_be_an_argument() {
-    let root = parse::command("headscale");
+    let root = parse::command(&CATALOG, "headscale");
     let mut checked = 0;
     for (path, command) in leaves(&root, &[]) {
         let (name, targets) = (path.join(" "), operands::flags(&path, command));

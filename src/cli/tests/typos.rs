@@ -10,7 +10,7 @@ fn groups(command: &clap::Command, path: &str) -> Vec<String> {
 #[test]
 fn every_group_rejects_unknown_commands() {
     let fake = Fake::responding(200, "{}");
-    let groups = groups(&crate::cli::parse::command("headscale"), "");
+    let groups = groups(&crate::cli::parse::command(&crate::cli::CATALOG, "headscale"), "");
     assert!(groups.contains(&" cluster snapshot".to_owned()), "{groups:?}");
     for group in groups {
         let output = call(&format!("{group} nosuch")).at(&fake);

@@ -35,7 +35,7 @@ pub(super) struct Filter {
 #[derive(Deserialize)]
 struct Page {
     total: usize,
-    users: Vec<super::UserResponse>,
+    users: Vec<super::lookup::UserResponse>,
 }
 
 impl Filter {
@@ -63,7 +63,7 @@ impl Filter {
     async fn searched(&self, client: &Client) -> Result<Option<Vec<User>>, Error> {
         let [search, role, status] =
             [&self.search, &self.role, &self.status].map(|flag| flag.as_deref().unwrap_or_default());
-        let filters = [("q", search), ("role", super::role_name(role)), ("status", status)];
+        let filters = [("q", search), ("role", super::lookup::role_name(role)), ("status", status)];
         if filters.iter().all(|(_, value)| value.is_empty()) {
             return Ok(None);
         }

@@ -10,6 +10,7 @@ use clap::Args;
 use quorumscale_api::route::{Route, V1};
 use quorumscale_api::types::User;
 use quorumscale_api::types::error_text::few;
+use quorumscale_state::Role;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
@@ -153,4 +154,14 @@ fn candidate(user: &User) -> String {
 fn not_found(context: &Context<'_>, user: &str) -> Error {
     let program = context.invocation();
     Error::message(format!("looking up user {user}: user not found; run \"{program} users list\" to see all users"))
+}
+
+/// Returns the current name of a role that may be given by an alias.
+pub(in crate::cli) fn role_name(text: &str) -> &str {
+    text.parse().map_or(text, |role: Role| role.name())
+}
+
+#[derive(Deserialize)]
+pub(super) struct UserResponse {
+    pub user: User,
 }

@@ -3,7 +3,7 @@
 mod move_provider;
 mod offboard;
 
-use super::id_of;
+use super::lookup::id_of;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
@@ -90,7 +90,7 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
         Command::Reset { name } => {
             if super::lookup::find_named(&context.client()?, &name).await?.is_empty() {
                 // This fails with the usual advice about an unknown name.
-                super::preferred_id(context, &name, false).await?;
+                super::lookup::preferred_id(context, &name, false).await?;
             }
             context.require_confirmation(&format!("Delete the passkeys, password and sessions of {name:?}?"))?;
             invite(context, json!({"name": name, "reset": true})).await

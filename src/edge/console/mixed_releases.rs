@@ -38,8 +38,7 @@ mod tests {
     #[test]
     fn only_foreign_assets_are_retried() {
         let own = format!("{ASSET_PREFIX}app.js");
-        for (path, retries) in [("assets/0/app.js", 18), (&own, 0), ("manual/", 0), ("assets/0/a.js?retry=x", 0)]
-        {
+        for (path, retries) in [("assets/0/app.js", 18), (&own, 0), ("manual/", 0), ("assets/0/a.js?retry=x", 0)] {
             let next = |url: &String| next_attempt(&url.parse().expect("a URL"));
             assert_eq!(std::iter::successors(Some(format!("/console/{path}")), next).count() - 1, retries, "{path}");
         }

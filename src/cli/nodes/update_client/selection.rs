@@ -5,7 +5,7 @@ use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
-use crate::cli::nodes::id_of;
+use crate::cli::nodes::lookup::id_of;
 use clap::Args;
 use quorumscale_api::route::{CURRENT_TAILNET, V2};
 use quorumscale_state::NodeId;

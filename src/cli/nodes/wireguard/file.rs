@@ -1,6 +1,6 @@
 //! Reads the peers in `--file`, and combines them with the other flags.
 
-use super::Add;
+use super::args::Add;
 use super::peer_list::{self, ListError};
 use quorumscale_api::types::error_text::few;
 use quorumscale_api::types::wireguard_file::{self, FileError, FilePeer, MAX_FILE, PeerFile, Selection};

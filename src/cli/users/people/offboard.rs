@@ -5,7 +5,7 @@ use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::impact;
 use crate::cli::table::{Table, sanitize};
-use crate::cli::users::id_of;
+use crate::cli::users::lookup::id_of;
 use clap::Args;
 use quorumscale_api::people::lifecycle::{Offboarded, UserAsset, UserAssets};
 use quorumscale_api::route::V1;
