@@ -2,6 +2,7 @@
 
 use super::error::Error;
 use super::table::TableStyle;
+use quorumscale_util::text_file;
 use std::io::{BufRead, ErrorKind, IsTerminal, Write};
 
 /// The streams for prompts and output.
@@ -55,17 +56,20 @@ impl Terminal {
         if !self.is_interactive {
             return None;
         }
-        let _ = write!(self.err, "{question}").and_then(|()| self.err.flush());
-        let mut answer = String::new();
-        self.input.read_line(&mut answer).ok().map(|_| answer.trim().to_owned())
+        self.prompt(question)
     }
 
     /// Asks a yes/no question. Anything other than yes counts as no.
     pub(super) fn confirm(&mut self, question: &str) -> bool {
-        let _ = write!(self.err, "{question} [y/n] ").and_then(|()| self.err.flush());
-        let mut answer = String::new();
-        let answered = self.input.read_line(&mut answer).is_ok();
-        answered && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes" | "sure")
+        let answer = self.prompt(&format!("{question} [y/n] "));
+        answer.is_some_and(|answer| matches!(answer.to_lowercase().as_str(), "y" | "yes" | "sure"))
+    }
+
+    fn prompt(&mut self, question: &str) -> Option<String> {
+        let _ = write!(self.err, "{question}").and_then(|()| self.err.flush());
+        let mut line = Vec::new();
+        self.input.read_until(b'\n', &mut line).ok()?;
+        Some(text_file::decode(line).ok()?.trim().to_owned())
     }
 }
 

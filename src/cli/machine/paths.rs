@@ -72,10 +72,16 @@ impl ReplicaPaths {
         Ok(())
     }
 
+    /// Returns true if the configuration file exists and is not the example. Compares bytes, so that a file in any
+    /// encoding is protected.
+    fn has_own_config(&self) -> bool {
+        fs::read(&self.config).is_ok_and(|bytes| bytes != EXAMPLE.as_bytes())
+    }
+
     /// Describes the files left by another server or an earlier attempt, one per line.
     pub(in crate::cli) fn existing_files(&self) -> Vec<String> {
         let mut found = Vec::new();
-        if fs::read_to_string(&self.config).is_ok_and(|text| text != EXAMPLE) {
+        if self.has_own_config() {
             found.push(format!("{} (configuration)", self.config.display()));
         }
         if self.has_data() {
@@ -127,7 +133,7 @@ impl ReplicaPaths {
             Error::message(format!("the generated configuration is invalid: {error}"))
         })?;
         print_warnings(context, &loaded.notes);
-        if self.config.exists() && fs::read_to_string(&self.config).is_ok_and(|before| before != EXAMPLE) {
+        if self.has_own_config() {
             let old = self.config.with_extension("yaml.before");
             fs::rename(&self.config, &old).map_err(|error| failed(&old, &error))?;
             context.eprintln(&format!("Moved the previous configuration to {}", old.display()));

@@ -448,7 +448,10 @@ fn failed_setup_changes_nothing() {
     assert!(stderr("join qsjoin-x").contains("the token is incomplete or invalid"));
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0, "nothing should be written");
 
-    std::fs::write(&config, "server_url: http://127.0.0.1:8080\n").unwrap();
-    let occupied = stderr("setup --address 127.0.0.1");
-    assert!(occupied.contains("already set up") && occupied.contains("config.yaml (configuration)"), "{occupied}");
+    let text = "\u{feff}server_url: http://127.0.0.1:8080\n";
+    for bytes in [text[3..].into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()] {
+        std::fs::write(&config, bytes).unwrap();
+        let occupied = stderr("setup --address 127.0.0.1");
+        assert!(occupied.contains("already set up") && occupied.contains("config.yaml (configuration)"), "{occupied}");
+    }
 }

@@ -13,16 +13,47 @@ fn wg_quick() -> String {
     )
 }
 
-fn with_file(fake: &Fake, line: &str, name: &str, text: &str) -> Output {
+fn with_file(fake: &Fake, line: &str, name: &str, text: impl AsRef<[u8]>) -> Output {
     let path = fake.path().join(name);
     std::fs::write(&path, text).unwrap();
     call(line).arg(path.to_str().unwrap()).at(fake)
 }
 
 #[test]
+fn files_and_standard_input_may_have_a_byte_order_mark_or_be_utf_16() {
+    let encodings = |text: &str| {
+        let marked = format!("\u{feff}{text}");
+        let utf_16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
+        [utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes), marked.clone().into()]
+    };
+    let bodies = |run: &dyn Fn(&Fake) -> Output| {
+        let fake = Fake::responding(200, "{}");
+        run(&fake);
+        fake.requests().into_iter().map(|request| request.body).collect::<String>()
+    };
+    for (line, text, sent) in [
+        ("policy set -f", "{} // Müller\n", "Müller"),
+        ("settings set dns.base_domain -f", "example.org\n", "example.org"),
+        ("nodes add-wireguard -u alice -f", &wg_quick(), PUBLIC),
+    ] {
+        let expected = bodies(&|fake| with_file(fake, line, "file", text));
+        assert!(expected.contains(sent), "{line}: {expected}");
+        for bytes in encodings(text) {
+            assert_eq!(bodies(&|fake| with_file(fake, line, "file", &bytes)), expected, "{line}");
+        }
+    }
+    let piped = |bytes: &[u8]| bodies(&|fake| call("settings set dns.base_domain -f -").with_input(bytes).at(fake));
+    for bytes in encodings("example.org\n") {
+        assert_eq!(piped(&bytes), piped(b"example.org\n"));
+    }
+    let confirmed = bodies(&|fake| call("cluster upgrade finish").with_input("\u{feff}y\r\n").at(fake));
+    assert!(confirmed.contains("upgrade.hold_format"), "{confirmed}");
+}
+
+#[test]
 fn wg_quick_file_sends_only_public_fields() {
     let fake = Fake::responding(200, r#"{"nodes": [{"id": "7", "givenName": "se-1"}], "warnings": ["no DNS"]}"#);
-    let output = with_file(&fake, "nodes add-wireguard -u alice --dns 10.0.0.53 -f", "SE 1.conf", &wg_quick());
+    let output = with_file(&fake, "nodes add-wireguard -u alice --dns 10.0.0.53 -f", "SE 1.conf", wg_quick());
     let body = fake.only_request().body;
     assert!(!format!("{output:?}{body}").contains("hunter2"), "{output:?} {body}");
     let peer = &serde_json::from_str::<Value>(&body).unwrap()["peers"][0];

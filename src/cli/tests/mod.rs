@@ -38,7 +38,7 @@ struct Output {
 struct Call {
     args: Vec<String>,
     environment: Environment,
-    input: String,
+    input: Vec<u8>,
     color: bool,
     columns: Option<usize>,
 }
@@ -47,7 +47,7 @@ struct Call {
 fn call(line: &str) -> Call {
     let args = std::iter::once("headscale").chain(line.split_whitespace()).map(String::from).collect();
     let environment = Environment { env: Default::default(), directories: Vec::new(), root: false, package: None };
-    Call { args, environment, input: String::new(), color: false, columns: None }
+    Call { args, environment, input: Vec::new(), color: false, columns: None }
 }
 
 impl Call {
@@ -67,8 +67,8 @@ impl Call {
         self
     }
 
-    fn with_input(mut self, input: &str) -> Self {
-        self.input = input.into();
+    fn with_input(mut self, input: impl AsRef<[u8]>) -> Self {
+        self.input = input.as_ref().into();
         self
     }
 
