@@ -7,7 +7,7 @@ use super::tls_files::TlsReload;
 use super::{Routers, StartError, directory_permissions, listen, relay};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Acme, AcmeChallenge, Config, RelayListener, Tls};
-use quorumscale_derp::{PortSharing, serve_shared_relay};
+use quorumscale_derp::{PortSharing, serve_relay};
 use quorumscale_util::supervisor::spawn_until;
 use quorumscale_web::TrustedProxies;
 use socket2::{Domain, Socket, Type};
@@ -136,7 +136,7 @@ impl Sockets {
             && let Some(tls) = parts.listener.clone()
         {
             let router = Listener::Relay.declared(parts.router());
-            spawn_until(stop, serve_shared_relay(listener, tls, parts.relay, router, proxies, sharing));
+            spawn_until(stop, serve_relay(listener, tls, parts.relay, router, proxies, sharing));
         }
         if let Some(socket) = self.stun {
             let stopped = stop.clone();

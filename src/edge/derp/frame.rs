@@ -22,7 +22,6 @@ pub(super) mod kind {
     pub const CLOSE_PEER: u8 = 0x11;
     pub const PING: u8 = 0x12;
     pub const PONG: u8 = 0x13;
-    pub const HEALTH: u8 = 0x14;
     pub const RESTARTING: u8 = 0x15;
 }
 
@@ -161,11 +160,6 @@ pub(super) fn frame(kind: u8, parts: &[&[u8]]) -> Bytes {
 /// Returns a frame that tells a client to stop using this relay for `peer`.
 pub(super) fn peer_gone(peer: &NodeKey, reason: GoneReason) -> Bytes {
     frame(kind::PEER_GONE, &[&peer.0, &[reason as u8]])
-}
-
-/// Returns a frame that reports a problem with this relay. An empty string clears the problem.
-pub(super) fn health(problem: &str) -> Bytes {
-    frame(kind::HEALTH, &[problem.as_bytes()])
 }
 
 /// Returns a frame that announces a relay restart, including when to reconnect and how long to keep trying.

@@ -42,7 +42,7 @@ pub use boundaries::separate_tailnets;
 pub use certificate::{Certificate, CertificateError};
 pub use files::{FileError, load_or_make_key};
 pub use http::router;
-pub use listen::{serve_relay, serve_shared_relay};
+pub use listen::serve_relay;
 pub use map::{
     LoadedMap, MapError, MapLoader, MapSource, MapSources, Mistake, NodeError, ParseError, check_map, keep_current,
     load_and_publish,

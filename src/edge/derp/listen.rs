@@ -33,19 +33,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 ///
 /// `tls` comes from [`super::Certificate::server_config`]. At most 1,024 connections can be in their handshake at a
 /// time. Beyond that, the address with the most connections loses its oldest one. `proxies` can report the client's
-/// address through the PROXY protocol.
+/// address through the PROXY protocol. `sharing` first offers each connection to another service on the same port.
 pub async fn serve_relay(
-    listener: TcpListener,
-    tls: Arc<rustls::ServerConfig>,
-    relay: Relay,
-    router: Router,
-    proxies: Arc<TrustedProxies>,
-) {
-    serve_shared_relay(listener, tls, relay, router, proxies, PortSharing::default()).await;
-}
-
-/// Like [`serve_relay`], but first offers each connection to another service on the same port.
-pub async fn serve_shared_relay(
     listener: TcpListener,
     tls: Arc<rustls::ServerConfig>,
     relay: Relay,

@@ -10,8 +10,8 @@ use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, SourceNetwork};
 use quorumscale_tailcfg::{NodeKey, PrivateKey};
 use std::fmt::Write;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -60,7 +60,6 @@ pub(super) struct Inner {
     pub(super) stopping: CancellationToken,
     pub(super) tasks: TaskTracker,
     handshakes: ConnectionLimiter,
-    problem: Mutex<String>,
 }
 
 /// A permit that a connection holds during its handshake.
@@ -91,7 +90,6 @@ impl Relay {
             stopping: CancellationToken::new(),
             tasks: TaskTracker::new(),
             handshakes: ConnectionLimiter::new(max_handshakes),
-            problem: Mutex::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -109,21 +107,6 @@ impl Relay {
     /// Returns how many nodes are connected.
     pub fn clients(&self) -> usize {
         self.inner.registry.len()
-    }
-
-    /// Reports a problem with this relay to all current and future clients, which show it to their users. An empty
-    /// string clears the problem.
-    pub fn set_problem(&self, problem: &str) {
-        let mut current = self.inner.problem.lock().unwrap_or_else(PoisonError::into_inner);
-        if *current != problem {
-            *current = problem.to_owned();
-            self.inner.registry.notify_all(|| frame::health(problem));
-        }
-    }
-
-    /// Returns the message last passed to [`Relay::set_problem`].
-    pub(super) fn problem(&self) -> String {
-        self.inner.problem.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Rejects new clients, notifies the connected ones of a restart, and closes their connections. Waits at most 3 s.
@@ -153,11 +136,9 @@ pub fn debug_text(relay: &Relay) -> String {
     clients.sort_by_key(|client| client.since);
     let home = |client: &super::registry::RelayClient| client.home.load(Ordering::Relaxed);
     let homes = clients.iter().filter(|client| home(client)).count();
-    let problem = relay.problem();
     let mut text = format!(
-        "relay {}\nproblem: {}\n{} clients, {} connections, {homes} using this as their home relay\n",
+        "relay {}\n{} clients, {} connections, {homes} using this as their home relay\n",
         relay.public_key(),
-        if problem.is_empty() { "none" } else { &problem },
         relay.clients(),
         clients.len(),
     );

@@ -173,10 +173,10 @@ mod tests {
     fn notices_are_bounded() {
         let outbox = SendQueue::default();
         for n in 0..1000u32 {
-            outbox.push_notice(frame::health(&n.to_string()));
+            outbox.push_notice(frame::frame(frame::kind::PING, &[&n.to_be_bytes()]));
         }
         let left = outbox.take_now();
         assert_eq!(left.len(), NOTICES);
-        assert_eq!(left[NOTICES - 1], frame::health("999"));
+        assert_eq!(left[NOTICES - 1], frame::frame(frame::kind::PING, &[&999u32.to_be_bytes()]));
     }
 }

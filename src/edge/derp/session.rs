@@ -182,10 +182,7 @@ fn deliver(
 /// Writes the first frame, followed by queued frames and keep-alives, until the client stops reading or the connection
 /// is closed. Returns the reason.
 async fn write<W: AsyncWrite + Unpin>(relay: &Relay, client: &RelayClient, writer: &mut W) -> String {
-    let problem = relay.problem();
-    let problem = (!problem.is_empty()).then(|| frame::health(&problem));
-    let mut frames: Vec<_> =
-        [handshake::server_info(&relay.inner.key, &client.key)].into_iter().chain(problem).collect();
+    let mut frames = vec![handshake::server_info(&relay.inner.key, &client.key)];
     let mut last = false;
     // Create these once, because registering them for every packet is expensive.
     let keep_alive = KEEP_ALIVE + KEEP_ALIVE_JITTER.mul_f64(rand::random());

@@ -107,7 +107,6 @@ pub use ping::PingOutcome;
 pub use policy_delivery::ListOutdated;
 pub use quorumscale_cluster::C2nError;
 use quorumscale_util::opaque::Opaque;
-pub use quorumscale_util::timer_coalescing::coalesce;
 use quorumscale_util::work::inherit;
 pub use render::{own_profile, profile};
 pub use round_gate::RoundGate;

@@ -38,7 +38,7 @@ pub use peerchange::{KeyExpiry, PeerChange};
 pub use service::ServiceDetails;
 pub use userprofile::{UserProfile, plain};
 
-pub use hostinfo_parse::{MAX_ANNOUNCED, MAX_HOSTINFO};
+pub use hostinfo_parse::MAX_ANNOUNCED;
 pub use one_line::one_line;
 pub use register::{Login, RegisterResponse, RegisteredUser};
 pub use request::{AuthKeyText, MAX_ENDPOINTS, MapRequest, RegisterRequest, RequestError};

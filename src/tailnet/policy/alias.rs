@@ -4,7 +4,7 @@ use super::attr_config::AttrConfig;
 use super::ipset::IpSet;
 use super::posture::{Posture, Postures};
 #[cfg(test)]
-use super::tailnet::{Device, PolicyUser, Tailnet};
+use super::tailnet::{PolicyUser, Tailnet};
 use super::users::{InvalidUser, UserToken};
 use ipnet::IpNet;
 #[cfg(test)]
@@ -320,19 +320,6 @@ impl Alias {
             }
             Self::Member | Self::Any => Some(users.iter().map(|user| user.id).collect()),
             _ => None,
-        }
-    }
-
-    /// Returns whether the alias matches a node by owner or tag. Addresses and `*` never match here.
-    pub fn owns(&self, users: Option<&BTreeSet<UserId>>, device: &Device) -> bool {
-        match self {
-            Self::Tag(tag) => device.has_tag(tag),
-            Self::Tagged => device.user().is_none(),
-            Self::Member => device.user().is_some(),
-            Self::User(_) | Self::Group(_) | Self::UsersOf(_) | Self::Role(_) => {
-                device.user().is_some_and(|user| users.is_some_and(|users| users.contains(&user)))
-            }
-            _ => false,
         }
     }
 }

@@ -220,7 +220,6 @@ fn approvers_match_name_or_tag() {
         let service = state.service("svc:web").expect("the service exists");
         let approves = |id| view.approves_service_host(service, state.node(id).expect("the node exists"));
         assert_eq!([STANDBY, ALICE].map(approves), [expected, false], "{entry}");
-        assert!(view.has_service_approvers());
     }
 }
 

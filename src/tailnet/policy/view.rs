@@ -222,12 +222,8 @@ impl PolicyView {
             .unwrap_or_default()
     }
 
-    /// Like [`PolicyView::filter_parts`], for a node that publishes through the Funnel ingresses at these addresses.
-    pub fn funnel_filter(&self, node: NodeId, ingresses: &[std::net::IpAddr]) -> PacketFilter {
-        self.filter_with_guests(node, ingresses, &[])
-    }
-
-    /// Like [`PolicyView::funnel_filter`], for a node that also has peers in other tailnets.
+    /// Like [`PolicyView::filter_parts`], for a node that publishes through the Funnel ingresses at these addresses, or
+    /// has peers in other tailnets.
     pub fn filter_with_guests(
         &self,
         node: NodeId,
@@ -310,11 +306,6 @@ impl PolicyView {
     pub fn approves_service_host(&self, service: &Service, node: &Node) -> bool {
         let entries = self.policy.service_approvers(&service.name, &service.spec.tags);
         entries.flat_map(|(_, approvers)| approvers).any(|approver| approves_host(approver, node))
-    }
-
-    /// Returns whether `autoApprovers` has any entry for services.
-    pub fn has_service_approvers(&self) -> bool {
-        self.policy.approvers.as_ref().is_some_and(|approvers| !approvers.services.is_empty())
     }
 
     /// Evaluates an SSH session from `source` to `destination` that runs as `local_user`.

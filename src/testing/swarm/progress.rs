@@ -32,11 +32,6 @@ impl Progress {
         Self { shown: std::io::IsTerminal::is_terminal(&std::io::stderr()), bar: Mutex::default() }
     }
 
-    /// Returns a progress display that shows nothing.
-    pub fn silent() -> Self {
-        Self { shown: false, bar: Mutex::default() }
-    }
-
     pub(super) fn start(&self, phase: &'static str, total: usize) -> Arc<Bar> {
         self.done();
         let (done, now) = (AtomicUsize::new(0), Instant::now());

@@ -13,7 +13,6 @@ use axum::extract::{Path, State};
 pub use quorumscale_admin::api_keys::{DEFAULT_LIFETIME, KEY_START};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
-pub use quorumscale_admin::revoked_everywhere;
 use quorumscale_admin::{WriteContext, api_keys, formats};
 use quorumscale_state::{ApiKeyId, Refused, Role, Time, shown_part};
 use schemars::JsonSchema;

@@ -284,7 +284,14 @@ async fn https_source_with_known_ca_is_trusted() {
     let router = Router::new().route("/map", get(|| async { JSON }));
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}/map", listener.local_addr().unwrap());
-    let serving = crate::serve_relay(listener, certificate.server_config().unwrap(), relay, router, Arc::default());
+    let serving = crate::serve_relay(
+        listener,
+        certificate.server_config().unwrap(),
+        relay,
+        router,
+        Arc::default(),
+        Default::default(),
+    );
     let _serving = AbortOnDropHandle::new(tokio::spawn(serving));
 
     let roots = quorumscale_util::tls::TrustStore::with_file(&path).unwrap();

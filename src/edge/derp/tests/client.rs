@@ -55,7 +55,14 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
         let config = certificate.server_config().unwrap();
-        let serving = tokio::spawn(serve_relay(listener, config, relay.clone(), router(relay.clone()), Arc::default()));
+        let serving = tokio::spawn(serve_relay(
+            listener,
+            config,
+            relay.clone(),
+            router(relay.clone()),
+            Arc::default(),
+            Default::default(),
+        ));
         Self { relay, addr, connector: TlsConnector::from(Arc::new(tls)), serving: AbortOnDropHandle::new(serving) }
     }
 

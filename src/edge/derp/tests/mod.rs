@@ -287,18 +287,6 @@ async fn first_frame_must_be_client_info() {
 }
 
 #[tokio::test]
-async fn clients_receive_health_problems() {
-    let server = Server::start(admit_all()).await;
-    let mut early = server.client().await;
-    server.relay.set_problem("no quorum");
-    let mut late = server.client().await;
-    assert_eq!(early.recv().await.unwrap(), (kind::HEALTH, b"no quorum".to_vec()));
-    assert_eq!(late.recv().await.unwrap(), (kind::HEALTH, b"no quorum".to_vec()));
-    server.relay.set_problem("");
-    assert_eq!(early.recv().await.unwrap(), (kind::HEALTH, Vec::new()));
-}
-
-#[tokio::test]
 async fn shutdown_sends_restart_notice() {
     let server = Server::start(admit_all()).await;
     let mut client = server.client().await;

@@ -9,10 +9,26 @@ mod ssh;
 use super::Policy;
 use super::alias::Alias;
 use super::attrs::Attributes;
-use super::tailnet::Tailnet;
+use super::tailnet::{Device, Tailnet};
 use compile::{Entry, Grant};
-use quorumscale_state::ServiceName;
+use quorumscale_state::{ServiceName, UserId};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+impl Alias {
+    /// Returns whether the alias matches a node by owner or tag. Addresses and `*` never match here.
+    pub(super) fn owns(&self, users: Option<&BTreeSet<UserId>>, device: &Device) -> bool {
+        match self {
+            Self::Tag(tag) => device.has_tag(tag),
+            Self::Tagged => device.user().is_none(),
+            Self::Member => device.user().is_some(),
+            Self::User(_) | Self::Group(_) | Self::UsersOf(_) | Self::Role(_) => {
+                device.user().is_some_and(|user| users.is_some_and(|users| users.contains(&user)))
+            }
+            _ => false,
+        }
+    }
+}
 
 /// A policy applied to each node of a tailnet separately. Nodes are identified by index.
 struct Reference {
