@@ -2,7 +2,7 @@
 
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, LiveConfig};
-use quorumscale_dns::provider::DnsProvider;
+use quorumscale_dns::provider::{DnsProvider, ProviderError};
 use quorumscale_state::{LeaseHolder, ReplicaId};
 use quorumscale_util::outbound::is_private;
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,32 +63,44 @@ async fn healthy_addresses(cluster: &Cluster, last_seen: &mut BTreeMap<ReplicaId
     addresses
 }
 
+#[derive(Debug, thiserror::Error)]
+enum PublishError {
+    #[error("its name servers do not respond")]
+    NoResponse,
+    #[error(
+        "it points at {0}, and at no replica of this cluster. Add a replica's address yourself, or set \
+         cluster.client_addresses"
+    )]
+    Foreign(IpAddr),
+    #[error("no healthy replica has an address that clients can reach: set cluster.client_addresses")]
+    NoAddress,
+    #[error(transparent)]
+    Provider(#[from] ProviderError),
+}
+
 async fn publish(
     cluster: &Cluster,
     provider: &DnsProvider,
     name: &str,
     addresses: &BTreeSet<IpAddr>,
-) -> Result<(), String> {
-    let current = provider.addresses(name).await.ok_or("its name servers do not respond")?;
+) -> Result<(), PublishError> {
+    let current = provider.addresses(name).await.ok_or(PublishError::NoResponse)?;
     let own: Vec<_> = cluster.view().replicas().flat_map(|replica| replica.client_addresses.clone()).collect();
     // The name may lead to a proxy, or to the cluster that this one is a copy of.
     if let Some(other) = current.first().filter(|_| !current.iter().any(|ip| own.contains(ip))) {
-        return Err(format!(
-            "it points at {other}, and at no replica of this cluster. Add a replica's address yourself, or set \
-             cluster.client_addresses"
-        ));
+        return Err(PublishError::Foreign(*other));
     }
     let is_public = current.iter().chain(&own).any(|ip| !is_private(*ip) && !ip.is_loopback());
     let usable: Vec<_> = addresses.iter().filter(|ip| !(is_public && (is_private(**ip) || ip.is_loopback()))).collect();
     if usable.is_empty() {
-        return Err("no healthy replica has an address that clients can reach: set cluster.client_addresses".into());
+        return Err(PublishError::NoAddress);
     }
     for (kind, is_ipv4) in [("A", true), ("AAAA", false)] {
         let values: Vec<_> = usable.iter().filter(|ip| ip.is_ipv4() == is_ipv4).map(ToString::to_string).collect();
         let has_family = |all: &[IpAddr]| all.iter().any(|ip| ip.is_ipv4() == is_ipv4);
         // Resolvers would cache an empty response, beyond the replica's return.
         if !values.is_empty() || has_family(&current) && !has_family(&own) {
-            provider.replace(name, kind, &values).await.map_err(|error| error.to_string())?;
+            provider.replace(name, kind, &values).await?;
             tracing::info!(name, ?values, "updated the address records");
         }
     }

@@ -191,12 +191,23 @@ pub(crate) fn explain(error: &io::Error) -> String {
     }
 }
 
-/// Checks that a certificate is valid at this time. The error completes the phrase "the certificate".
-pub fn check_validity(certificate: &CertificateDer<'_>, now: Time) -> Result<(), String> {
-    let parsed = CertificateFields::parse(certificate).ok_or("is malformed")?;
+/// Why a certificate is not valid now. The message completes the phrase "the certificate".
+#[derive(Debug, thiserror::Error)]
+pub enum ValidityError {
+    #[error("is malformed")]
+    Malformed,
+    #[error("is not valid until {0}")]
+    NotYet(Time),
+    #[error("expired at {0}")]
+    Expired(Time),
+}
+
+/// Checks that a certificate is valid at this time.
+pub fn check_validity(certificate: &CertificateDer<'_>, now: Time) -> Result<(), ValidityError> {
+    let parsed = CertificateFields::parse(certificate).ok_or(ValidityError::Malformed)?;
     match [parsed.not_before, parsed.not_after] {
-        [start, _] if now < start => Err(format!("is not valid until {start}")),
-        [_, end] if now > end => Err(format!("expired at {end}")),
+        [start, _] if now < start => Err(ValidityError::NotYet(start)),
+        [_, end] if now > end => Err(ValidityError::Expired(end)),
         _ => Ok(()),
     }
 }

@@ -41,7 +41,8 @@ pub(super) async fn choose(
         return Err(Error::message(problem));
     }
     context.eprintln("Testing the domain's name servers ...");
-    https::check(&resolved.config).await.map_err(Error::message)?.iter().for_each(|note| context.warn(note));
+    let notes = https::check(&resolved.config).await.map_err(|error| Error::message(error.to_string()))?;
+    notes.iter().for_each(|note| context.warn(note));
     let mut covers_server = false;
     if let Some(provider) =
         resolved.config.https().provider.as_ref().filter(|_| entry.url.is_https() && entry.url.ip().is_none())

@@ -93,16 +93,18 @@ pub enum InvalidS3Location {
     HasCredentials,
     #[error("must be a region name such as us-east-1")]
     Region,
+    #[error("needs an endpoint with a host name: use path for an IP address")]
+    Addressing,
 }
 
 impl S3Target {
     /// Fails if the bucket would have to be a subdomain of an IP address.
-    pub fn validated(self) -> Result<Self, &'static str> {
+    pub fn validated(self) -> Result<Self, InvalidS3Location> {
         let service = self.service().parse::<http::Uri>().unwrap_or_default();
         let is_address =
             service.host().is_some_and(|host| host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok());
         if is_address && self.addressing == AddressingStyle::Virtual {
-            return Err("needs an endpoint with a host name: use path for an IP address");
+            return Err(InvalidS3Location::Addressing);
         }
         Ok(self)
     }

@@ -103,7 +103,7 @@ impl Attempt<'_> {
     fn verify(&self, certificates: &[CertificateDer<'_>]) -> Result<Trust, Failure> {
         let [own, chain @ ..] = certificates else { return Ok(Trust::Trusted) };
         let (name, now) = (self.name()?, Time::cluster_now());
-        check_validity(own, now).map_err(Failure::Certificate)?;
+        check_validity(own, now).map_err(|error| Failure::Certificate(error.to_string()))?;
         ParsedCertificate::try_from(own)
             .and_then(|parsed| rustls::client::verify_server_name(&parsed, &name))
             .map_err(|_| Failure::Certificate(format!("is not valid for {}", self.url.host())))?;

@@ -108,10 +108,13 @@ fn parse(text: &str) -> Result<RecordsFile, RecordError> {
     // The file is edited by hand, so comments and trailing commas are allowed.
     let json: Value = jsonc_parser::parse_to_serde_value(text, &jsonc_parser::ParseOptions::default())
         // YAML would misread some mistakes in JSON.
-        .or_else(
-            |error| if text.trim_start().starts_with(['[', '{', '/']) { Err(error.to_string()) } else { yaml(text) },
-        )
-        .map_err(RecordError::Json)?;
+        .or_else(|error| {
+            if text.trim_start().starts_with(['[', '{', '/']) {
+                Err(RecordError::Json(error.to_string()))
+            } else {
+                yaml(text)
+            }
+        })?;
     let Value::Array(items) = json else { return Err(RecordError::NotAList) };
     let mut file = RecordsFile::default();
     for (number, item) in items.iter().enumerate() {
@@ -133,19 +136,14 @@ fn parse(text: &str) -> Result<RecordsFile, RecordError> {
     Ok(file)
 }
 
-fn yaml(text: &str) -> Result<Value, String> {
+fn yaml(text: &str) -> Result<Value, RecordError> {
     let options = serde_saphyr::options! {
         strict_booleans: true,
         with_snippet: false,
         budget: serde_saphyr::budget! { max_total_scalar_bytes: 2 * MAX_FILE as usize },
     };
     serde_saphyr::from_str_with_options(text, options)
-        .map_err(|error| error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
-}
-
-/// Returns the valid records in a file, as [`RecordsFile::read`] does.
-pub async fn read_extra_records(path: &Path) -> Result<Vec<ExtraRecord>, String> {
-    RecordsFile::read(path).await.map(|file| file.records).map_err(|error| error.to_string())
+        .map_err(|error| RecordError::Json(error.render_with_formatter(&serde_saphyr::UserMessageFormatter)))
 }
 
 /// Keeps `settings` in sync with a records file until all receivers are dropped. If the file is empty, invalid or

@@ -26,8 +26,7 @@ pub mod update;
 pub use config::{DnsConfig, Resolver, config};
 pub use doh::{doh_fault, is_next_dns_profile};
 pub use extra_records::{
-    ExtraRecord, ExtraRecordNames, ReadError, RecordError, RecordsFile, parse_extra_records, read_extra_records,
-    watch_extra_records,
+    ExtraRecord, ExtraRecordNames, ReadError, RecordError, RecordsFile, parse_extra_records, watch_extra_records,
 };
 pub use managed::exit_node_entry;
 pub use nameserver::{ResolverProfiles, is_nameserver};

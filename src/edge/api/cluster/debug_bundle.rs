@@ -66,9 +66,12 @@ pub fn share(options: Options, metrics: Live<BTreeMap<String, Number>>) {
 
 pub(super) async fn collect(State(options): State<Arc<Options>>) -> Json<DebugBundle> {
     let replicas = options.cluster.debug_reports().await.into_iter().map(|(id, report)| {
-        let parse = |json: String| serde_json::from_str(&json).map_err(|_| "the replica's report is malformed".into());
-        let report: Result<Value, String> = report.map_err(|error| error.to_string()).and_then(parse);
-        ReplicaEntry { id: id.0, error: report.as_ref().err().cloned(), report: report.ok() }
+        let (report, error) = match report.map(|json| serde_json::from_str(&json)) {
+            Ok(Ok(report)) => (Some(report), None),
+            Ok(Err(_)) => (None, Some("the replica's report is malformed".into())),
+            Err(error) => (None, Some(error.to_string())),
+        };
+        ReplicaEntry { id: id.0, error, report }
     });
     let (created_at, collected_by) = (Time::cluster_now().to_string(), options.cluster.id().0);
     Json(DebugBundle { created_at, collected_by, replicas: replicas.collect() })

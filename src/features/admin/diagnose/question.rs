@@ -27,6 +27,22 @@ pub enum Traffic {
     Ssh(String),
 }
 
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum DestinationError {
+    #[error("expected a name and a port instead of a URL, as in db:443")]
+    Url,
+    #[error("expected a node, a service or an address, as in db:5432, svc:web:443 or root@db")]
+    Syntax,
+    #[error("port must be between 1 and 65535")]
+    Port,
+    #[error("Tailscale SSH only uses TCP port 22; remove the user or the port")]
+    SshPort,
+    #[error("{protocol} requires a port, as in {host}:53")]
+    MissingPort { protocol: String, host: String },
+    #[error("the protocol must be tcp or udp, not {0:?}")]
+    Protocol(String),
+}
+
 impl Question {
     /// Parses `HOST`, `HOST:PORT` or `USER@HOST`.
     pub fn parse(destination: &str, protocol: &str) -> Result<Self, OperationError> {
@@ -36,9 +52,9 @@ impl Question {
         })
     }
 
-    fn read(destination: &str, protocol: &str) -> Result<Self, String> {
+    fn read(destination: &str, protocol: &str) -> Result<Self, DestinationError> {
         if destination.contains("://") {
-            return Err("expected a name and a port instead of a URL, as in db:443".into());
+            return Err(DestinationError::Url);
         }
         let (user, rest) = destination.split_once('@').map_or((None, destination), |(user, rest)| (Some(user), rest));
         let (host, port) = split_port(rest);
@@ -48,18 +64,19 @@ impl Question {
         let label = host.strip_prefix(ServiceName::PREFIX).unwrap_or(host);
         let is_host = host.parse::<IpAddr>().is_ok() || is_name(label, ".-_", MAX_NAME);
         if !is_host || user.is_some_and(|user| !is_name(user, ".-_$", MAX_USER)) {
-            return Err("expected a node, a service or an address, as in db:5432, svc:web:443 or root@db".into());
+            return Err(DestinationError::Syntax);
         }
-        let number =
-            |port: &str| port.parse::<u16>().ok().filter(|port| *port > 0).ok_or("port must be between 1 and 65535");
+        let number = |port: &str| port.parse::<u16>().ok().filter(|port| *port > 0).ok_or(DestinationError::Port);
         let traffic = match (user, port.map(number).transpose()?, protocol.to_ascii_lowercase().as_str()) {
             (Some(user), None | Some(SSH_PORT), "" | "tcp") => Traffic::Ssh(user.into()),
-            (Some(_), ..) => return Err("Tailscale SSH only uses TCP port 22; remove the user or the port".into()),
+            (Some(_), ..) => return Err(DestinationError::SshPort),
             (None, None, "") => Traffic::Ping,
             (None, Some(port), "" | "tcp") => Traffic::Tcp(port),
             (None, Some(port), "udp") => Traffic::Udp(port),
-            (None, None, "tcp" | "udp") => return Err(format!("{protocol} requires a port, as in {host}:53")),
-            _ => return Err(format!("the protocol must be tcp or udp, not {:?}", format!("{protocol:.20}"))),
+            (None, None, "tcp" | "udp") => {
+                return Err(DestinationError::MissingPort { protocol: protocol.into(), host: host.into() });
+            }
+            _ => return Err(DestinationError::Protocol(format!("{protocol:.20}"))),
         };
         Ok(Self { host: host.to_ascii_lowercase(), traffic })
     }
@@ -143,7 +160,7 @@ mod tests {
             ("db:1", "sctp", "not \"sctp\""),
             ("root@db:2222", "", "only uses TCP port 22"),
         ] {
-            let error = Question::read(text, protocol).unwrap_err();
+            let error = Question::read(text, protocol).unwrap_err().to_string();
             assert!(error.contains(reason), "{text}: {error}");
         }
     }

@@ -7,6 +7,7 @@ use crate::{LocalSettings, Options, WriteContext};
 use quorumscale_cluster::Concern;
 use quorumscale_config::https::{PROVIDERS, is_secret};
 use quorumscale_config::{Config, key};
+use quorumscale_dns::provider::ProviderError;
 use quorumscale_dns::{Certificates, delegation};
 use quorumscale_settings::Changes;
 use schemars::JsonSchema;
@@ -171,10 +172,10 @@ fn is_inherited(options: &Options, local: Option<&LocalSettings>) -> bool {
 }
 
 /// Returns the remaining steps for a configuration, or the provider's refusal.
-pub async fn check(config: &Config) -> Result<Vec<String>, String> {
+pub async fn check(config: &Config) -> Result<Vec<String>, ProviderError> {
     let domain = &config.dns.base_domain;
     match (config.provider_for_nodes(), &config.dns.authoritative) {
-        (Some(provider), _) => provider.test(domain).await.map_err(|error| error.to_string()),
+        (Some(provider), _) => provider.test(domain).await,
         (None, Some(own)) => {
             Ok(delegation::problem(domain, &own.zone.name_servers, &own.resolvers).await.into_iter().collect())
         }

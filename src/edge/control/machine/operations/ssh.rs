@@ -12,10 +12,9 @@ use quorumscale_state::people::accounts;
 use quorumscale_state::{AuthId, Authorized, Command, NodeId, Owner, Refused, SshCheck, SshVerdict, State, Time};
 use quorumscale_util::live::Live;
 use serde::{Deserialize, Serialize};
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
-
-const NOT_ALLOWED: &str = "The policy does not allow this session.";
 
 /// How long a check remains pending. Matches the default lifetime of a login.
 const LIFETIME: Duration = Duration::from_secs(15 * 60);
@@ -82,6 +81,17 @@ pub enum SshActionError {
     Unavailable(String),
 }
 
+/// Why a session may not start. The user's terminal shows the message.
+#[derive(Debug, thiserror::Error)]
+enum Denied {
+    #[error("The policy does not allow this session.")]
+    NotAllowed,
+    #[error("The {0} node has no access to the tailnet.")]
+    NoAccess(&'static str),
+    #[error("This session was rejected by an administrator.")]
+    Rejected,
+}
+
 impl SshSessions {
     pub async fn action(
         &self,
@@ -99,20 +109,20 @@ impl SshSessions {
         let session = SshSession { source, destination, local_user: &query.local_user };
         let ends = match session.authorize(&view) {
             Ok(ends) => ends,
-            Err(reason) => return Ok(refuse(&reason)),
+            Err(reason) => return Ok(refuse(reason)),
         };
         if let Some(id) = self.matching_check(&view, &session, &query.auth_id) {
             session.log(&id, "SSH action follow-up");
             let view = self.logins.ssh_decided(&self.cluster, &id, self.time_limit).await;
             let ends = match session.authorize(&view) {
                 Ok(ends) => ends,
-                Err(reason) => return Ok(refuse(&reason)),
+                Err(reason) => return Ok(refuse(reason)),
             };
             return match view.ssh_check(&id).map(|check| check.verdict) {
                 Some(SshVerdict::Waiting) => {
                     Ok(SshAction { hold_and_delegate: session.url(&id), ..SshAction::default() })
                 }
-                Some(SshVerdict::Rejected) => Ok(refuse("This session was rejected by an administrator.")),
+                Some(SshVerdict::Rejected) => Ok(refuse(Denied::Rejected)),
                 // The policy may have changed while the request waited.
                 Some(SshVerdict::Approved) => self.decide(&view, &session, ends, true).await,
                 None => self.decide(&view, &session, ends, false).await,
@@ -149,7 +159,7 @@ impl SshSessions {
             }
         };
         match policy.ssh_answer(source.id, destination.id, session.local_user) {
-            SshAnswer::Denied => Ok(refuse(NOT_ALLOWED)),
+            SshAnswer::Denied => Ok(refuse(Denied::NotAllowed)),
             SshAnswer::Accepted => Ok(accept(recording)),
             SshAnswer::Checked(_) if approved => Ok(accept(recording)),
             SshAnswer::Checked(period) if session.is_approved(view, period) => Ok(accept(recording)),
@@ -197,7 +207,7 @@ impl SshSessions {
             // Reject the session, because the client would retry an error indefinitely.
             Err(WriteError::Refused(
                 refused @ (Refused::TooManySshChecks(_) | Refused::NodeNotFound | Refused::Conflict(_)),
-            )) => Ok(refuse(&refused.to_string())),
+            )) => Ok(refuse(refused)),
             Err(error) => Err(SshActionError::Unavailable(error.to_string())),
         }
     }
@@ -225,10 +235,10 @@ impl SshSession<'_> {
     }
 
     /// Returns the source and the destination, or the reason for a rejection that no rule or approval overrides.
-    fn authorize<'v>(&self, view: &'v State) -> Result<[Authorized<'v>; 2], String> {
+    fn authorize<'v>(&self, view: &'v State) -> Result<[Authorized<'v>; 2], Denied> {
         let end = |name, id| {
-            let node = view.node(id).ok_or(NOT_ALLOWED)?;
-            view.authorize(node, now(view)).map_err(|_| format!("The {name} node has no access to the tailnet."))
+            let node = view.node(id).ok_or(Denied::NotAllowed)?;
+            view.authorize(node, now(view)).map_err(|_| Denied::NoAccess(name))
         };
         Ok([end("source", self.source)?, end("destination", self.destination)?])
     }
@@ -265,7 +275,7 @@ fn has_account(view: &State, node: NodeId) -> bool {
     view.node(node).is_some_and(|node| matches!(node.owner, Owner::User(user) if accounts::get(view, user).is_some()))
 }
 
-fn refuse(reason: &str) -> SshAction {
+fn refuse(reason: impl Display) -> SshAction {
     SshAction { reject: true, message: format!("# {reason}\r\n"), ..SshAction::default() }
 }
 
