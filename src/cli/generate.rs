@@ -35,7 +35,7 @@ pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> 
             let key = PrivateKey::generate().reveal();
             context.show(key.clone(), &json!({ "private_key": key }))
         }
-        Command::Config => context.terminal.print(quorumscale_config::EXAMPLE),
+        Command::Config => context.terminal.print(&quorumscale_config::example()),
         Command::Man(man) => man::run(context, &man),
         Command::Reference(reference) => reference::run(context, &reference),
         Command::Secret => {

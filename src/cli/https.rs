@@ -76,7 +76,7 @@ impl Choices {
                 .insert(name.into(), value.strip_prefix('@').map_or(Ok(value.into()), read)?.trim().into());
         }
         if !["", REPLICAS].contains(&setup.method.as_str()) {
-            let kind = ProviderKind::named(&setup.method).map_err(Error::message)?;
+            let kind = ProviderKind::named(&setup.method).map_err(|error| Error::message(error.to_string()))?;
             for &field in if context.can_ask() { kind.required } else { &[] } {
                 let question = format!("{field} for {}: ", kind.title);
                 let answer = || {

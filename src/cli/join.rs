@@ -73,7 +73,9 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
     new.peers = peers(&welcome, &new);
     new.virtual_ip = NewReplica::virtual_ip_in(&welcome.configuration);
     let member = welcome.from.parse().ok().map(|address: SocketAddr| address.ip());
-    let text = new.joining_file("quorumscale join", &welcome.configuration, member).map_err(Error::message)?;
+    let text = new
+        .joining_file("quorumscale join", &welcome.configuration, member)
+        .map_err(|error| Error::message(error.to_string()))?;
     paths.write_secret(&welcome.secret)?;
     let config = paths.write_config(context, &text)?;
     context.eprintln(&format!("Wrote {}", paths.config.display()));

@@ -1,93 +1,113 @@
-//! Extracts the documentation for each key from the comments in `config-example.yaml`.
+//! Generates `config-example.yaml` from the declarations.
 
-use super::keys;
+use crate::key;
+use crate::settings::{DefaultValue, Kind, Setting};
+use crate::tree::Value;
 
-/// The example file, as shipped in the repository and in packages.
-pub const TEXT: &str = include_str!("../../config-example.yaml");
+const WIDTH: usize = 100;
 
-/// The documentation for one key.
-#[derive(Debug)]
-pub(super) struct ExampleEntry {
-    pub(super) path: String,
-    /// The comment above the key as a single paragraph, excluding any note about the default.
-    pub(super) description: String,
-    /// The value as written in the file.
-    pub(super) value: String,
-    /// The default described in the comment, or `None` if `value` is the default.
-    pub(super) default: Option<String>,
+const HEAD: &str = "\
+# An example Quorumscale configuration, as printed by \"quorumscale generate config\". The keys are
+# compatible with Headscale's, with additions such as data_dir and cluster. All keys are optional.
+# Each is shown with its default value, unless its comment gives a different default. To set a key,
+# remove the \"#\" in front of it and of its sections.
+#
+# Relative paths are resolved against this file's directory. The environment variables
+# QUORUMSCALE_KEY and HEADSCALE_KEY override a key: uppercase the key, replace dots with \"_\", and
+# separate list items with spaces. Run \"quorumscale configtest\" to validate a file.
+#
+# Tailnet-wide settings can also be stored in the cluster, where they override this file and take
+# effect without a restart. See \"quorumscale settings list\".
+";
+
+/// The keys that come first and are not commented out, so that the file runs a local server as it is.
+const ACTIVE: [&Setting; 5] = [
+    key::SERVER_URL.setting,
+    key::LISTEN_ADDR.setting,
+    key::METRICS_LISTEN_ADDR.setting,
+    key::DATA_DIR.setting,
+    key::UNIX_SOCKET.setting,
+];
+
+/// The comments above sections.
+const INTRODUCTIONS: [(&str, &str); 5] = [
+    (
+        "limits",
+        "Limits for unauthenticated clients. An address is an IPv4 address or an IPv6 /64. Behind trusted_proxies, the \
+         client's own address is used. Authenticated nodes are never limited by address.",
+    ),
+    ("funnel", "This replica's Funnel ingress, which only runs after \"quorumscale funnel enable\"."),
+    ("cluster", "Replication settings. Without this section, the server runs as a single replica."),
+    ("oidc", "Login through an OpenID Connect identity provider (docs/guides/oidc.md)."),
+    ("cli", "How the CLI connects to a server."),
+];
+
+/// Renders a configuration file that documents every key.
+pub fn example() -> String {
+    let others = crate::settings::per_replica::ALL.iter().copied().chain(Setting::all());
+    let settings: Vec<_> = ACTIVE.into_iter().chain(others.filter(|setting| !is_active(setting))).collect();
+    HEAD.to_owned() + &section("", &settings)
 }
 
-/// Returns the keys in file order, including commented-out ones. Consecutive keys share the comment above them.
-pub(super) fn entries() -> Vec<ExampleEntry> {
-    let mut found = Vec::new();
-    // The enclosing sections and their indentation.
-    let mut sections: Vec<(usize, String)> = Vec::new();
-    let (mut comment, mut comment_is_used) = (String::new(), false);
-    for line in TEXT.lines() {
-        let (indent, text) = strip_comment_marker(line);
-        let Some((path, value)) = key(&mut sections, indent, text) else {
-            // A leading dash marks an item of the preceding list.
-            if line.trim_start().starts_with('#') && !text.starts_with("- ") {
-                if std::mem::take(&mut comment_is_used) {
-                    comment.clear();
-                }
-                comment = format!("{comment} {text}").trim().to_owned();
-            } else if line.trim().is_empty() {
-                comment.clear();
-            }
+fn is_active(setting: &Setting) -> bool {
+    ACTIVE.iter().any(|active| active.key == setting.key)
+}
+
+/// Renders keys that all start with `prefix`.
+fn section(prefix: &str, settings: &[&Setting]) -> String {
+    let indent = "  ".repeat(prefix.matches('.').count());
+    let (mut text, mut rest) = (String::new(), settings.to_vec());
+    while let Some(&first) = rest.first() {
+        if prefix.is_empty() {
+            text.push('\n');
+        }
+        let name = &first.key[prefix.len()..];
+        let Some((name, _)) = name.split_once('.') else {
+            text += &entry(&indent, name, rest.remove(0));
             continue;
         };
-        if keys::find(&path).is_some() {
-            found.push(entry(path, value, &comment));
-        }
-        // The comment also applies to the following keys, until a new comment starts.
-        comment_is_used = true;
+        let path = format!("{prefix}{name}");
+        text.extend(INTRODUCTIONS.iter().find(|(it, _)| *it == path).map(|(_, words)| comment(&indent, words)));
+        let inner = format!("{path}.");
+        let members: Vec<_> = rest.extract_if(.., |setting| setting.key.starts_with(&inner)).collect();
+        text += &format!("{indent}#{name}:\n{}", section(&inner, &members));
     }
-    found
+    text
 }
 
-/// Strips any comment markers from a line such as `#   id: 1` and returns the resulting indentation and text.
-fn strip_comment_marker(line: &str) -> (usize, &str) {
-    let text = line.trim_start();
-    let indent = line.len() - text.len();
-    match text.strip_prefix("# ") {
-        Some(rest) => {
-            let (inner, text) = strip_comment_marker(rest);
-            (indent + inner, text)
-        }
-        None => (indent, text.trim_end()),
-    }
-}
-
-/// Returns the path and value if the line sets a known key or starts a section.
-fn key<'a>(sections: &mut Vec<(usize, String)>, indent: usize, text: &'a str) -> Option<(String, &'a str)> {
-    let (name, value) = text.split_once(':')?;
-    if name.is_empty() || !name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_') {
-        return None;
-    }
-    let above = sections.iter().rev().find(|(outer, _)| *outer < indent);
-    let path = above.map_or_else(|| name.to_owned(), |(_, section)| format!("{section}.{name}"));
-    let is_known = keys::find(&path).is_some() || keys::is_section(&path);
-    if !is_known {
-        return None;
-    }
-    sections.retain(|(outer, _)| *outer < indent);
-    sections.push((indent, path.clone()));
-    Some((path, value.trim()))
-}
-
-fn entry(path: String, value: &str, comment: &str) -> ExampleEntry {
-    let value = value.to_owned();
-    // Match "(default: the address in peers)" or a sentence that starts with "Default:".
-    let parenthetical =
-        comment.split_once("(default: ").and_then(|(before, rest)| Some((before, rest.split_once(')')?)));
-    let sentence = || {
-        let (before, rest) = comment.split_once("Default: ")?;
-        Some((before, rest.split_once(". ").unwrap_or((rest.trim_end_matches('.'), ""))))
+fn entry(indent: &str, name: &str, setting: &Setting) -> String {
+    let description = setting.description;
+    let (about, shown) = match setting.default {
+        DefaultValue::Value(value) => (description.into(), Some(value)),
+        DefaultValue::Derived(default) => (format!("{description} Default: {default}."), setting.example),
+        DefaultValue::Unset if setting.example.is_some() => (format!("{description} Default: none."), setting.example),
+        DefaultValue::Unset => (description.into(), None),
     };
-    let Some((before, (default, after))) = parenthetical.or_else(sentence) else {
-        return ExampleEntry { path, description: comment.into(), value, default: None };
+    let value = match (setting.kind, shown.unwrap_or_default()) {
+        (Kind::Boolean, "") => " true".into(),
+        (Kind::List, items) => format!(" [{}]", Vec::from_iter(items.split_whitespace().map(scalar)).join(", ")),
+        (Kind::Structure | Kind::Providers | Kind::DnsProvider, block) => {
+            block.lines().map(|line| format!("\n{indent}#  {line}")).collect()
+        }
+        (_, text) => format!(" {}", scalar(text)),
     };
-    let description = format!("{} {after}", before.trim_end()).replace(" .", ".").trim().to_owned();
-    ExampleEntry { path, description, value, default: Some(default.into()) }
+    format!("{}{indent}{}{name}:{value}\n", comment(indent, &about), if is_active(setting) { "" } else { "#" })
+}
+
+/// Quotes a text if YAML would read it as something else.
+fn scalar(text: &str) -> String {
+    let is_octal = text.len() > 1 && text.starts_with('0');
+    let is_plain = !is_octal && !text.starts_with(':') && Value::parse(text) == Ok(Value::Text(text.into()));
+    if is_plain { text.into() } else { format!("{text:?}") }
+}
+
+fn comment(indent: &str, text: &str) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut().filter(|line| line.len() + word.len() < WIDTH) {
+            Some(line) => *line += &format!(" {word}"),
+            None => lines.push(format!("{indent}# {word}")),
+        }
+    }
+    lines.join("\n") + "\n"
 }

@@ -4,8 +4,9 @@
 use super::build::general;
 use super::load::{Environment, LoadError, origin};
 use super::reader::Reader;
-use super::{Config, NodeRules, Prefixes, duration};
+use super::{Config, NodeRules, Prefixes, duration, key};
 use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::text_file;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -138,19 +139,15 @@ impl Predecessor {
         };
         let is_single =
             own.cluster.stateful_set.is_none() && own.cluster.peers.iter().all(|peer| peer.id == own.cluster.id);
-        let is_replaced_in_place = imports_on_start(&mut reader) && is_single && !is_packaged && !may_be_running;
+        let is_replaced_in_place = own.get(key::IMPORT_ON_START) && is_single && !is_packaged && !may_be_running;
         Some(Self { config, is_replaced_in_place })
     }
-}
-
-pub(super) fn imports_on_start(reader: &mut Reader) -> bool {
-    reader.boolean("import_on_start").unwrap_or(true)
 }
 
 /// Returns the OIDC login lifetime, which defaults to 180 days in Headscale 0.28.
 fn provider_expiry(reader: &mut Reader) -> Option<String> {
     let has_provider = reader.non_empty("oidc.issuer").is_some();
-    let by_token = reader.boolean("oidc.use_expiry_from_token").unwrap_or(false);
+    let by_token = reader.get(key::OIDC_USE_EXPIRY_FROM_TOKEN);
     let expiry = reader.non_empty("oidc.expiry").unwrap_or_else(|| "180d".into());
     let never_expires = duration::prometheus(&expiry).is_ok_and(|expiry| expiry.is_zero());
     (has_provider && !by_token && !never_expires && !reader.is_set("node.expiry")).then_some(expiry)
@@ -195,7 +192,7 @@ fn postgres(reader: &mut Reader) -> HeadscalePostgres {
 /// must supply it for the import.
 fn password(text: String, directory: &Path) -> Sensitive<String> {
     let text = Sensitive::new(text);
-    match text.strip_prefix("file:").map(|path| std::fs::read_to_string(directory.join(path)).unwrap_or_default()) {
+    match text.strip_prefix("file:").map(|path| text_file::read(&directory.join(path)).unwrap_or_default()) {
         Some(content) => Sensitive::new(Sensitive::new(content).trim().to_owned()),
         None => text,
     }

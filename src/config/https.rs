@@ -50,12 +50,15 @@ const fn kind(
     ProviderKind { name, title, required, optional, url }
 }
 
+/// A name that is not in [`PROVIDERS`].
+#[derive(Debug, thiserror::Error)]
+#[error("unknown DNS provider \"{:.20}\": use {}", .0, PROVIDERS.map(|kind| kind.name).join(", "))]
+pub struct UnknownProvider(String);
+
 impl ProviderKind {
-    pub fn named(name: &str) -> Result<&'static Self, String> {
+    pub fn named(name: &str) -> Result<&'static Self, UnknownProvider> {
         let found = PROVIDERS.iter().find(|kind| kind.name.eq_ignore_ascii_case(&name.replace('-', "")));
-        found.ok_or_else(|| {
-            format!("unknown DNS provider \"{name:.20}\": use {}", PROVIDERS.map(|kind| kind.name).join(", "))
-        })
+        found.ok_or_else(|| UnknownProvider(name.into()))
     }
 }
 

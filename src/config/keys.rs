@@ -1,6 +1,7 @@
-//! The known configuration keys and their support status.
+//! The known configuration keys: the declared ones, and those of Headscale that are ignored or have another name here.
 
 use super::settings::{Kind, Setting};
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 /// A configuration key.
@@ -55,102 +56,20 @@ impl Key {
     }
 }
 
-/// All keys: the tailnet-wide settings, followed by the file-only keys.
+/// All keys, starting with the declared ones.
 pub(super) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    let status = |kind| if matches!(kind, Kind::Structure | Kind::Providers) { SupportedMap } else { Supported };
-    Setting::all().map(|setting| key(setting.key, status(setting.kind))).chain(FILE_KEYS.iter().copied()).collect()
+    let declared = Setting::declared().map(|setting| match setting.kind {
+        Kind::Structure | Kind::Providers | Kind::DnsProvider => key(setting.key, SupportedMap),
+        _ => key(setting.key, Supported),
+    });
+    declared.chain(UNDECLARED.iter().copied()).collect()
 });
 
-/// The keys that only a file or the environment can set.
-const FILE_KEYS: &[Key] = &[
-    key("listen_addr", Supported),
-    key("metrics_listen_addr", Supported),
-    key("trusted_proxies", Supported),
-    key("trusted_hosts", Supported),
-    key("console.enabled", Supported),
-    key("console.admins", Supported),
-    key("console.viewers", Supported),
-    key("data_dir", Supported),
-    key("import_on_start", Supported),
-    key("offline_grace", Supported),
-    key("unix_socket", Supported),
-    key("unix_socket_permission", Supported),
-    key("noise.private_key_path", Supported),
-    key("tls_cert_path", Supported),
-    key("tls_key_path", Supported),
-    key("cluster.id", Supported),
-    key("cluster.listen_addr", Supported),
-    key("cluster.advertise_addr", Supported),
-    key("cluster.peers", SupportedMap),
-    key("cluster.initial_state", Supported),
-    key("cluster.stateful_set.pod_name", Supported),
-    key("cluster.stateful_set.peer_address", Supported),
-    key("cluster.stateful_set.replicas_path", Supported),
-    key("cluster.stateful_set.bootstrap_until", Supported),
-    key("cluster.secret_path", Supported),
-    key("cluster.previous_secret_path", Supported),
-    key("cluster.client_addresses", Supported),
-    key("cluster.virtual_ip_interface", Supported),
-    key("cluster.backup.key_path", Supported),
-    key("cluster.heartbeat_interval", Supported),
-    key("cluster.snapshot_every", Supported),
-    key("cluster.keep_log", Supported),
-    key("cluster.scrub_interval", Supported),
-    key("cluster.disk_reserve", Supported),
-    key("cluster.slow_sync", Supported),
-    key("cluster.election_timeout_min", Supported),
-    key("cluster.election_timeout_max", Supported),
-    key("limits.connections", Supported),
-    key("limits.strangers", Supported),
-    key("limits.handshakes", Supported),
-    key("limits.handshakes_per_address", Supported),
-    key("limits.failed_keys_per_minute", Supported),
-    key("limits.lookups_per_minute", Supported),
-    key("limits.relay_handshakes", Supported),
-    key("limits.peer_handshakes", Supported),
-    key("limits.pending_logins_per_address", Supported),
-    key("limits.pending_logins", Supported),
-    key("funnel.listen_addr_443", Supported),
-    key("funnel.listen_addr_8443", Supported),
-    key("funnel.listen_addr_10000", Supported),
-    key("funnel.public_addresses", Supported),
-    key("funnel.tailscaled_path", Supported),
-    key("funnel.wireguard_port", Supported),
-    key("funnel.max_connections", Supported),
-    key("funnel.max_connections_per_node", Supported),
-    key("funnel.max_connections_per_address", Supported),
-    key("funnel.idle_timeout", Supported),
-    key("derp.server.enabled", Supported),
-    key("derp.server.listen_addr", Supported),
-    key("derp.server.hostname", Supported),
-    key("derp.server.advertise_port", Supported),
-    key("derp.server.advertise_stun_port", Supported),
-    key("derp.server.region_id", Supported),
-    key("derp.server.region_code", Supported),
-    key("derp.server.region_name", Supported),
-    key("derp.server.verify_clients", Supported),
-    key("derp.server.stun_listen_addr", Supported),
-    key("derp.server.private_key_path", Supported),
-    key("derp.server.automatically_add_embedded_derp_region", Supported),
-    key("derp.server.ipv4", Supported),
-    key("derp.server.ipv6", Supported),
+const UNDECLARED: &[Key] = &[
+    // Undocumented, because it exists only for external test suites.
     key("derp.server.insecure_for_tests", Supported),
     key("derp.server.stun.enabled", Ignored("set derp.server.stun_listen_addr to an empty string to disable STUN")),
-    key("derp.paths", Supported),
     key("ephemeral_node_inactivity_timeout", Alias("node.ephemeral.inactivity_timeout")),
-    key("dns.extra_records_path", Supported),
-    key("dns.authoritative.listen_addr", Supported),
-    key("dns.authoritative.resolvers", Supported),
-    key("dns.challenge_command", Supported),
-    key("policy.mode", Supported),
-    key("policy.path", Supported),
-    key("log.level", Supported),
-    key("log.format", Supported),
-    key("cli.address", Supported),
-    key("cli.api_key", Supported),
-    key("cli.timeout", Supported),
-    key("cli.insecure", Supported),
-    key("cli.json_as_of", Supported),
     key("preauth_keys.revoked_retention", Ignored("revoked keys are always kept for a week")),
     key("disable_check_updates", Ignored("this server never checks for updates")),
     key("database.type", Ignored(NO_DATABASE)),
@@ -175,22 +94,12 @@ const FILE_KEYS: &[Key] = &[
     key("tuning.batch_change_delay", Ignored(NO_TUNING)),
     key("tuning.node_mapsession_buffered_chan_size", Ignored(NO_TUNING)),
     key("tuning.batcher_workers", Ignored(NO_TUNING)),
-    key("tuning.register_cache_expiration", Supported),
     key("tuning.register_cache_max_entries", Ignored(NO_TUNING)),
     key("tuning.node_store_batch_size", Ignored(NO_TUNING)),
     key("tuning.node_store_batch_timeout", Ignored(NO_TUNING)),
     // A custom address suggests that remote scripts depend on gRPC.
     key("grpc_listen_addr", Unsupported { reason: NO_GRPC, defaults: &["127.0.0.1:50443"] }),
     key("grpc_allow_insecure", Ignored(NO_GRPC)),
-    key("acme_url", Supported),
-    key("acme_email", Supported),
-    key("acme_profile", Supported),
-    key("acme_eab_kid", Supported),
-    key("acme_eab_hmac_key", Supported),
-    key("tls_letsencrypt_hostname", Supported),
-    key("tls_letsencrypt_cache_dir", Supported),
-    key("tls_letsencrypt_challenge_type", Supported),
-    key("tls_letsencrypt_listen", Supported),
     key("tls.cert_path", Synonym("tls_cert_path")),
     key("tls.key_path", Synonym("tls_key_path")),
     key("tls.acme.url", Synonym("acme_url")),
@@ -201,8 +110,6 @@ const FILE_KEYS: &[Key] = &[
     key("tls.acme.http_listen", Synonym("tls_letsencrypt_listen")),
     key("tailsql.enabled", Unsupported { reason: NO_TAILSQL, defaults: &["false"] }),
     key("tailsql.state_dir", Ignored(NO_TAILSQL)),
-    key("oidc.only_start_if_oidc_is_available", Supported),
-    key("oidc.client_secret_path", Supported),
     key("acl_policy_path", Renamed("policy.path")),
     key("dns_config.magic_dns", Renamed("dns.magic_dns")),
     key("dns_config.base_domain", Renamed("dns.base_domain")),
@@ -242,24 +149,7 @@ pub(super) fn is_section(path: &str) -> bool {
 
 /// Suggests the known key or section closest to a misspelled `path`.
 pub(super) fn nearest(path: &str) -> Option<&'static str> {
-    let usable = KEYS.iter().filter(|key| !matches!(key.status, Renamed(_) | Removed(_)));
-    let sections = [
-        "cluster",
-        "cluster.autopilot",
-        "cluster.backup",
-        "limits",
-        "devices",
-        "noise",
-        "prefixes",
-        "derp",
-        "derp.server",
-        "node",
-        "dns",
-        "dns.authoritative",
-        "dns.nameservers",
-        "policy",
-    ];
-    let sections =
-        sections.into_iter().chain(["log", "logtail", "taildrop", "cli", "database", "oidc", "oidc.pkce", "tuning"]);
-    super::suggestion::nearest(path, usable.map(|key| key.path).chain(sections))
+    let usable = KEYS.iter().filter(|key| !matches!(key.status, Renamed(_) | Removed(_))).map(|key| key.path);
+    let sections = usable.clone().flat_map(|path| path.match_indices('.').map(|(end, _)| &path[..end]));
+    super::suggestion::nearest(path, usable.chain(BTreeSet::from_iter(sections)))
 }

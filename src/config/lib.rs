@@ -7,8 +7,9 @@
 //!
 //! In order of precedence, a value comes from the `QUORUMSCALE_KEY` environment variable, `HEADSCALE_KEY`, the file, or
 //! the default. `KEY` is the key in uppercase with dots replaced by `_`, and list items are separated by whitespace.
-//! Relative paths are resolved against the file's directory. Tailnet-wide keys are defined in [`settings`], and a value
-//! stored in the cluster overrides all other sources. The remaining keys are in `keys.rs`.
+//! Relative paths are resolved against the file's directory. Every key is declared once, in [`settings`], and
+//! [`Config::get`] returns its value. The value of a tailnet-wide setting that is stored in the cluster overrides all
+//! other sources.
 //!
 //! This crate only reads files. It never opens a socket, generates a key or creates a directory.
 
@@ -41,7 +42,7 @@ mod tests;
 pub use acme::{Acme, AcmeChallenge, ExternalAccount};
 pub use build::own_region;
 pub use console::Console;
-pub use example::TEXT as EXAMPLE;
+pub use example::example;
 pub use funnel::{FunnelConfig, FunnelLimits, FunnelListener, FunnelPort};
 pub use headscale::{
     HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, Predecessor, load_headscale,
@@ -52,10 +53,10 @@ pub use oidc::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 pub use quorumscale_util::duration;
 pub use reference::reference;
 pub use server_url::{ServerUrl, ServerUrlError};
-pub use settings::catalog::key;
 pub use settings::is_tailnet_wide;
 pub use settings::typed::{Key, SettingValue};
 pub use suggestion::edit_distance;
+pub use tree::SyntaxError;
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use quorumscale_dns::authoritative::ZoneSettings;
@@ -69,6 +70,12 @@ use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// The typed key of each declaration.
+pub mod key {
+    pub use crate::settings::catalog::key::*;
+    pub use crate::settings::per_replica::key::*;
+}
+
 /// The current configuration: a replica's file, overridden by the settings that are stored in the cluster.
 pub type LiveConfig = tokio::sync::watch::Receiver<std::sync::Arc<Config>>;
 
@@ -79,6 +86,8 @@ pub struct Config {
     pub file: Option<PathBuf>,
     /// The raw values, on top of which the cluster's stored settings are applied.
     pub source: settings::Source,
+    /// The values that [`Config::get`] returns. The other fields depend on several keys, or need their own parser.
+    pub values: settings::Values,
     /// The URL that clients connect to.
     pub server_url: ServerUrl,
     /// The address of the main listener, which serves clients and the API.
@@ -121,21 +130,15 @@ pub struct Config {
     /// The loopback and link-local networks that URLs from the API may point to.
     pub outbound_allowed_networks: Vec<IpNet>,
     pub log: LogConfig,
-    /// Whether clients may send their logs to Tailscale.
-    pub logtail_enabled: bool,
-    /// Whether clients may send each other files.
-    pub taildrop_enabled: bool,
-    /// Whether clients update automatically by default.
-    pub auto_update_enabled: bool,
     pub cluster: ClusterConfig,
     /// How the CLI connects to a server.
     pub cli: CliConfig,
 }
 
-quorumscale_util::redacted_debug!(Config: file, source, server_url, listen_addr, metrics_listen_addr, trusted_proxies,
-    trusted_hosts, console, limits, tls, data_dir, unix_socket, unix_socket_permission, noise_private_key_path,
-    prefixes, node, device_approval, messages, probing, offline_grace, dns, derp, funnel, policy, oidc,
-    outbound_allowed_networks, log, logtail_enabled, taildrop_enabled, auto_update_enabled, cluster, cli);
+quorumscale_util::redacted_debug!(Config: file, source, values, server_url, listen_addr, metrics_listen_addr,
+    trusted_proxies, trusted_hosts, console, limits, tls, data_dir, unix_socket, unix_socket_permission,
+    noise_private_key_path, prefixes, node, device_approval, messages, probing, offline_grace, dns, derp, funnel,
+    policy, oidc, outbound_allowed_networks, log, cluster, cli);
 
 /// The source of the main listener's certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 
 use super::reader::{Reader, parse_boolean};
 use super::settings::Source;
+use super::tree::SyntaxError;
 use super::{CliConfig, Config, build};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -106,7 +107,7 @@ pub enum LoadError {
     Format { file: PathBuf },
     /// The file is not a YAML or JSON map.
     #[error("parsing {}: {problem}", file.display())]
-    Parse { file: PathBuf, problem: String },
+    Parse { file: PathBuf, problem: SyntaxError },
     /// One or more values are invalid.
     #[error("{}", list(origin, problems))]
     Values { origin: String, problems: Vec<String> },

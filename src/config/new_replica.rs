@@ -3,7 +3,7 @@
 use super::listen_addr;
 use super::load::{self, LoadError};
 use super::settings::Setting;
-use super::tree::Value;
+use super::tree::{SyntaxError, Value};
 use super::{Peer, ServerUrl};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -76,7 +76,7 @@ pub struct NewReplica {
 pub fn shared(file: Option<&Path>) -> Result<String, LoadError> {
     let Some(file) = file else { return Ok(String::new()) };
     let parsed = Value::parse(&load::read(file)?);
-    let parsed = parsed.map_err(|error| LoadError::Parse { file: file.to_owned(), problem: error.to_string() })?;
+    let parsed = parsed.map_err(|problem| LoadError::Parse { file: file.to_owned(), problem })?;
     let Value::Map(mut map) = parsed else { return Ok(String::new()) };
     OWN.iter().for_each(|path| remove(&mut map, path));
     Ok(render(&map))
@@ -118,8 +118,8 @@ impl NewReplica {
     }
 
     /// Renders the file for a joining replica. `shared` is the output of [`shared`] on the replica at `member`.
-    pub fn joining_file(&self, command: &str, shared: &str, member: Option<IpAddr>) -> Result<String, String> {
-        let mut map = match Value::parse(shared).map_err(|error| error.to_string())? {
+    pub fn joining_file(&self, command: &str, shared: &str, member: Option<IpAddr>) -> Result<String, SyntaxError> {
+        let mut map = match Value::parse(shared)? {
             Value::Map(map) if !map.is_empty() => map,
             _ => return Ok(self.first_file(command)),
         };

@@ -3,7 +3,7 @@
 use super::keys::{self, Status};
 use super::load::{self, Environment, LoadError, Notice};
 use super::settings::Setting;
-use super::tree::Value;
+use super::tree::{SyntaxError, Value};
 use super::{duration, listen_addr, package_paths, suggestion};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -30,8 +30,6 @@ pub(super) struct Reader {
     moved: BTreeSet<String>,
     /// The variables used to expand `$NAME` in paths.
     env: BTreeMap<String, String>,
-    /// The expected type of each key read so far, for the reference page.
-    kinds: BTreeMap<String, String>,
     notes: Vec<Notice>,
     ignored: Vec<IgnoredValue>,
     problems: Vec<String>,
@@ -51,6 +49,13 @@ struct RawValue {
     value: Value,
     /// The environment variable or alternative key that supplied the value.
     written_as: Option<String>,
+    has_problem: bool,
+}
+
+impl RawValue {
+    fn new(value: Value, written_as: Option<String>) -> Self {
+        Self { value, written_as, has_problem: false }
+    }
 }
 
 impl Reader {
@@ -72,7 +77,6 @@ impl Reader {
             base,
             has_file,
             env,
-            kinds: BTreeMap::new(),
             notes: Vec::new(),
             ignored: Vec::new(),
             problems: Vec::new(),
@@ -84,16 +88,12 @@ impl Reader {
                 true => Value::parse_json(&text).or_else(|problem| Value::parse(&text).map_err(|_| problem)),
                 false => Value::parse(&text),
             };
-            let document =
-                document.map_err(|error| LoadError::Parse { file: file.clone(), problem: error.to_string() })?;
+            let document = document.map_err(|problem| LoadError::Parse { file: file.clone(), problem })?;
             match document {
                 Value::Map(entries) => reader.flatten(String::new(), entries),
                 Value::Null => {}
                 _ => {
-                    return Err(LoadError::Parse {
-                        file,
-                        problem: "the document is not a map of keys to values".into(),
-                    });
+                    return Err(LoadError::Parse { file, problem: SyntaxError::NotMap });
                 }
             }
         }
@@ -145,11 +145,11 @@ impl Reader {
     fn store_key(&mut self, path: String, value: Value) {
         let own = keys::canonical_name(&path);
         if own == path {
-            self.values.insert(path, RawValue { value, written_as: None });
+            self.values.insert(path, RawValue::new(value, None));
         } else if self.is_set(own) {
             self.warn(format!("{path} has no effect: {own} is also set and takes precedence. Remove one of them"));
         } else {
-            self.values.insert(own.into(), RawValue { value, written_as: Some(path) });
+            self.values.insert(own.into(), RawValue::new(value, Some(path)));
         }
     }
 
@@ -172,7 +172,7 @@ impl Reader {
                 _ if text == "\"\"" => Value::Text(String::new()),
                 _ => Value::Text(text.into()),
             };
-            self.values.insert(own.into(), RawValue { value, written_as: Some(variable) });
+            self.values.insert(own.into(), RawValue::new(value, Some(variable)));
         }
         for name in environment.env.keys() {
             self.check_variable(name);
@@ -253,18 +253,6 @@ impl Reader {
         (self.notes, self.problems)
     }
 
-    /// Returns the expected type of each key read so far.
-    pub(super) fn kinds(&self) -> &BTreeMap<String, String> {
-        &self.kinds
-    }
-
-    /// Records a key's type. The first call wins, because typed getters go on to read the key as text.
-    fn record_kind(&mut self, key: &str, kind: &str) {
-        if !self.kinds.contains_key(key) {
-            self.kinds.insert(key.into(), kind.into());
-        }
-    }
-
     pub(super) fn info(&mut self, text: String) {
         self.notes.push(Notice::Info(text));
     }
@@ -302,21 +290,16 @@ impl Reader {
     }
 
     pub(super) fn insert(&mut self, key: &str, value: Value) {
-        self.values.insert(key.into(), RawValue { value, written_as: None });
+        self.values.insert(key.into(), RawValue::new(value, None));
     }
 
     pub(super) fn remove(&mut self, key: &str) {
         self.values.remove(key);
     }
 
-    /// Returns a boolean setting, or its default.
-    pub(super) fn flag(&mut self, key: &str) -> bool {
-        self.boolean(key).or_else(|| parse_boolean(default_of(key))).unwrap_or_default()
-    }
-
-    /// Returns a duration setting, or its default.
-    pub(super) fn duration_or_default(&mut self, key: &str) -> Duration {
-        self.duration(key).or_else(|| duration::go(default_of(key)).ok()).unwrap_or_default()
+    /// Removes the keys of a section that is turned off, so that they are not validated.
+    pub(super) fn remove_section(&mut self, prefix: &str, switch: &str) {
+        self.values.retain(|key, _| key == switch || !key.starts_with(prefix));
     }
 
     /// Returns the text of a setting, or its default if it is missing or empty.
@@ -334,6 +317,13 @@ impl Reader {
         let value = if is_secret && !value.is_empty() { "(redacted)" } else { value };
         let shown = if value.is_empty() { name } else { format!("{name} {value:?}") };
         self.problems.push(format!("{shown}: {reason}"));
+        if let Some(given) = self.values.get_mut(key) {
+            given.has_problem = true;
+        }
+    }
+
+    pub(super) fn has_problem(&self, key: &str) -> bool {
+        self.values.get(key).is_some_and(|given| given.has_problem)
     }
 
     pub(super) fn variable(&self, name: &str) -> Option<&String> {
@@ -369,7 +359,6 @@ impl Reader {
 
     /// Returns a scalar as text, which may be empty.
     pub(super) fn text(&mut self, key: &str) -> Option<String> {
-        self.record_kind(key, "text");
         match self.value(key)? {
             Value::Text(text) => Some(text.clone()),
             other => {
@@ -387,7 +376,6 @@ impl Reader {
 
     /// Parses a non-empty scalar. `remedy` describes the valid values in the error message.
     pub(super) fn parsed<T: FromStr>(&mut self, key: &str, remedy: &str) -> Option<T> {
-        self.record_kind(key, remedy.trim_start_matches("must be "));
         let text = self.non_empty(key)?;
         let parsed = text.parse().ok();
         if parsed.is_none() {
@@ -397,7 +385,6 @@ impl Reader {
     }
 
     pub(super) fn boolean(&mut self, key: &str) -> Option<bool> {
-        self.record_kind(key, "true or false");
         let text = self.non_empty(key)?;
         let value = parse_boolean(&text);
         if value.is_none() {
@@ -408,14 +395,12 @@ impl Reader {
 
     /// Parses a duration in Go syntax.
     pub(super) fn duration(&mut self, key: &str) -> Option<Duration> {
-        self.record_kind(key, "duration");
         let text = self.non_empty(key)?;
         duration::go(&text).map_err(|error| self.problem(key, &text, error)).ok()
     }
 
     /// Returns a list of strings. See [`Value::items_of`] for a scalar.
     pub(super) fn list(&mut self, key: &str) -> Vec<String> {
-        self.record_kind(key, "list");
         match self.value(key) {
             None | Some(Value::Null) => Vec::new(),
             Some(Value::Text(text)) => {
@@ -439,14 +424,12 @@ impl Reader {
     }
 
     /// Returns the raw value, whatever its type.
-    pub(super) fn any(&mut self, key: &str) -> Option<Value> {
-        self.record_kind(key, "list or map");
+    pub(super) fn any(&self, key: &str) -> Option<Value> {
         self.value(key).filter(|value| **value != Value::Null).cloned()
     }
 
     /// Returns a path, resolved against the file's directory.
     pub(super) fn path(&mut self, key: &str) -> Option<PathBuf> {
-        self.record_kind(key, "path");
         let text = self.non_empty(key)?;
         Some(self.resolve_path(key, &text))
     }
@@ -463,7 +446,6 @@ impl Reader {
 
     /// Like [`Reader::path`], but expands `$NAME` and `${NAME}` from the environment.
     pub(super) fn expanded_path(&mut self, key: &str) -> Option<PathBuf> {
-        self.record_kind(key, "path");
         let text = self.non_empty(key)?;
         self.expanded(key, &text)
     }
@@ -495,7 +477,6 @@ impl Reader {
 
     /// Parses a listen address. Returns `None` if the key is unset and `Some(None)` if it is empty.
     pub(super) fn listen_addr(&mut self, key: &str) -> Option<Option<SocketAddr>> {
-        self.record_kind(key, "IP:PORT");
         let text = self.text(key)?;
         if text.is_empty() {
             return Some(None);
@@ -505,7 +486,6 @@ impl Reader {
 
     /// Parses one listen address or a list of them.
     pub(super) fn listen_addrs(&mut self, key: &str) -> Vec<SocketAddr> {
-        self.record_kind(key, "IP:PORT or list");
         let items = self.list(key);
         items
             .iter()
@@ -535,9 +515,9 @@ impl Reader {
     }
 }
 
-/// Returns the default of a tailnet-wide setting, in environment variable syntax.
+/// Returns the fixed default of a key, in environment variable syntax.
 pub(super) fn default_of(key: &str) -> &'static str {
-    Setting::find(key).and_then(Setting::default_text).unwrap_or_default()
+    Setting::declared().find(|setting| setting.key == key).and_then(Setting::default_text).unwrap_or_default()
 }
 
 pub(super) fn parse_boolean(text: &str) -> Option<bool> {

@@ -1,18 +1,8 @@
-//! Generates the configuration reference in Markdown.
-//!
-//! Tailnet-wide settings come from their catalog. For the other keys, `keys.rs` provides the names, the [`Reader`] the
-//! types, and `config-example.yaml` the descriptions and defaults.
+//! Generates the configuration reference in Markdown from the declarations.
 
-use super::build;
-use super::example::{self, ExampleEntry};
 use super::keys::{KEYS, Key, Status};
-use super::load::Environment;
-use super::reader::Reader;
-use super::settings::{DefaultValue, Kind, SECTIONS, Setting, Source, is_tailnet_wide};
-use crate::settings::catalog::ORIGINS;
-use std::collections::{BTreeMap, BTreeSet};
-
-const OWN: &str = "Quorumscale";
+use super::settings::{DefaultValue, Kind, SECTIONS, Setting, per_replica};
+use std::collections::BTreeSet;
 
 const HEAD: &str = "\
 # Configuration reference
@@ -36,105 +26,41 @@ validate the file. `config-example.yaml` is a commented example with every key.
 
 /// Renders the reference page.
 pub fn reference() -> String {
-    let (entries, kinds) = (example::entries(), kinds());
-    let mut sections: Vec<(&str, Vec<&ExampleEntry>)> = Vec::new();
-    for entry in entries.iter().filter(|entry| !is_tailnet_wide(&entry.path)) {
-        let section = entry.path.split_once('.').map_or("", |(section, _)| section);
-        match sections.iter_mut().find(|(known, _)| *known == section) {
-            Some((_, entries)) => entries.push(entry),
-            None => sections.push((section, vec![entry])),
-        }
-    }
-    let mut page = format!("{HEAD}{}\n## Per-replica keys\n", tailnet_wide());
-    for (section, entries) in sections {
-        let title = if section.is_empty() { "Top-level keys".into() } else { format!("`{section}`") };
-        page += &table_head(&title);
-        for ExampleEntry { path, description, value, default } in entries {
-            let default = default.clone().unwrap_or_else(|| match value.as_str() {
-                "" | "[]" | "{}" => "none".into(),
-                value => format!("`{value}`"),
-            });
-            let kind = kinds.get(path).map_or("", String::as_str);
-            page += &row(path, kind, &default, if is_own(path) { OWN } else { "Headscale" }, description);
-        }
+    let mut page = format!("{HEAD}\n## Tailnet-wide settings\n");
+    page.extend(SECTIONS.iter().map(|section| table(section.title, section.settings)));
+    page += "\n## Per-replica keys\n";
+    let section = |setting: &Setting| setting.key.split_once('.').map(|(section, _)| format!("`{section}`"));
+    for settings in per_replica::ALL.chunk_by(|a, b| section(a) == section(b)) {
+        page += &table(section(settings[0]).as_deref().unwrap_or("Top-level keys"), settings);
     }
     page + &others()
 }
 
-fn table_head(title: &str) -> String {
-    format!("\n### {title}\n\n| Key | Type | Default | Origin | Description |\n|---|---|---|---|---|\n")
+fn table(title: &str, settings: &[&Setting]) -> String {
+    let rows: String = settings.iter().copied().map(row).collect();
+    format!("\n### {title}\n\n| Key | Type | Default | Origin | Description |\n|---|---|---|---|---|\n{rows}")
 }
 
-fn row(key: &str, kind: &str, default: &str, origin: &str, description: &str) -> String {
-    format!("| `{key}` | {kind} | {default} | {origin} | {description} |\n")
-}
-
-fn tailnet_wide() -> String {
-    let mut text = "\n## Tailnet-wide settings\n".to_owned();
-    for section in SECTIONS {
-        text += &table_head(section.title);
-        for Setting { key, kind, default, description, .. } in section.settings {
-            let kind = match kind {
-                Kind::Boolean => "true or false".into(),
-                Kind::Number => "number".into(),
-                Kind::Duration | Kind::Expiry => "duration".into(),
-                Kind::Choice(choices) => choices.join(" or "),
-                Kind::Text | Kind::RelayMap => "text".into(),
-                Kind::Secret => "secret".into(),
-                Kind::Directory => "path".into(),
-                Kind::List => "list".into(),
-                Kind::Structure | Kind::Providers => "list or map".into(),
-            };
-            let default = match default {
-                DefaultValue::Unset => "none".into(),
-                DefaultValue::Value(value) => format!("`{value}`"),
-                DefaultValue::Derived(text) => (*text).to_owned(),
-            };
-            let origin = ORIGINS.iter().find(|(name, _)| name == key).map_or(OWN, |(_, origin)| origin);
-            text += &row(key, &kind, &default, origin, description);
-        }
-    }
-    text
-}
-
-/// Returns true if Headscale does not have this per-replica key.
-fn is_own(path: &str) -> bool {
-    const PREFIXES: &[&str] = &[
-        "acme_eab_hmac_key",
-        "acme_eab_kid",
-        "acme_profile",
-        "cli.json_as_of",
-        "cluster.",
-        "console.",
-        "data_dir",
-        "derp.server.advertise_",
-        "derp.server.hostname",
-        "derp.server.listen_addr",
-        "dns.authoritative.",
-        "dns.challenge_command",
-        "funnel.",
-        "import_on_start",
-        "limits.",
-        "offline_grace",
-        "trusted_hosts",
-    ];
-    PREFIXES.iter().any(|prefix| path.starts_with(prefix))
-}
-
-/// Returns the expected type of every key that the server reads.
-pub(super) fn kinds() -> BTreeMap<String, String> {
-    let environment = Environment { env: BTreeMap::new(), directories: Vec::new(), root: false, package: None };
-    let Ok(mut reader) = Reader::open(None, &environment) else { return BTreeMap::new() };
-    let source = Source::new(&reader, None, &environment);
-    build::config(&mut reader, source, environment.root);
-    let mut kinds = reader.kinds().clone();
-    // If neither name is set, only the old one is read.
-    for key in KEYS.iter() {
-        if let (Status::Alias(new), Some(kind)) = (&key.status, kinds.get(key.path).cloned()) {
-            kinds.insert((*new).into(), kind);
-        }
-    }
-    kinds
+fn row(setting: &Setting) -> String {
+    let kind = match setting.kind {
+        Kind::Boolean => "true or false".into(),
+        Kind::Number => setting.expected_number(),
+        Kind::Duration | Kind::Expiry => "duration".into(),
+        Kind::Choice(choices) => choices.join(" or "),
+        Kind::Text | Kind::RelayMap => "text".into(),
+        Kind::Secret => "secret".into(),
+        Kind::Directory | Kind::Path => "path".into(),
+        Kind::ListenAddr => "IP:PORT".into(),
+        Kind::List => "list".into(),
+        Kind::Structure | Kind::Providers | Kind::DnsProvider => "list or map".into(),
+    };
+    let default = match setting.default {
+        DefaultValue::Unset => "none".into(),
+        DefaultValue::Value(value) => format!("`{value}`"),
+        DefaultValue::Derived(text) => text.to_owned(),
+    };
+    let origin = if setting.is_in_headscale { "Headscale" } else { "Quorumscale" };
+    format!("| `{}` | {kind} | {default} | {origin} | {} |\n", setting.key, setting.description)
 }
 
 /// Renders the Headscale keys that behave differently here.

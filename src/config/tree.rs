@@ -19,7 +19,7 @@ pub(super) enum Value {
 
 /// Why a document could not be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum SyntaxError {
+pub enum SyntaxError {
     /// The YAML parser's message, including the position.
     #[error("{0}")]
     Yaml(String),
@@ -28,6 +28,8 @@ pub(super) enum SyntaxError {
     Json(String),
     #[error("{0:?} is a duplicate key")]
     DuplicateKey(String),
+    #[error("the document is not a map of keys to values")]
+    NotMap,
 }
 
 impl Value {
@@ -41,6 +43,8 @@ impl Value {
             leading_zero_numbers_as_strings: true,
             strict_booleans: true,
             with_snippet: false,
+            // The parser would buffer comments, and reject a section that starts with more than 32 of them.
+            emit_comments: false,
             // Aliases count each time that they are used, so a small document cannot expand to a large one.
             budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
         };
@@ -246,6 +250,12 @@ mod tests {
     #[test]
     fn carriage_return_ends_a_comment() {
         assert_eq!(Value::parse("# c\ra: b\r"), Value::parse("a: b"));
+    }
+
+    #[test]
+    fn long_comment_can_start_a_section() {
+        let comment = "  # text\n".repeat(100);
+        assert_eq!(Value::parse(&format!("a:\n{comment}  b:\n{comment}c: d\n")), Value::parse("{a: {b: }, c: d}"));
     }
 
     #[test]

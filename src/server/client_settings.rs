@@ -2,7 +2,7 @@
 
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::crashes::spawn_restarting;
-use quorumscale_config::{Config, LiveConfig};
+use quorumscale_config::{Config, LiveConfig, key};
 use quorumscale_controllers::{policy_monitor, regional_routing, route_approver, router_prober, services};
 use quorumscale_dns::{DnsSettings, watch_extra_records};
 use quorumscale_netmap::{ClientSettings, Environment, Hub};
@@ -18,9 +18,9 @@ use tokio_util::sync::CancellationToken;
 pub(super) fn of(config: &Config) -> ClientSettings {
     ClientSettings {
         domain: config.server_url.host().to_owned(),
-        taildrop: config.taildrop_enabled,
-        logtail: config.logtail_enabled,
-        auto_update: config.auto_update_enabled,
+        taildrop: config.get(key::TAILDROP_ENABLED),
+        logtail: config.get(key::LOGTAIL_ENABLED),
+        auto_update: config.get(key::AUTO_UPDATE_ENABLED),
         messages: config.messages,
     }
 }

@@ -1,13 +1,12 @@
 //! `cluster.backup`: scheduled backups.
 
-use crate::duration;
+use crate::key;
 use crate::reader::Reader;
 use quorumscale_cluster_types::backup::{BackupSchedule, EncryptionKey, KeySource};
 use quorumscale_s3::{AddressingStyle, InvalidS3Location, S3Credentials, S3Identity, S3Target};
 use quorumscale_util::sensitive::Sensitive;
 use std::path::Path;
 use std::str::FromStr;
-use std::time::Duration;
 
 const ENABLED: &str = "cluster.backup.enabled";
 const DIRECTORY: &str = "cluster.backup.directory";
@@ -23,21 +22,10 @@ const USE_ROLE: &str = "cluster.backup.s3.use_role";
 const ACCESS_KEY_ID: &str = "cluster.backup.s3.access_key_id";
 const SECRET_ACCESS_KEY: &str = "cluster.backup.s3.secret_access_key";
 
-/// Every backup is a full copy of the cluster's state.
-const MIN_INTERVAL: Duration = Duration::from_secs(60);
-
 /// Returns `None` if scheduled backups are off. The other keys are validated even then.
 pub(super) fn backup(reader: &mut Reader, data_dir: &Path) -> Option<BackupSchedule> {
     let (directory, s3, key) = (reader.path(DIRECTORY), s3(reader), key(reader));
-    let interval = reader.duration_or_default(INTERVAL);
-    if interval < MIN_INTERVAL {
-        reader.problem(INTERVAL, &duration::display(interval), "must be at least 1m, such as 24h");
-    }
-    let text = reader.text_or_default(KEEP);
-    let keep = text.parse().unwrap_or(0);
-    if keep == 0 {
-        reader.problem(KEEP, &text, "must be a positive integer");
-    }
+    let (interval, keep) = (reader.get(key::CLUSTER_BACKUP_INTERVAL), reader.number(key::CLUSTER_BACKUP_KEEP));
     let enabled = reader.boolean(ENABLED);
     if enabled == Some(false) {
         return None;
@@ -91,9 +79,8 @@ fn s3(reader: &mut Reader) -> Option<S3Target> {
     let (url, endpoint, region) = (s3_part(reader, URL), s3_part(reader, ENDPOINT), s3_part(reader, REGION));
     let access_key_id = reader.non_empty(ACCESS_KEY_ID);
     let secret_access_key = reader.non_empty(SECRET_ACCESS_KEY).map(|text| Sensitive::new(text.trim().to_owned()));
-    let addressing: AddressingStyle =
-        reader.parsed(ADDRESSING_STYLE, "must be auto, path or virtual").unwrap_or_default();
-    let uses_role = reader.flag(USE_ROLE);
+    let addressing: AddressingStyle = reader.get(key::CLUSTER_BACKUP_S3_ADDRESSING_STYLE).parse().unwrap_or_default();
+    let uses_role = reader.get(key::CLUSTER_BACKUP_S3_USE_ROLE);
     let Some(url) = url else {
         let has_others =
             endpoint.is_some() || region.is_some() || access_key_id.is_some() || secret_access_key.is_some();

@@ -1,17 +1,15 @@
 //! Parses the keys for the virtual IP and the load balancer.
 
 use crate::ClientAccessConfig;
+use crate::key;
 use crate::reader::Reader;
 use std::net::IpAddr;
-
-/// The kernel's length limit for network interface names.
-const MAX_INTERFACE_NAME: usize = 15;
 
 pub(super) fn client_access(reader: &mut Reader, listener: IpAddr) -> ClientAccessConfig {
     ClientAccessConfig {
         virtual_ip: virtual_ip(reader, listener),
-        interface: interface(reader),
-        load_balancer: reader.boolean("cluster.load_balancer").unwrap_or(false),
+        interface: reader.find(key::CLUSTER_VIRTUAL_IP_INTERFACE),
+        load_balancer: reader.get(key::CLUSTER_LOAD_BALANCER),
     }
 }
 
@@ -39,16 +37,6 @@ fn unusable_kind(address: IpAddr) -> Option<&'static str> {
         IpAddr::V6(v6) if v6.is_unicast_link_local() => Some("a link-local"),
         _ => None,
     }
-}
-
-fn interface(reader: &mut Reader) -> Option<String> {
-    const KEY: &str = "cluster.virtual_ip_interface";
-    let name = reader.non_empty(KEY)?;
-    if name.len() > MAX_INTERFACE_NAME || name.contains(|c: char| c.is_whitespace() || c == '/' || c == ':') {
-        reader.problem(KEY, &name, "must be the name of a network interface, such as eth0");
-        return None;
-    }
-    Some(name)
 }
 
 #[cfg(test)]

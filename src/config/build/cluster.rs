@@ -2,20 +2,16 @@
 
 use crate::reader::Reader;
 use crate::tree::Value;
-use crate::{ClusterConfig, Peer, ServerUrl, duration};
+use crate::{ClusterConfig, Peer, ServerUrl, key};
 use quorumscale_cluster_types::stateful_set::is_host_port;
 use quorumscale_cluster_types::{Autopilot, InitialState};
 use quorumscale_state::ReplicaId;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
-use std::time::Duration;
 
 /// The placeholder peer address of a single-replica cluster. It is never dialed.
 const PLACEHOLDER_ADDRESS: &str = "127.0.0.1:7946";
-
-/// The minimum time a replica must be unreachable before autopilot considers it dead.
-const MIN_DEAD_AFTER: Duration = Duration::from_secs(60);
 
 /// Additional voters would slow down every write without making the cluster safer.
 const MAX_PEERS: usize = 9;
@@ -29,10 +25,7 @@ pub(super) fn cluster(
 ) -> ClusterConfig {
     let stateful_set = super::stateful_set::stateful_set(reader);
     let default_id = stateful_set.as_ref().map_or(1, |set| ReplicaId::next_of_pod(set.ordinal, None).0);
-    let id = reader.parsed("cluster.id", "must be a positive integer").unwrap_or(default_id);
-    if id == 0 {
-        reader.problem("cluster.id", "0", "must be a positive integer");
-    }
+    let id = reader.find(key::CLUSTER_ID).unwrap_or(default_id);
     let peers = peers(reader);
     let own = match &stateful_set {
         Some(set) => Some(set.peer_address.of(set.ordinal)),
@@ -63,69 +56,37 @@ pub(super) fn cluster(
         heartbeat_interval,
         election_timeout,
         timing,
-        preferred_leader: preferred_leader(reader),
+        preferred_leader: reader.find(key::CLUSTER_PREFERRED_LEADER),
         client_access,
-        snapshot_every: entries(reader, "cluster.snapshot_every", 50_000),
-        autopilot: autopilot(reader),
+        snapshot_every: reader.get(key::CLUSTER_SNAPSHOT_EVERY),
+        autopilot: Autopilot {
+            cleanup_dead_servers: reader.get(key::CLUSTER_AUTOPILOT_CLEANUP_DEAD_SERVERS),
+            dead_server_last_contact_threshold: reader.get(key::CLUSTER_AUTOPILOT_DEAD_SERVER_LAST_CONTACT_THRESHOLD),
+            min_quorum: reader.number(key::CLUSTER_AUTOPILOT_MIN_QUORUM),
+        },
         backup: super::backup::backup(reader, data_dir),
-        keep_log: entries(reader, "cluster.keep_log", 10_000),
-        scrub_interval: reader.duration("cluster.scrub_interval").unwrap_or(Duration::from_secs(600)),
-        disk_reserve: bytes(reader, "cluster.disk_reserve", 64 << 20),
-        slow_sync: reader.duration("cluster.slow_sync").unwrap_or(Duration::from_millis(500)),
+        keep_log: reader.get(key::CLUSTER_KEEP_LOG),
+        scrub_interval: reader.get(key::CLUSTER_SCRUB_INTERVAL),
+        disk_reserve: bytes(reader, "cluster.disk_reserve"),
+        slow_sync: reader.get(key::CLUSTER_SLOW_SYNC),
     }
 }
 
 fn initial_state(reader: &mut Reader) -> InitialState {
     const KEY: &str = "cluster.initial_state";
-    match reader.non_empty(KEY).map(|text| text.to_ascii_lowercase()).as_deref() {
-        None | Some("new") => InitialState::New,
-        Some("existing") => InitialState::Existing,
-        Some(other) => {
+    match reader.text_or_default(KEY).to_ascii_lowercase().as_str() {
+        "new" => InitialState::New,
+        "existing" => InitialState::Existing,
+        other => {
             reader.problem(KEY, other, "must be new or existing");
             InitialState::New
         }
     }
 }
 
-fn preferred_leader(reader: &mut Reader) -> Option<u64> {
-    reader.parsed("cluster.preferred_leader", "must be a replica's ID, such as 2").map(std::num::NonZeroU64::get)
-}
-
-fn autopilot(reader: &mut Reader) -> Autopilot {
-    const THRESHOLD: &str = "cluster.autopilot.dead_server_last_contact_threshold";
-    const MIN_QUORUM: &str = "cluster.autopilot.min_quorum";
-    let default = Autopilot::default();
-    let threshold = reader.duration(THRESHOLD).unwrap_or(default.dead_server_last_contact_threshold);
-    if threshold < MIN_DEAD_AFTER {
-        let reason = "must be at least 1m, so that a restarting replica is not removed";
-        reader.problem(THRESHOLD, &duration::display(threshold), reason);
-    }
-    let min_quorum = reader.parsed(MIN_QUORUM, "must be an integer of at least 3").unwrap_or(default.min_quorum);
-    if min_quorum < default.min_quorum {
-        let reason = "must be at least 3, because a smaller cluster cannot tolerate a failure";
-        reader.problem(MIN_QUORUM, &min_quorum.to_string(), reason);
-    }
-    Autopilot {
-        cleanup_dead_servers: reader
-            .boolean("cluster.autopilot.cleanup_dead_servers")
-            .unwrap_or(default.cleanup_dead_servers),
-        dead_server_last_contact_threshold: threshold,
-        min_quorum,
-    }
-}
-
-/// Parses a positive number of log entries.
-fn entries(reader: &mut Reader, key: &'static str, default: u64) -> u64 {
-    let count = reader.parsed(key, "must be a positive integer").unwrap_or(default);
-    if count == 0 {
-        reader.problem(key, "0", "must be a positive integer");
-    }
-    count
-}
-
 /// Parses a size in bytes, with an optional unit.
-fn bytes(reader: &mut Reader, key: &'static str, default: u64) -> u64 {
-    let Some(text) = reader.non_empty(key) else { return default };
+fn bytes(reader: &mut Reader, key: &str) -> u64 {
+    let text = reader.text_or_default(key);
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let shift = match unit.trim() {
@@ -138,7 +99,7 @@ fn bytes(reader: &mut Reader, key: &'static str, default: u64) -> u64 {
     let bytes = shift.and_then(|shift| number.parse::<u64>().ok()?.checked_mul(1 << shift));
     bytes.unwrap_or_else(|| {
         reader.problem(key, &text, "must be a size in bytes, KiB, MiB or GiB, such as 256MiB");
-        default
+        0
     })
 }
 

@@ -1,7 +1,7 @@
 //! Parses the `console` section.
 
 use crate::reader::Reader;
-use crate::{Console, Oidc};
+use crate::{Console, Oidc, key};
 use quorumscale_state::Role;
 
 /// Adds the console's administrators and viewers to the roles of the provider in `oidc.issuer`.
@@ -14,5 +14,5 @@ pub(super) fn console(reader: &mut Reader, providers: &mut [Oidc]) -> Console {
             }
         }
     }
-    Console { enabled: reader.boolean("console.enabled").unwrap_or(true) }
+    Console { enabled: reader.get(key::CONSOLE_ENABLED) }
 }

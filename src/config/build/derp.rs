@@ -1,7 +1,7 @@
 //! Parses the `derp` section.
 
 use crate::reader::Reader;
-use crate::{Derp, RelayConfig, RelayListener, ServerUrl};
+use crate::{Derp, RelayConfig, RelayListener, ServerUrl, key};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::num::NonZeroU16;
 use std::path::Path;
@@ -49,8 +49,11 @@ pub(super) fn derp(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> Derp {
                 .into(),
         );
     }
-    let interval = reader.duration_or_default("derp.update_frequency");
-    let update = reader.flag("derp.auto_update_enabled") && !interval.is_zero();
+    let interval = reader.get(key::DERP_UPDATE_FREQUENCY);
+    let update = reader.get(key::DERP_AUTO_UPDATE_ENABLED) && !interval.is_zero();
+    if !enabled {
+        reader.remove_section("derp.server.", "derp.server.enabled");
+    }
     let server = enabled.then(|| server(reader, defaults));
     if server.as_ref().is_some_and(|server| !server.in_map) && paths.is_empty() && map.is_none() {
         let reason = "requires a file in derp.paths that defines the embedded relay's region";
@@ -87,11 +90,11 @@ fn server(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> RelayConfig {
         host_name,
         listener,
         stun_listen_addr,
-        advertise_port: port(reader, "derp.server.advertise_port"),
+        advertise_port: NonZeroU16::new(reader.number(key::DERP_SERVER_ADVERTISE_PORT)),
         advertise_stun_port: advertise_stun_port(reader, stun_listen_addr),
-        verify_clients: reader.boolean("derp.server.verify_clients").unwrap_or(true),
+        verify_clients: reader.get(key::DERP_SERVER_VERIFY_CLIENTS),
         private_key_path: private_key_path(reader, defaults.data_dir),
-        in_map: reader.boolean("derp.server.automatically_add_embedded_derp_region").unwrap_or(true),
+        in_map: reader.get(key::DERP_SERVER_AUTOMATICALLY_ADD_EMBEDDED_DERP_REGION),
         insecure_for_tests: insecure_for_tests(reader),
     }
 }
@@ -230,15 +233,11 @@ fn stun(reader: &mut Reader, listener: RelayListener) -> Option<SocketAddr> {
 
 fn advertise_stun_port(reader: &mut Reader, listen_addr: Option<SocketAddr>) -> Option<NonZeroU16> {
     const KEY: &str = "derp.server.advertise_stun_port";
-    let port = port(reader, KEY)?;
+    let port = NonZeroU16::new(reader.number(key::DERP_SERVER_ADVERTISE_STUN_PORT))?;
     if listen_addr.is_none() {
         reader.warn(format!("{KEY} has no effect: derp.server.stun_listen_addr is empty, which disables STUN"));
     }
     listen_addr.and(Some(port))
-}
-
-fn port(reader: &mut Reader, key: &str) -> Option<NonZeroU16> {
-    reader.parsed(key, "must be a port between 1 and 65535")
 }
 
 fn private_key_path(reader: &mut Reader, data_dir: &Path) -> std::path::PathBuf {

@@ -4,7 +4,7 @@ use super::rfc2136;
 use crate::listen_addr::covers;
 use crate::reader::{Reader, default_of};
 use crate::tree::Value;
-use crate::{Authoritative, Dns, ServerUrl};
+use crate::{Authoritative, Dns, ServerUrl, key};
 use quorumscale_dns::authoritative::ZoneSettings;
 use quorumscale_dns::{ExtraRecord, doh_fault, exit_node_entry, is_nameserver};
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 pub(super) fn dns(reader: &mut Reader, server_url: &ServerUrl) -> Dns {
-    let magic_dns = reader.flag("dns.magic_dns");
+    let magic_dns = reader.get(key::DNS_MAGIC_DNS);
     let base_domain = base_domain(reader, server_url, magic_dns);
     let nameservers = servers(reader, "dns.nameservers.global", reader_list);
     let override_local_dns = override_local_dns(reader, &nameservers);

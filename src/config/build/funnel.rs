@@ -1,13 +1,11 @@
 //! Parses the `funnel` section, and the setting that starts the name server for its public names.
 
-use super::limits::number;
 use crate::reader::Reader;
 use crate::tree::Value;
-use crate::{Derp, FunnelConfig, FunnelLimits, FunnelListener, FunnelPort, RelayListener, duration};
+use crate::{Derp, FunnelConfig, FunnelLimits, FunnelListener, FunnelPort, RelayListener, key};
 use quorumscale_state::FUNNEL_PORTS;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::num::NonZeroU16;
-use std::time::Duration;
 
 /// The values from other sections on which the defaults depend.
 pub(super) struct FunnelDefaults<'a> {
@@ -26,13 +24,13 @@ pub(super) fn funnel(reader: &mut Reader, defaults: &FunnelDefaults<'_>) -> Funn
         ports: ports(reader, defaults, default_ip(defaults.listen_addr.ip(), &public_addresses)),
         public_addresses,
         tailscaled_path: reader.path("funnel.tailscaled_path"),
-        wireguard_port: number(reader, "funnel.wireguard_port", 0, 0..=u16::MAX),
+        wireguard_port: reader.number(key::FUNNEL_WIREGUARD_PORT),
         limits: FunnelLimits {
-            total: number(reader, "funnel.max_connections", 4096, 1..=1_000_000),
-            per_node: number(reader, "funnel.max_connections_per_node", 1024, 1..=1_000_000),
-            per_address: number(reader, "funnel.max_connections_per_address", 128, 1..=1_000_000),
+            total: reader.number(key::FUNNEL_MAX_CONNECTIONS),
+            per_node: reader.number(key::FUNNEL_MAX_CONNECTIONS_PER_NODE),
+            per_address: reader.number(key::FUNNEL_MAX_CONNECTIONS_PER_ADDRESS),
         },
-        idle_timeout: idle_timeout(reader),
+        idle_timeout: reader.get(key::FUNNEL_IDLE_TIMEOUT),
     }
 }
 
@@ -133,7 +131,7 @@ fn unicast_address(text: &str) -> Option<IpAddr> {
 fn default_name_server(reader: &mut Reader) {
     const KEY: &str = "dns.authoritative.automatic";
     const LISTEN: &str = "dns.authoritative.listen_addr";
-    if !reader.flag(KEY) {
+    if !reader.get(key::DNS_AUTHORITATIVE_AUTOMATIC) {
         return;
     }
     let has_value = |key: &&str| reader.given(key).is_some_and(|(value, _)| !value.display().is_empty());
@@ -142,13 +140,4 @@ fn default_name_server(reader: &mut Reader) {
         None if reader.is_set(LISTEN) => {}
         None => reader.insert(LISTEN, Value::Text("[::]:53".into())),
     }
-}
-
-fn idle_timeout(reader: &mut Reader) -> Duration {
-    const KEY: &str = "funnel.idle_timeout";
-    let timeout = reader.duration(KEY).unwrap_or(Duration::from_secs(600));
-    if !(Duration::from_secs(1)..=Duration::from_secs(24 * 3600)).contains(&timeout) {
-        reader.problem(KEY, &duration::display(timeout), "must be between 1s and 24h");
-    }
-    timeout
 }

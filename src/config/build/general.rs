@@ -2,7 +2,7 @@
 
 use crate::reader::{Reader, default_of};
 use crate::{
-    CliConfig, Config, LogConfig, LogLevel, NodeRules, PolicySource, Prefixes, RouterProbing, ServerUrl, duration,
+    CliConfig, Config, LogConfig, LogLevel, NodeRules, PolicySource, Prefixes, RouterProbing, ServerUrl, duration, key,
     package_paths,
 };
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
@@ -15,9 +15,6 @@ use std::time::Duration;
 
 /// The maximum length of a Unix socket path, excluding the NUL terminator.
 const MAX_SOCKET_PATH: usize = 107;
-
-/// An unresponsive replica's sessions expire after 130 s, so a longer grace period would have no effect.
-const MAX_GRACE: Duration = Duration::from_secs(120);
 
 /// Returns `data_dir`. Defaults to the Noise key's directory if that key is set, so that a Headscale configuration
 /// keeps its data in place. Otherwise uses the directory of the package or container image, Headscale's directory when
@@ -53,8 +50,7 @@ pub(crate) fn unix_socket(reader: &mut Reader, data_dir: &Path, root: bool) -> P
 
 /// Parses `unix_socket_permission` as an octal mode.
 pub(super) fn unix_socket_permission(reader: &mut Reader) -> u32 {
-    const DEFAULT: u32 = 0o770;
-    let Some(text) = reader.non_empty("unix_socket_permission") else { return DEFAULT };
+    let text = reader.text_or_default("unix_socket_permission");
     let digits = text.trim_start_matches("0o");
     // Without these bits the server's own user could not connect.
     let is_mode = |mode: &u32| *mode <= 0o777 && *mode & 0o600 == 0o600;
@@ -63,7 +59,7 @@ pub(super) fn unix_socket_permission(reader: &mut Reader) -> u32 {
     octal.or_else(|| digits.parse().ok().filter(is_mode)).unwrap_or_else(|| {
         let reason = "must be a quoted octal mode that lets the owner read and write, such as \"0770\"";
         reader.problem("unix_socket_permission", &text, reason);
-        DEFAULT
+        0
     })
 }
 
@@ -112,23 +108,6 @@ pub(super) fn server_url(reader: &mut Reader, listen_addr: SocketAddr, tls: bool
         ));
     }
     url
-}
-
-/// Reads a list of host names or IP addresses, without a scheme or port.
-pub(super) fn trusted_hosts(reader: &mut Reader) -> Vec<String> {
-    let hosts = reader.list("trusted_hosts");
-    for host in &hosts {
-        let is_host = host.parse::<IpAddr>().is_ok()
-            || !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
-        if !is_host {
-            reader.problem(
-                "trusted_hosts",
-                host,
-                "must be a host name or an IP address without a port or wildcard, such as vpn.example.com",
-            );
-        }
-    }
-    hosts
 }
 
 pub(super) fn trusted_proxies(reader: &mut Reader) -> Vec<IpNet> {
@@ -209,8 +188,7 @@ pub(crate) fn node(reader: &mut Reader) -> NodeRules {
     });
     const NEW: &str = "node.ephemeral.inactivity_timeout";
     let key = if reader.is_set(NEW) { NEW } else { "ephemeral_node_inactivity_timeout" };
-    let timeout =
-        if key == NEW { None } else { reader.duration(key) }.unwrap_or_else(|| reader.duration_or_default(NEW));
+    let timeout = reader.duration(key).unwrap_or_else(|| key::NODE_EPHEMERAL_INACTIVITY_TIMEOUT.default());
     if setting_rules::check_ephemeral_timeout(timeout).is_some() {
         let reason = format!("must be more than {}", duration::display(MIN_EPHEMERAL_TIMEOUT));
         reader.problem(key, &duration::display(timeout), reason);
@@ -222,7 +200,7 @@ pub(crate) fn node(reader: &mut Reader) -> NodeRules {
 pub(super) fn probing(reader: &mut Reader) -> Option<RouterProbing> {
     const INTERVAL: &str = "node.routes.ha.probe_interval";
     const TIMEOUT: &str = "node.routes.ha.probe_timeout";
-    let timeout = reader.duration_or_default(TIMEOUT);
+    let timeout = reader.get(key::NODE_ROUTES_HA_PROBE_TIMEOUT);
     // Configurations that set only a long timeout rely on Headscale's interval.
     let default = Duration::from_secs(if timeout < Duration::from_secs(3) { 3 } else { 10 });
     let interval = reader.duration(INTERVAL).unwrap_or(default);
@@ -237,26 +215,6 @@ pub(super) fn probing(reader: &mut Reader) -> Option<RouterProbing> {
         reader.problem(TIMEOUT, &duration::display(timeout), reason);
     }
     Some(RouterProbing { interval, timeout })
-}
-
-pub(super) fn offline_grace(reader: &mut Reader) -> Duration {
-    let grace = reader.duration("offline_grace").unwrap_or(Duration::from_secs(15));
-    if grace < Duration::from_secs(1) || grace > MAX_GRACE {
-        let reason = format!("must be from 1s to {}", duration::display(MAX_GRACE));
-        reader.problem("offline_grace", &duration::display(grace), reason);
-    }
-    grace
-}
-
-/// Validates the settings for an externally managed policy. Only the API and the console use their values.
-pub(super) fn check_external_policy(reader: &mut Reader) {
-    const LINK: &str = "policy.external_link";
-    const MAX_LENGTH: usize = 2048;
-    let Some(link) = reader.non_empty(LINK) else { return };
-    let rest = link.strip_prefix("https://").or_else(|| link.strip_prefix("http://"));
-    if rest.is_none_or(str::is_empty) || link.contains(char::is_whitespace) || link.len() > MAX_LENGTH {
-        reader.problem(LINK, &link, format_args!("must be an http:// or https:// URL of at most {MAX_LENGTH} bytes"));
-    }
 }
 
 /// Returns the policy source. If `policy.mode` is unset, setting `policy.path` selects file mode.
@@ -280,14 +238,14 @@ pub(super) fn policy(reader: &mut Reader) -> PolicySource {
 }
 
 pub(super) fn log(reader: &mut Reader) -> LogConfig {
-    let level = match reader.non_empty("log.level").map(|text| text.to_lowercase()).as_deref() {
-        None | Some("info") => LogLevel::Info,
-        Some("trace") => LogLevel::Trace,
-        Some("debug") => LogLevel::Debug,
-        Some("warn" | "warning") => LogLevel::Warn,
-        Some("error" | "fatal" | "panic") => LogLevel::Error,
-        Some("disabled" | "off") => LogLevel::Off,
-        Some(other) => {
+    let level = match reader.text_or_default("log.level").to_lowercase().as_str() {
+        "info" => LogLevel::Info,
+        "trace" => LogLevel::Trace,
+        "debug" => LogLevel::Debug,
+        "warn" | "warning" => LogLevel::Warn,
+        "error" | "fatal" | "panic" => LogLevel::Error,
+        "disabled" | "off" => LogLevel::Off,
+        other => {
             // Headscale starts despite an unknown level, so only warn.
             reader.warn(format!(
                 "log.level {other:?} is not one of trace, debug, info, warn, error, disabled: using debug"
@@ -295,10 +253,10 @@ pub(super) fn log(reader: &mut Reader) -> LogConfig {
             LogLevel::Debug
         }
     };
-    let json = match reader.non_empty("log.format").map(|text| text.to_lowercase()).as_deref() {
-        None | Some("text") => false,
-        Some("json") => true,
-        Some(other) => {
+    let json = match reader.text_or_default("log.format").to_lowercase().as_str() {
+        "text" => false,
+        "json" => true,
+        other => {
             // Headscale also tolerates an unknown format.
             reader.warn(format!("log.format {other:?} is neither text nor json: using text"));
             false
@@ -309,12 +267,12 @@ pub(super) fn log(reader: &mut Reader) -> LogConfig {
 
 fn older_json(reader: &mut Reader) -> bool {
     const KEY: &str = "cli.json_as_of";
-    match reader.non_empty(KEY).as_deref() {
-        None | Some("0.30") => false,
-        Some("0.29") => true,
-        Some(other) => {
-            let other = other.to_owned();
-            reader.problem(KEY, &other, "must be a Headscale version: 0.29 or 0.30");
+    match reader.text_or_default(KEY).as_str() {
+        // YAML reads an unquoted 0.30 as a number.
+        "0.30" | "0.3" => false,
+        "0.29" => true,
+        other => {
+            reader.problem(KEY, other, "must be a Headscale version: 0.29 or 0.30");
             false
         }
     }
@@ -326,7 +284,7 @@ fn api_key(reader: &mut Reader) -> Sensitive<String> {
     let text = Sensitive::new(reader.text(KEY).unwrap_or_default());
     let Some(path) = text.strip_prefix("file:") else { return text };
     let Some(path) = reader.expanded(KEY, path) else { return Sensitive::default() };
-    match std::fs::read_to_string(&path) {
+    match quorumscale_util::text_file::read(&path) {
         Ok(text) => Sensitive::new(Sensitive::new(text).trim().to_owned()),
         // Only warn: the server doesn't need the key, and CLI commands report a missing key themselves.
         Err(error) => {
@@ -337,7 +295,7 @@ fn api_key(reader: &mut Reader) -> Sensitive<String> {
 }
 
 pub(crate) fn cli(reader: &mut Reader) -> CliConfig {
-    let timeout = reader.duration("cli.timeout").unwrap_or(Duration::from_secs(5));
+    let timeout = reader.get(key::CLI_TIMEOUT);
     if timeout.is_zero() {
         reader.problem("cli.timeout", "0", "must be greater than zero, such as 5s");
     }
@@ -345,7 +303,7 @@ pub(crate) fn cli(reader: &mut Reader) -> CliConfig {
         address: reader.text("cli.address").unwrap_or_default(),
         api_key: api_key(reader),
         timeout,
-        insecure: reader.boolean("cli.insecure").unwrap_or(false),
+        insecure: reader.get(key::CLI_INSECURE),
         older_json: older_json(reader),
     }
 }

@@ -1,7 +1,7 @@
 //! Parses `dns.certificates` and `dns.challenge`, which have the same keys as in Headscale.
 
 use super::{dns, rfc2136, tls};
-use crate::https::{Https, ProviderKind};
+use crate::https::{Https, ProviderKind, UnknownProvider};
 use crate::reader::Reader;
 use crate::tree::Value;
 use crate::{Config, Tls, key};
@@ -17,7 +17,6 @@ use std::time::Duration;
 
 const PROVIDER: &str = key::DNS_CHALLENGE_PROVIDER.name();
 const ENABLED: &str = key::DNS_CERTIFICATES_ENABLED.name();
-const MAX_PROPAGATION: Duration = Duration::from_secs(30 * 60);
 
 pub(super) fn https(reader: &mut Reader, config: &Config) -> Https {
     let provider = reader.leniently(|reader| provider(reader, config));
@@ -27,7 +26,9 @@ pub(super) fn https(reader: &mut Reader, config: &Config) -> Https {
         it.host_name.parse::<std::net::IpAddr>().is_ok() && it.directory.contains(".letsencrypt.org/")
     });
     Https {
-        for_nodes: reader.leniently(|reader| reader.flag(ENABLED).then(|| check_for_nodes(reader, config))).is_some(),
+        for_nodes: reader
+            .leniently(|reader| reader.get(key::DNS_CERTIFICATES_ENABLED).then(|| check_for_nodes(reader, config)))
+            .is_some(),
         for_server: acme.is_some() && tls::uses_dns(reader),
         manages_records: manages_records(reader, config, provider.as_ref()),
         acme_profile: reader.non_empty("acme_profile").or(needs_profile.then(|| "shortlived".into())),
@@ -55,12 +56,12 @@ fn check_for_nodes(reader: &mut Reader, config: &Config) {
 
 fn manages_records(reader: &mut Reader, config: &Config, provider: Option<&DnsProvider>) -> bool {
     const KEY: &str = key::CLUSTER_MANAGE_DNS_RECORDS.name();
-    let is_wanted = reader.flag(KEY);
+    let is_wanted = reader.get(key::CLUSTER_MANAGE_DNS_RECORDS);
     let problem = if provider.and_then(DnsProvider::full_api).is_none() {
         "needs a dns.challenge.provider other than acmedns and rfc2136"
     } else if config.server_url.ip().is_some() {
         "needs a DNS name in server_url"
-    } else if config.cluster.client_access.virtual_ip.is_some() || reader.flag("cluster.load_balancer") {
+    } else if config.cluster.client_access.virtual_ip.is_some() || reader.get(key::CLUSTER_LOAD_BALANCER) {
         "would replace the record of the virtual IP or the load balancer: use only one of them"
     } else {
         return is_wanted;
@@ -72,19 +73,42 @@ fn manages_records(reader: &mut Reader, config: &Config, provider: Option<&DnsPr
 }
 
 fn provider(reader: &mut Reader, config: &Config) -> Option<DnsProvider> {
-    const TIMEOUT: &str = key::DNS_CHALLENGE_PROPAGATION_TIMEOUT.name();
     let zone =
         reader.parsed::<DnsName>(key::DNS_CERTIFICATES_ZONE.name(), "must be a domain name").map(|it| it.to_string());
-    let (propagation_timeout, resolvers) =
-        (reader.duration_or_default(TIMEOUT), dns::resolvers(reader, key::DNS_CHALLENGE_RESOLVERS.name()));
-    if propagation_timeout > MAX_PROPAGATION {
-        reader.problem(TIMEOUT, "", "must be at most 30m");
-    }
+    let propagation_timeout = reader.get(key::DNS_CHALLENGE_PROPAGATION_TIMEOUT);
+    let resolvers = dns::resolvers(reader, key::DNS_CHALLENGE_RESOLVERS.name());
     let value = reader.any(PROVIDER)?;
     let parsed = Fields::of(reader, &value)
         .and_then(|fields| fields.backend(config, zone.as_ref().unwrap_or(&config.dns.base_domain)));
     let (name, backend) = parsed.map_err(|reason| reader.problem(PROVIDER, "", reason)).ok()?;
     Some(DnsProvider { name, backend, zone, propagation_timeout, resolvers })
+}
+
+/// Why `dns.challenge.provider` is invalid.
+#[derive(Debug, thiserror::Error)]
+enum InvalidProvider {
+    #[error("must be a map, such as {{name: cloudflare, api_token: TOKEN}}")]
+    NotMap,
+    #[error(transparent)]
+    Unknown(#[from] UnknownProvider),
+    #[error("needs the field {0}")]
+    MissingField(&'static str),
+    #[error("{provider} has no field \"{field:.16}\": use {}", known.join(", "))]
+    UnknownField { provider: &'static str, field: String, known: Vec<&'static str> },
+    #[error("server_url: {0}")]
+    ServerUrl(quorumscale_util::outbound::UrlError),
+    #[error("config must map each name to its registration")]
+    NotRegistrations,
+    #[error("all registrations must have the same server_url")]
+    DifferentServers,
+    #[error("names that share a registration could get each other's certificates: register each name")]
+    SharedRegistration,
+    #[error("{}: {error}", path.display())]
+    KeyFile { path: std::path::PathBuf, error: std::io::Error },
+    #[error("key_alg must be hmac-sha256, hmac-sha384 or hmac-sha512")]
+    Algorithm,
+    #[error("key must be in base64")]
+    KeyNotBase64,
 }
 
 /// A map whose values must not appear in errors.
@@ -94,34 +118,34 @@ struct Fields<'r> {
 }
 
 impl<'r> Fields<'r> {
-    fn of(reader: &'r Reader, value: &Value) -> Result<Self, String> {
+    fn of(reader: &'r Reader, value: &Value) -> Result<Self, InvalidProvider> {
         let Value::Map(entries) = value.clone() else {
-            return Err("must be a map, such as {name: cloudflare, api_token: TOKEN}".into());
+            return Err(InvalidProvider::NotMap);
         };
         Ok(Self { reader, values: entries.into_iter().map(|(name, value)| (name.to_lowercase(), value)).collect() })
     }
 
-    fn text(&self, field: &str) -> Result<String, String> {
+    fn text(&self, field: &'static str) -> Result<String, InvalidProvider> {
         match self.values.get(field) {
             Some(Value::Text(text)) if !text.trim().is_empty() => Ok(text.trim().into()),
-            _ => Err(format!("needs the field {field}")),
+            _ => Err(InvalidProvider::MissingField(field)),
         }
     }
 
-    fn secret(&self, field: &str) -> Result<Secret, String> {
+    fn secret(&self, field: &'static str) -> Result<Secret, InvalidProvider> {
         let text = Sensitive::new(self.text(field)?);
         Ok(text
             .strip_prefix("file:")
             .map_or(Secret::Text(text.clone()), |path| Secret::File(self.reader.absolute(path))))
     }
 
-    fn backend(&self, config: &Config, zone: &str) -> Result<(&'static str, Backend), String> {
+    fn backend(&self, config: &Config, zone: &str) -> Result<(&'static str, Backend), InvalidProvider> {
         let kind = ProviderKind::named(&self.text("name")?)?;
         let known = [kind.required, kind.optional].concat();
         if let Some(field) = self.values.keys().find(|field| *field != "name" && !known.contains(&field.as_str())) {
             // After a mistyped separator, the rest is a secret.
             let field = field.split([':', '=', ' ']).next().unwrap_or_default();
-            return Err(format!("{} has no field \"{field:.16}\": use {}", kind.name, known.join(", ")));
+            return Err(InvalidProvider::UnknownField { provider: kind.name, field: field.into(), known });
         }
         let (token, mut url) = (self.secret("api_token"), self.text("server_url"));
         let account =
@@ -147,7 +171,7 @@ impl<'r> Fields<'r> {
                 _ => return Ok((kind.name, Backend::Updates(self.update_server(zone)?))),
             };
         let url = if kind.url.is_empty() { url? } else { url.unwrap_or(kind.url.into()) };
-        Outbound::for_operators().check_url(&url).map_err(|error| format!("server_url: {error}"))?;
+        Outbound::for_operators().check_url(&url).map_err(InvalidProvider::ServerUrl)?;
         Ok((kind.name, Backend::Api(Api { account, url: Sensitive::new(url.trim_end_matches('/').into()) })))
     }
 
@@ -155,10 +179,10 @@ impl<'r> Fields<'r> {
     fn registrations(
         &self,
         server: &str,
-        url: &mut Result<String, String>,
-    ) -> Result<BTreeMap<String, Registration>, String> {
+        url: &mut Result<String, InvalidProvider>,
+    ) -> Result<BTreeMap<String, Registration>, InvalidProvider> {
         let read = |it: &Self| {
-            Ok::<_, String>(Registration {
+            Ok::<_, InvalidProvider>(Registration {
                 username: it.text("username")?,
                 password: it.secret("password")?,
                 subdomain: it.text("subdomain")?,
@@ -168,13 +192,13 @@ impl<'r> Fields<'r> {
         if config.is_none() || self.values.contains_key("username") {
             all.insert(server.to_owned(), read(self)?);
         }
-        let nested = |value| Self::of(self.reader, value).map_err(|_| "config must map each name to its registration");
+        let nested = |value| Self::of(self.reader, value).map_err(|_| InvalidProvider::NotRegistrations);
         let names = config.map(nested).transpose()?.map(|it| it.values).unwrap_or_default();
         for (name, value) in &names {
             let fields = nested(value)?;
             match (fields.text("server_url"), &*url) {
                 (Ok(own), Ok(common)) if own != *common => {
-                    return Err("all registrations must have the same server_url".into());
+                    return Err(InvalidProvider::DifferentServers);
                 }
                 (Ok(own), _) => *url = Ok(own),
                 (Err(_), _) => {}
@@ -183,17 +207,15 @@ impl<'r> Fields<'r> {
         }
         match BTreeSet::from_iter(all.values().map(|it| &it.subdomain)).len() == all.len() {
             true => Ok(all),
-            false => {
-                Err("names that share a registration could get each other's certificates: register each name".into())
-            }
+            false => Err(InvalidProvider::SharedRegistration),
         }
     }
 
-    fn update_server(&self, zone: &str) -> Result<UpdateServer, String> {
+    fn update_server(&self, zone: &str) -> Result<UpdateServer, InvalidProvider> {
         let key = match self.secret("key")? {
             Secret::Text(text) => text,
             Secret::File(path) => Sensitive::new(
-                quorumscale_util::text_file::read(&path).map_err(|error| format!("{}: {error}", path.display()))?,
+                quorumscale_util::text_file::read(&path).map_err(|error| InvalidProvider::KeyFile { path, error })?,
             ),
         };
         let algorithm = rfc2136::parse_algorithm(self.text("key_alg").as_deref().unwrap_or("hmac-sha256"));
@@ -201,9 +223,11 @@ impl<'r> Fields<'r> {
             server: rfc2136::with_port(self.text("server")?),
             zone: zone.into(),
             key_name: self.text("key_name")?.trim_end_matches('.').into(),
-            algorithm: algorithm.map_err(|reason| format!("key_alg {reason}"))?,
+            algorithm: algorithm.ok_or(InvalidProvider::Algorithm)?,
             secret: Sensitive::new(
-                base64::engine::general_purpose::STANDARD.decode(key.trim()).map_err(|_| "key must be in base64")?,
+                base64::engine::general_purpose::STANDARD
+                    .decode(key.trim())
+                    .map_err(|_| InvalidProvider::KeyNotBase64)?,
             ),
             propagation_delay: Duration::ZERO,
         })

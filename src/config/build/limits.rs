@@ -1,68 +1,45 @@
 //! Parses the `limits` section, which restricts unauthenticated clients.
 
-use crate::duration;
 use crate::reader::Reader;
+use crate::{Key, duration, key};
 use quorumscale_limits::Limits;
-use quorumscale_state::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN};
-use std::fmt::Display;
-use std::ops::RangeInclusive;
-use std::str::FromStr;
+use quorumscale_state::LONGEST_LOGIN;
 use std::time::Duration;
 
 pub(super) fn limits(reader: &mut Reader) -> Limits {
-    let default = Limits::default();
-    let handshakes = number(reader, "limits.handshakes", default.handshakes, 1..=100_000);
+    let handshakes = reader.number(key::LIMITS_HANDSHAKES);
     Limits {
-        connections: number(reader, "limits.connections", default.connections, 16..=1_000_000),
-        strangers: number(reader, "limits.strangers", default.strangers, 16..=1_000_000),
+        connections: reader.number(key::LIMITS_CONNECTIONS),
+        strangers: reader.number(key::LIMITS_STRANGERS),
         handshakes,
-        // Cap the default so that lowering the total doesn't require lowering this limit too.
-        handshakes_per_address: number(
-            reader,
-            "limits.handshakes_per_address",
-            default.handshakes_per_address.min(handshakes),
-            1..=handshakes,
-        ),
-        failed_keys_per_minute: number(
-            reader,
-            "limits.failed_keys_per_minute",
-            default.failed_keys_per_minute,
-            1..=60_000,
-        ),
-        lookups_per_minute: number(reader, "limits.lookups_per_minute", default.lookups_per_minute, 1..=60_000),
-        relay_handshakes: number(reader, "limits.relay_handshakes", default.relay_handshakes, 16..=1_000_000),
-        peer_handshakes: number(reader, "limits.peer_handshakes", default.peer_handshakes, 16..=100_000),
-        pending_logins_per_address: number(
-            reader,
-            "limits.pending_logins_per_address",
-            default.pending_logins_per_address,
-            1..=LOGINS_PER_SOURCE_BOUND,
-        ),
-        pending_logins: number(reader, "limits.pending_logins", default.pending_logins, 1..=LOGINS_BOUND),
-        login_lifetime: login_lifetime(reader, default.login_lifetime),
+        handshakes_per_address: handshakes_per_address(reader, handshakes),
+        failed_keys_per_minute: reader.number(key::LIMITS_FAILED_KEYS_PER_MINUTE),
+        lookups_per_minute: reader.number(key::LIMITS_LOOKUPS_PER_MINUTE),
+        relay_handshakes: reader.number(key::LIMITS_RELAY_HANDSHAKES),
+        peer_handshakes: reader.number(key::LIMITS_PEER_HANDSHAKES),
+        pending_logins_per_address: reader.number(key::LIMITS_PENDING_LOGINS_PER_ADDRESS),
+        pending_logins: reader.number(key::LIMITS_PENDING_LOGINS),
+        login_lifetime: login_lifetime(reader),
     }
 }
 
 /// Returns the lifetime of a login link. As in Headscale, 0 selects the default.
-fn login_lifetime(reader: &mut Reader, default: Duration) -> Duration {
-    const KEY: &str = "tuning.register_cache_expiration";
-    let lifetime = reader.duration(KEY).filter(|lifetime| !lifetime.is_zero()).unwrap_or(default);
+fn login_lifetime(reader: &mut Reader) -> Duration {
+    const KEY: Key<Duration> = key::TUNING_REGISTER_CACHE_EXPIRATION;
+    let lifetime = reader.find(KEY).filter(|lifetime| !lifetime.is_zero()).unwrap_or_else(|| KEY.default());
     if lifetime > LONGEST_LOGIN {
         let (lifetime, longest) = (duration::display(lifetime), duration::display(LONGEST_LOGIN));
-        reader.warn(format!("{KEY} {lifetime:?} exceeds the maximum: using {longest}"));
+        reader.warn(format!("{} {lifetime:?} exceeds the maximum: using {longest}", KEY.name()));
     }
     lifetime.clamp(Duration::from_secs(1), LONGEST_LOGIN)
 }
 
-pub(super) fn number<T>(reader: &mut Reader, key: &str, default: T, range: RangeInclusive<T>) -> T
-where
-    T: Copy + Display + FromStr + PartialOrd,
-{
-    let reason = format!("must be a number from {} to {}", range.start(), range.end());
-    let Some(number) = reader.parsed(key, &reason) else { return default };
-    if !range.contains(&number) {
-        reader.problem(key, &number.to_string(), reason);
-        return default;
+/// Caps the default, so that lowering the total doesn't require lowering this limit too.
+fn handshakes_per_address(reader: &mut Reader, total: usize) -> usize {
+    const KEY: &str = key::LIMITS_HANDSHAKES_PER_ADDRESS.name();
+    let limit: usize = reader.number(key::LIMITS_HANDSHAKES_PER_ADDRESS);
+    if limit > total && !reader.has_problem(KEY) && reader.non_empty(KEY).is_some() {
+        reader.problem(KEY, &limit.to_string(), format_args!("must be a number from 1 to {total}"));
     }
-    number
+    limit.min(total)
 }

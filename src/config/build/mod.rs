@@ -1,7 +1,8 @@
 //! Builds a [`Config`] from raw keys and values.
 //!
-//! Each function reads one section, applies its defaults and records any problems. After an error it continues with a
-//! placeholder, so that all problems are reported together. Placeholders are never shown to the user.
+//! A key needs code here only if it depends on other keys, or becomes a type that its declaration cannot express. Each
+//! function reads one section and records any problems. After an error it continues with a placeholder, so that all
+//! problems are reported together. Placeholders are never shown to the user.
 
 mod backup;
 mod client_access;
@@ -16,7 +17,7 @@ mod limits;
 mod oidc;
 mod outbound;
 mod recordings;
-mod rfc2136;
+pub(super) mod rfc2136;
 mod smtp;
 mod stateful_set;
 mod timing;
@@ -27,13 +28,12 @@ pub(super) use general::{cli, data_dir, unix_socket};
 
 use super::reader::Reader;
 use super::settings::Source;
-use super::{ClusterConfig, Config, PolicySource, RelayListener};
+use super::{ClusterConfig, Config, PolicySource, RelayListener, key};
 use quorumscale_policy::client_messages::MessageSettings;
 
 /// Builds the full configuration.
 pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config {
     let data_dir = general::data_dir(reader, root);
-    super::headscale::imports_on_start(reader);
     let listen_addr = general::listen_addr(reader);
     let tls = tls::tls(reader, listen_addr);
     let server_url = general::server_url(reader, listen_addr, tls.is_some());
@@ -70,30 +70,28 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     let mut config = Config {
         file: None,
         source,
+        values: Default::default(),
         metrics_listen_addr: general::metrics_listen_addr(reader),
         trusted_proxies: general::trusted_proxies(reader),
-        trusted_hosts: general::trusted_hosts(reader),
+        trusted_hosts: reader.get(key::TRUSTED_HOSTS),
         console: console::console(reader, &mut oidc),
         unix_socket: general::unix_socket(reader, &data_dir, root),
         unix_socket_permission: general::unix_socket_permission(reader),
         noise_private_key_path: reader.path("noise.private_key_path"),
         prefixes: general::prefixes(reader),
         node: general::node(reader),
-        device_approval: reader.flag("devices.approval"),
+        device_approval: reader.get(key::DEVICES_APPROVAL),
         messages: MessageSettings {
-            enabled: reader.flag("devices.messages"),
+            enabled: reader.get(key::DEVICES_MESSAGES),
             latest_version: reader.parsed("devices.latest_version", "must be a version such as 1.102.5"),
         },
         probing: general::probing(reader),
-        offline_grace: general::offline_grace(reader),
+        offline_grace: reader.get(key::OFFLINE_GRACE),
         dns: dns::dns(reader, &server_url),
         policy: general::policy(reader),
         oidc,
         outbound_allowed_networks: outbound::allowed_networks(reader),
         log: general::log(reader),
-        logtail_enabled: reader.flag("logtail.enabled"),
-        taildrop_enabled: reader.flag("taildrop.enabled"),
-        auto_update_enabled: reader.flag("auto_update.enabled"),
         cli: general::cli(reader),
         server_url,
         listen_addr,
@@ -106,11 +104,10 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     };
     let https = https::https(reader, &config);
     config.source.set_https(https);
-    crate::settings::typed::check(reader);
     general::check_proxies(reader, &config);
-    general::check_external_policy(reader);
     smtp::check(reader);
     recordings::check(reader);
+    config.values = reader.validate_all();
     config
 }
 

@@ -3,7 +3,7 @@
 use crate::keys;
 use crate::reader::{Reader, default_of};
 use crate::tree::Value;
-use crate::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
+use crate::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable, key};
 use quorumscale_policy::is_provider_name;
 use quorumscale_state::Role;
 use quorumscale_util::sensitive::Sensitive;
@@ -109,14 +109,14 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
     let allowed_domains = allowed_domains(reader);
     let allowed_users = reader.list("oidc.allowed_users");
     let allowed_groups = reader.list("oidc.allowed_groups");
-    let email_verified_required = reader.flag("oidc.email_verified_required");
-    let use_expiry_from_token = reader.flag("oidc.use_expiry_from_token");
+    let email_verified_required = reader.get(key::OIDC_EMAIL_VERIFIED_REQUIRED);
+    let use_expiry_from_token = reader.get(key::OIDC_USE_EXPIRY_FROM_TOKEN);
     let pkce = pkce(reader);
     let roles = roles(reader);
     let refresh_interval = refresh_interval(reader, &scope, &extra_params);
-    let refresh_grace_period = reader.duration_or_default("oidc.refresh_grace_period");
+    let refresh_grace_period = reader.get(key::OIDC_REFRESH_GRACE_PERIOD);
     let groups_claim = reader.text_or_default("oidc.groups_claim");
-    let omits_empty_groups = reader.flag("oidc.omits_empty_groups");
+    let omits_empty_groups = reader.get(key::OIDC_OMITS_EMPTY_GROUPS);
     let usernames = match reader.boolean("oidc.trust_usernames") {
         Some(true) => Usernames::Trusted,
         Some(false) => Usernames::Untrusted,
@@ -256,15 +256,6 @@ fn allowed_domains(reader: &mut Reader) -> Vec<String> {
 }
 
 fn pkce(reader: &mut Reader) -> Option<Pkce> {
-    const KEY: &str = "oidc.pkce.method";
-    let enabled = reader.flag("oidc.pkce.enabled");
-    let method = match reader.text_or_default(KEY).as_str() {
-        "S256" => Pkce::S256,
-        "plain" => Pkce::Plain,
-        other => {
-            reader.problem(KEY, other, "must be S256 or plain");
-            Pkce::S256
-        }
-    };
-    enabled.then_some(method)
+    let method = if reader.get(key::OIDC_PKCE_METHOD) == "plain" { Pkce::Plain } else { Pkce::S256 };
+    reader.get(key::OIDC_PKCE_ENABLED).then_some(method)
 }

@@ -1,8 +1,9 @@
 //! Validates `recordings`, which the server reads through the settings.
 
 use super::backup::s3_part;
+use crate::key;
 use crate::reader::Reader;
-use quorumscale_s3::{AddressingStyle, S3Endpoint, S3Region, S3Url};
+use quorumscale_s3::{S3Endpoint, S3Region, S3Url};
 
 const DIRECTORY: &str = "recordings.directory";
 const URL: &str = "recordings.s3.url";
@@ -20,8 +21,7 @@ pub(super) fn check(reader: &mut Reader) {
     }
     s3_part::<S3Endpoint>(reader, "recordings.s3.endpoint");
     s3_part::<S3Region>(reader, "recordings.s3.region");
-    reader.parsed::<AddressingStyle>("recordings.s3.addressing_style", "must be auto, path or virtual");
-    let uses_role = reader.flag(USE_ROLE);
+    let uses_role = reader.get(key::RECORDINGS_S3_USE_ROLE);
     for key in ["recordings.s3.access_key_id", "recordings.s3.secret_access_key"] {
         match (reader.non_empty(key).is_some(), uses_role) {
             (true, true) => reader.problem(key, "", format!("cannot be combined with {USE_ROLE}: remove one of them")),

@@ -1,5 +1,6 @@
 //! Parses the `dns.rfc2136` section.
 
+use crate::key;
 use crate::reader::Reader;
 use base64::Engine;
 use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
@@ -12,14 +13,13 @@ pub(super) const SERVER: &str = "dns.rfc2136.server";
 const ZONE: &str = "dns.rfc2136.zone";
 const KEY_NAME: &str = "dns.rfc2136.key_name";
 const SECRET: &str = "dns.rfc2136.secret";
-const ALGORITHM: &str = "dns.rfc2136.algorithm";
 
 pub(super) fn update_server(reader: &mut Reader, base_domain: &str) -> Option<UpdateServer> {
     let server = reader.non_empty(SERVER);
     let [zone, key_name] = [ZONE, KEY_NAME].map(|key| reader.parsed::<DnsName>(key, "must be a domain name"));
     let secret = Sensitive::new(reader.text(SECRET).unwrap_or_default());
-    let algorithm = algorithm(reader);
-    let propagation_delay = reader.duration_or_default("dns.rfc2136.propagation_delay");
+    let algorithm = parse_algorithm(&reader.get(key::DNS_RFC2136_ALGORITHM)).unwrap_or(TsigAlgorithm::HmacSha256);
+    let propagation_delay = reader.get(key::DNS_RFC2136_PROPAGATION_DELAY);
     if server.is_none() && [ZONE, KEY_NAME, SECRET].iter().any(|key| reader.is_set(key)) {
         reader.warn(format!("dns.rfc2136 has no effect: {SERVER} is not set"));
     }
@@ -50,18 +50,11 @@ pub(super) fn with_port(server: String) -> String {
     }
 }
 
-fn algorithm(reader: &mut Reader) -> TsigAlgorithm {
-    let name = reader.text_or_default(ALGORITHM);
-    parse_algorithm(&name)
-        .map_err(|reason| reader.problem(ALGORITHM, &name, reason))
-        .unwrap_or(TsigAlgorithm::HmacSha256)
-}
-
-pub(super) fn parse_algorithm(name: &str) -> Result<TsigAlgorithm, &'static str> {
+pub(crate) fn parse_algorithm(name: &str) -> Option<TsigAlgorithm> {
     match name.to_ascii_lowercase().trim_end_matches('.') {
-        "hmac-sha256" => Ok(TsigAlgorithm::HmacSha256),
-        "hmac-sha384" => Ok(TsigAlgorithm::HmacSha384),
-        "hmac-sha512" => Ok(TsigAlgorithm::HmacSha512),
-        _ => Err("must be hmac-sha256, hmac-sha384 or hmac-sha512"),
+        "hmac-sha256" => Some(TsigAlgorithm::HmacSha256),
+        "hmac-sha384" => Some(TsigAlgorithm::HmacSha384),
+        "hmac-sha512" => Some(TsigAlgorithm::HmacSha512),
+        _ => None,
     }
 }

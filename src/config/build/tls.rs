@@ -1,7 +1,7 @@
 //! Parses the main listener's TLS settings: certificate files or ACME.
 
-use crate::reader::Reader;
-use crate::{Acme, AcmeChallenge, ExternalAccount, ServerUrl, Tls, TlsFiles};
+use crate::reader::{Reader, default_of};
+use crate::{Acme, AcmeChallenge, ExternalAccount, ServerUrl, Tls, TlsFiles, key};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorumscale_util::sensitive::Sensitive;
@@ -10,13 +10,13 @@ use std::net::SocketAddr;
 
 const HOST_NAME: &str = "tls_letsencrypt_hostname";
 const CACHE: &str = "tls_letsencrypt_cache_dir";
-const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 
 /// Returns `None` for plain HTTP. Invalid keys are reported even if they have no effect.
 pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
     let files = files(reader);
     let host_name = reader.non_empty(HOST_NAME);
-    let (directory, email, external_account) = (directory(reader), email(reader), external_account(reader));
+    let (directory, email, external_account) =
+        (directory(reader), reader.find(key::ACME_EMAIL), external_account(reader));
     let challenge = challenge(reader, listen_addr, host_name.is_some());
     let cache_dir = reader.path(CACHE);
     let Some(host_name) = host_name else {
@@ -48,7 +48,7 @@ pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
     } else if address.is_none() && DnsName::try_from(host_name.as_str()).is_err() {
         reader.problem(HOST_NAME, &host_name, "must be a single DNS name, such as vpn.example.com, or an IP address");
     }
-    let cache_dir = cache_dir.unwrap_or_else(|| "/var/www/.cache".into());
+    let cache_dir = cache_dir.unwrap_or_else(|| default_of(CACHE).into());
     Some(Tls::Acme(Acme {
         host_name: address.map_or(host_name.to_lowercase(), |address| address.to_string()),
         directory,
@@ -93,22 +93,16 @@ fn files(reader: &mut Reader) -> Option<TlsFiles> {
 
 fn directory(reader: &mut Reader) -> String {
     const KEY: &str = "acme_url";
-    let url = reader.non_empty(KEY).unwrap_or_else(|| LETS_ENCRYPT.into());
+    let url = reader.text_or_default(KEY);
     let uri: Option<http::Uri> = url.parse().ok();
     if uri.is_none_or(|uri| uri.scheme_str() != Some("https") || uri.host().is_none()) {
-        reader.problem(KEY, &url, format_args!("must be the https:// URL of a CA's directory, such as {LETS_ENCRYPT}"));
+        reader.problem(
+            KEY,
+            &url,
+            format_args!("must be the https:// URL of a CA's directory, such as {}", default_of(KEY)),
+        );
     }
     url
-}
-
-fn email(reader: &mut Reader) -> Option<String> {
-    const KEY: &str = "acme_email";
-    let email = reader.non_empty(KEY)?;
-    let is_address = email.split_once('@').is_some_and(|(name, host)| !name.is_empty() && !host.is_empty());
-    if !is_address || email.contains([' ', ',', '?', ':']) {
-        reader.problem(KEY, &email, "must be a single email address, such as admin@example.com");
-    }
-    Some(email)
 }
 
 /// Reads the external account binding. CAs issue the key as base64url, but standard base64 and padding are accepted

@@ -1,17 +1,23 @@
-//! Tailnet-wide settings: keys that a file can set and that the cluster can store.
+//! The declarations of the configuration keys, and tailnet-wide settings, which the cluster can also store.
 //!
-//! `catalog` defines each setting, and `value` checks a value against its kind. Rules that involve several keys are in
-//! `build`, which the file and the stored values both go through (`source`).
+//! `catalog` declares the tailnet-wide settings, and `per_replica` the other keys. `value` converts a value from the API
+//! to its stored form, and `validate` checks a value against its declaration. Rules that involve several keys are in
+//! `build`. The file and the stored values both go through the last two (`source`).
 
 pub(crate) mod catalog;
+mod declaration;
 mod files;
+pub(crate) mod per_replica;
 mod source;
 pub(crate) mod typed;
+mod validate;
 mod value;
 
 pub use catalog::SECTIONS;
+pub use declaration::Setting;
 pub use files::{ComparedValue, ImportNote, Importable, SkipReason};
 pub use source::{Resolved, Source, ValueSource};
+pub use typed::Values;
 pub use value::{InvalidValue, REDACTED};
 
 use super::{keys, suggestion};
@@ -24,8 +30,11 @@ pub type SettingValues = BTreeMap<&'static str, serde_json::Value>;
 #[derive(Debug)]
 pub struct Section {
     pub title: &'static str,
+    /// The title in the console, if it differs.
+    pub label: Option<&'static str>,
+    manual: &'static str,
     pub access: Access,
-    pub settings: &'static [Setting],
+    pub settings: &'static [&'static Setting],
 }
 
 /// Who may change the settings of a section.
@@ -37,17 +46,6 @@ pub enum Access {
     Network,
     /// Only admins, because these settings can grant roles or disclose the cluster's keys.
     Admin,
-}
-
-/// A tailnet-wide setting.
-#[derive(Debug)]
-pub struct Setting {
-    pub key: &'static str,
-    pub kind: Kind,
-    pub default: DefaultValue,
-    pub description: &'static str,
-    /// The equivalent file-only key, which is ignored once this setting is stored in the cluster.
-    pub replaces: Option<&'static str>,
 }
 
 /// The type of a setting.
@@ -65,11 +63,17 @@ pub enum Kind {
     Secret,
     /// An absolute path.
     Directory,
+    /// A path that may be relative to the file. Only for per-replica keys.
+    Path,
+    /// `IP:PORT`. Only for per-replica keys.
+    ListenAddr,
     List,
     /// A map, or a list of maps.
     Structure,
     /// A map of identity providers, which contains their client secrets.
     Providers,
+    /// A DNS provider's name and credentials.
+    DnsProvider,
     /// The text of a DERP map.
     RelayMap,
 }
@@ -98,12 +102,17 @@ pub enum UnknownSetting {
 }
 
 impl Setting {
-    /// Returns all settings.
+    /// Returns all tailnet-wide settings.
     pub fn all() -> impl Iterator<Item = &'static Self> {
-        SECTIONS.iter().flat_map(|section| section.settings)
+        SECTIONS.iter().flat_map(|section| section.settings).copied()
     }
 
-    /// Returns the setting with exactly this key.
+    /// Returns the tailnet-wide settings, followed by the per-replica keys.
+    pub(crate) fn declared() -> impl Iterator<Item = &'static Self> {
+        Self::all().chain(per_replica::ALL.iter().copied())
+    }
+
+    /// Returns the tailnet-wide setting with exactly this key.
     pub fn find(key: &str) -> Option<&'static Self> {
         Self::all().find(|setting| setting.key == key)
     }
@@ -132,18 +141,21 @@ impl Setting {
 
     /// Returns who may change the setting.
     pub fn access(&self) -> Access {
-        let section = SECTIONS.iter().find(|section| section.settings.iter().any(|setting| setting.key == self.key));
-        section.map_or(Access::Admin, |section| section.access)
+        self.section().map_or(Access::Admin, |section| section.access)
+    }
+
+    /// Returns the page of the manual that explains a tailnet-wide setting, such as `guides/dns#records`.
+    pub fn manual_link(&self) -> Option<&'static str> {
+        self.manual.or_else(|| Some(self.section()?.manual))
+    }
+
+    fn section(&self) -> Option<&'static Section> {
+        SECTIONS.iter().find(|section| section.settings.iter().any(|setting| setting.key == self.key))
     }
 
     /// Returns true if the value has to be stored encrypted.
     pub fn has_secrets(&self) -> bool {
-        matches!(self.kind, Kind::Secret | Kind::Providers) || self.is_dns_provider()
-    }
-
-    /// The released [`Kind`] has no variant for this map of credentials.
-    fn is_dns_provider(&self) -> bool {
-        self.key == catalog::key::DNS_CHALLENGE_PROVIDER.name()
+        matches!(self.kind, Kind::Secret | Kind::Providers | Kind::DnsProvider)
     }
 
     /// Returns the default, if it is a fixed value.

@@ -135,7 +135,7 @@ impl Source {
         // Keys that require each other can only be removed together, so the largest groups come first.
         let mut groups = vec![overridden(&mut Setting::all())];
         groups.push(overridden(&mut Setting::all().filter(|setting| setting.key.starts_with("oidc."))));
-        groups.extend(SECTIONS.iter().map(|section| overridden(&mut section.settings.iter())));
+        groups.extend(SECTIONS.iter().map(|section| overridden(&mut section.settings.iter().copied())));
         groups.extend(Setting::all().map(|setting| overridden(&mut std::iter::once(setting))));
         let mut redundant = BTreeSet::new();
         for group in groups.into_iter().filter(|group| !group.is_empty()) {
@@ -152,8 +152,8 @@ impl Source {
     /// applied.
     pub fn for_joining_replica(&self, stored: &SettingValues, current: &Config) -> Result<String, LoadError> {
         let file = self.file().map(Path::to_owned).unwrap_or_default();
-        let mut shared = Tree::parse(&new_replica::shared(self.file())?)
-            .map_err(|error| LoadError::Parse { file, problem: error.to_string() })?;
+        let mut shared =
+            Tree::parse(&new_replica::shared(self.file())?).map_err(|problem| LoadError::Parse { file, problem })?;
         let redundant = self.redundant_keys(stored);
         shared.retain(&|key| !redundant.contains(key) && key != "cluster.virtual_ip_interface");
         if let Tree::Map(entries) = &mut shared {

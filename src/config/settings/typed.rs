@@ -1,35 +1,41 @@
 //! Keys that carry the type of their setting's value, so that a misspelled key or a wrong type doesn't compile.
 
-use super::{Kind, Setting};
-use crate::duration;
-use crate::reader::Reader;
+use super::{DefaultValue, Setting, SettingValues};
+use crate::{Config, duration};
 use serde_json::Value;
+use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
 pub struct Key<T> {
-    pub setting: Setting,
-    value: PhantomData<T>,
+    pub setting: &'static Setting,
+    pub(super) value: PhantomData<T>,
 }
 
 impl<T> Key<T> {
-    pub(super) const fn new(setting: Setting) -> Self {
-        Self { setting, value: PhantomData }
-    }
-
     pub const fn name(&self) -> &'static str {
         self.setting.key
     }
 }
 
+impl<T: SettingValue> Key<T> {
+    /// Returns the fixed default, or else the type's.
+    pub(crate) fn default(&self) -> T {
+        self.setting.default_value().and_then(T::of).unwrap_or_default()
+    }
+}
+
 /// The type for each [`Kind`].
 pub(super) mod value_type {
-    pub use serde_json::{Value as Providers, Value as Structure};
+    pub use serde_json::{Value as DnsProvider, Value as Providers, Value as Structure};
     pub use std::primitive::{bool as Boolean, u64 as Number};
     pub use std::string::{String as Choice, String as Directory, String as RelayMap, String as Text};
     pub use std::time::{Duration, Duration as Expiry};
     pub type List = Vec<String>;
     pub type Secret = quorumscale_util::sensitive::Sensitive<String>;
+    // These depend on the file's directory or on other keys, so they are fields of `Config`.
+    pub use std::net::SocketAddr as ListenAddr;
+    pub use std::path::PathBuf as Path;
 }
 
 /// A type that a setting's canonical value converts to.
@@ -57,57 +63,35 @@ values! {
     Value: |value| Some(value);
 }
 
-/// The values of its kind that a setting accepts.
-#[derive(Clone, Copy)]
-pub(crate) enum Accepts {
-    Any,
-    /// The lowest and highest number, or duration in seconds.
-    Range(u64, u64),
-    /// The length of a list, and a text that each item contains.
-    Items(usize, &'static str),
-    /// The names of groups that the policy defines.
-    PolicyGroups,
-}
+/// The valid values of the keys that are set.
+#[derive(Clone, Default)]
+pub struct Values(pub(super) SettingValues);
 
-/// Validates the settings that declare what they accept.
-pub(crate) fn check(reader: &mut Reader) {
-    for (Setting { key, kind, .. }, accepts) in super::catalog::DECLARED {
-        if let Accepts::Items(limit, _) = accepts
-            && reader.list(key).len() > *limit
-        {
-            reader.problem(key, "", format_args!("must have at most {limit} items"));
-            continue;
-        }
-        match kind {
-            Kind::Boolean => _ = reader.flag(key),
-            Kind::List => reader.list(key).iter().for_each(|item| check_text(reader, key, *kind, *accepts, item)),
-            _ => reader.non_empty(key).iter().for_each(|text| check_text(reader, key, *kind, *accepts, text)),
-        }
+impl Values {
+    fn get(&self, setting: &Setting) -> Option<Value> {
+        self.0.get(setting.key).cloned().or_else(|| setting.default_value())
     }
 }
 
-fn check_text(reader: &mut Reader, key: &str, kind: Kind, accepts: Accepts, text: &str) {
-    let is_duration = matches!(kind, Kind::Duration | Kind::Expiry);
-    let number = if is_duration { duration::prometheus(text).ok().map(|it| it.as_secs()) } else { text.parse().ok() };
-    let shown = |limit: u64| {
-        if is_duration { duration::display_prometheus(Duration::from_secs(limit)) } else { limit.to_string() }
-    };
-    let expected = match (kind, accepts) {
-        (Kind::Choice([others @ .., last]), _) if text != *last && !others.contains(&text) => {
-            format!("{} or {last}", others.join(", "))
-        }
-        (_, Accepts::Range(min, max)) if !number.is_some_and(|number| (min..=max).contains(&number)) => {
-            format!("between {} and {}", shown(min), shown(max))
-        }
-        (_, Accepts::PolicyGroups)
-            if text.strip_prefix("group:").is_none_or(|name| name.is_empty() || name.contains('@')) =>
-        {
-            "a group in the policy without \"@\", such as group:oncall".into()
-        }
-        (_, Accepts::Items(_, part)) if !text.contains(part) => format!("written with {part:?}"),
-        (Kind::Number, _) if number.is_none() => "a number".into(),
-        _ if is_duration && number.is_none() => "a duration such as 30d, or 0".into(),
-        _ => return,
-    };
-    reader.problem(key, text, format_args!("must be {expected}"));
+impl Config {
+    /// Returns the value of a key, or its fixed default. Without either, returns the type's default.
+    pub fn get<T: SettingValue>(&self, key: Key<T>) -> T {
+        self.values.get(key.setting).and_then(T::of).unwrap_or_default()
+    }
+}
+
+/// Compares the keys that have a fixed default. The others have several spellings, which `build` resolves.
+impl PartialEq for Values {
+    fn eq(&self, other: &Self) -> bool {
+        Setting::declared()
+            .filter(|setting| matches!(setting.default, DefaultValue::Value(_)))
+            .all(|setting| self.get(setting) == other.get(setting))
+    }
+}
+
+/// Omits the values, which include secrets.
+impl fmt::Debug for Values {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.0.keys()).finish()
+    }
 }

@@ -3,7 +3,7 @@
 use super::{Kind, Setting};
 use crate::duration;
 use crate::tree::{SyntaxError, Value as Tree};
-use quorumscale_util::redact;
+use quorumscale_util::{redact, text_file};
 use serde_json::Value;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -108,11 +108,11 @@ impl Setting {
             Kind::Duration => compact(period(&scalar(value)?)?).into(),
             Kind::Expiry => expiry(period(&scalar(value)?)?).into(),
             Kind::Choice(choices) => choice(choices, &scalar(value)?)?.into(),
-            Kind::Text => scalar(value)?.into(),
+            Kind::Text | Kind::Path | Kind::ListenAddr => scalar(value)?.into(),
             Kind::Secret => secret(scalar(value)?)?.into(),
             Kind::Directory => directory(scalar(value)?)?.into(),
             Kind::List => list(value)?,
-            Kind::Structure if self.is_dns_provider() => dns_provider(value)?,
+            Kind::DnsProvider => dns_provider(value)?,
             Kind::Structure => structure(value)?,
             Kind::Providers => providers(value)?,
             Kind::RelayMap => return Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned).into()),
@@ -129,7 +129,11 @@ impl Setting {
 
     /// Returns the default in canonical form, if it is a fixed value.
     pub fn default_value(&self) -> Option<Value> {
-        Some(self.value_from_file(&Tree::Text(self.default_text()?.into())))
+        match (self.kind, self.default_text()?) {
+            // Unlike a value from the API, a default can be 0.
+            (Kind::Number, text) => text.parse::<u64>().ok().map(Value::from),
+            (_, text) => Some(self.value_from_file(&Tree::Text(text.into()))),
+        }
     }
 
     /// Converts a value from a file or the environment, where spaces separate the items of a list.
@@ -145,7 +149,7 @@ impl Setting {
     pub fn redact(&self, value: &Value) -> Value {
         let mut value = value.clone();
         match self.kind {
-            _ if self.is_dns_provider() => match value.as_object_mut() {
+            Kind::DnsProvider => match value.as_object_mut() {
                 Some(fields) => {
                     fields.retain(|name, _| !name.contains([':', '=', ' ']));
                     fields
@@ -168,9 +172,7 @@ impl Setting {
         let missing = || InvalidValue { key: self.key, shown: Some(REDACTED.into()), reason: Reason::NoStoredSecret };
         match self.kind {
             // Any change needs the credentials again, so that they cannot be sent to another server.
-            _ if self.is_dns_provider() => {
-                value = current.filter(|it| self.redact(it) == value).cloned().unwrap_or(value)
-            }
+            Kind::DnsProvider => value = current.filter(|it| self.redact(it) == value).cloned().unwrap_or(value),
             Kind::Secret if value == REDACTED => value = current.cloned().ok_or_else(missing)?,
             Kind::Providers => {
                 for (name, secret) in client_secrets(&mut value).filter(|(_, secret)| **secret == REDACTED) {
@@ -207,7 +209,7 @@ fn one_line(value: &Value) -> String {
 
 fn scalar(value: &Value) -> Result<String, Reason> {
     match value {
-        Value::String(text) => Ok(text.trim_start_matches('\u{feff}').trim().to_owned()),
+        Value::String(text) => Ok(text_file::without_mark(text).trim().to_owned()),
         Value::Bool(_) | Value::Number(_) => Ok(value.to_string()),
         Value::Null | Value::Array(_) | Value::Object(_) => Err(Reason::NotScalar),
     }
@@ -227,13 +229,13 @@ fn period(text: &str) -> Result<Duration, Reason> {
 }
 
 /// Formats a duration without trailing zero units: `24h` instead of `24h0m0s`.
-fn compact(period: Duration) -> String {
+pub(super) fn compact(period: Duration) -> String {
     let text = duration::display(period);
     let text = text.strip_suffix("m0s").map_or(text.clone(), |minutes| format!("{minutes}m"));
     text.strip_suffix("h0m").map_or(text.clone(), |hours| format!("{hours}h"))
 }
 
-fn expiry(period: Duration) -> String {
+pub(super) fn expiry(period: Duration) -> String {
     if period.is_zero() { "0".into() } else { duration::display_prometheus(period) }
 }
 

@@ -2,6 +2,7 @@
 
 mod acme;
 mod console;
+mod declarations;
 mod dns;
 mod funnel;
 mod fuzz;
@@ -9,7 +10,6 @@ mod keys;
 mod lookup;
 mod new_replica;
 mod oidc;
-mod reference;
 mod sections;
 mod stateful_set;
 

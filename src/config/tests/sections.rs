@@ -488,3 +488,9 @@ fn advertised_relay_ports_are_validated() {
     assert_eq!(loaded(without_stun).derp.server.unwrap().advertise_stun_port, None);
     assert!(warnings(without_stun)[0].starts_with("derp.server.advertise_stun_port has no effect"));
 }
+
+#[test]
+fn json_version_may_be_unquoted() {
+    let is_older = |version: &str| loaded(&format!("cli: {{json_as_of: {version}}}")).cli.older_json;
+    assert_eq!(["0.29", "0.30", "'0.30'"].map(is_older), [true, false, false]);
+}

@@ -139,7 +139,7 @@ impl TailnetSettings {
 
     /// Returns the value of a setting, unless it is unset or has a derived default.
     pub fn find<T: SettingValue>(&self, view: &State, key: Key<T>) -> Option<T> {
-        T::of(self.value_of(view, &key.setting)?)
+        T::of(self.value_of(view, key.setting)?)
     }
 
     fn value_of(&self, view: &State, setting: &Setting) -> Option<Value> {

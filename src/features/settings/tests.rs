@@ -1,5 +1,6 @@
 use super::*;
 use quorumscale_cluster::RequestContext;
+use quorumscale_config::key;
 use quorumscale_state::testing::replica;
 use quorumscale_state::{Command, ReplicaId};
 use serde_json::json;
@@ -73,7 +74,7 @@ async fn cluster_overrides_file_and_default() {
     assert_eq!(world.current("devices.messages"), (Some(json!(true)), ValueSource::Default));
     world.set(json!({"taildrop.enabled": "yes", "devices.messages": false})).await.unwrap();
     assert_eq!(world.current("taildrop.enabled"), (Some(json!(true)), ValueSource::Cluster));
-    assert!(world.config().taildrop_enabled && !world.config().messages.enabled);
+    assert!(world.config().get(key::TAILDROP_ENABLED) && !world.config().messages.enabled);
     world.set(json!({"taildrop.enabled": null, "devices.messages": null})).await.unwrap();
     assert_eq!(world.config(), *world.settings.file);
 }
@@ -240,7 +241,7 @@ async fn import_keeps_the_clusters_values() {
     world.set(json!({"taildrop.enabled": true})).await.unwrap();
     let imported = world.import().await;
     assert!(imported.keys.is_empty() && imported.notes[0].starts_with("Skipped taildrop.enabled"), "{imported:?}");
-    assert!(world.config().taildrop_enabled);
+    assert!(world.config().get(key::TAILDROP_ENABLED));
 }
 
 #[tokio::test]

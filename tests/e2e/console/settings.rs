@@ -67,7 +67,7 @@ impl Page {
             let keys =
                 json!(Vec::from_iter(Setting::all().map(|it| it.key).filter(|key| key.starts_with("dns.") == is_dns)));
             open_page(&self.browser, page).await;
-            assert_eq!(self.browser.run(rows).await, keys, "every setting needs an entry in pages/settings/labels.js");
+            assert_eq!(self.browser.run(rows).await, keys, "every setting needs a row with its label and manual link");
         }
     }
 

@@ -12,7 +12,7 @@ use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::dns::nameservers;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::settings::{self, refusal};
-use quorumscale_config::settings::{DefaultValue, Kind, SECTIONS, Setting, ValueSource};
+use quorumscale_config::settings::{DefaultValue, Kind, SECTIONS, Section, Setting, ValueSource};
 use quorumscale_settings::{Changes, CurrentValue};
 use quorumscale_state::State as View;
 use quorumscale_state::tailnets::SettingScope;
@@ -54,6 +54,21 @@ pub struct SettingEntry {
     pub secret: bool,
     /// Whether the caller may change the setting.
     pub editable: bool,
+    /// The setting's name in the console.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
+    /// The section's title in the console, if it differs from `section`.
+    #[serde(default, rename = "sectionLabel", skip_serializing_if = "Option::is_none")]
+    pub section_label: Option<String>,
+    /// The text that the console shows, if it differs from `description`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub help: Option<String>,
+    /// The page that explains the setting, relative to `/console/manual/`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub manual: Option<String>,
+    /// A sample value for a `list`, with one item per line, or for `yaml`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub example: Option<String>,
 }
 
 #[derive(JsonSchema, Serialize, Deserialize)]
@@ -172,29 +187,29 @@ async fn import(
 }
 
 fn describe_all(options: &Options, principal: &Principal, view: &View, warnings: Vec<String>) -> SettingList {
-    let titles = SECTIONS.iter().flat_map(|section| section.settings.iter().map(|_| section.title));
-    let entries = options.settings.list(view).into_iter().zip(titles);
+    let sections = SECTIONS.iter().flat_map(|section| section.settings.iter().map(move |_| section));
+    let entries = options.settings.list(view).into_iter().zip(sections);
     let settings = entries
         .filter(|((setting, _), _)| view.tailnet().is_none() || SettingScope::of(setting.key) != SettingScope::Cluster)
-        .map(|((setting, current), title)| {
+        .map(|((setting, current), section)| {
             let current = nameservers::complete(&options.settings, view, setting.key, current);
             let editable = settings::is_editable(options, principal, setting);
-            describe(setting, title, current, editable)
+            describe(setting, section, current, editable)
         })
         .collect();
     let warnings = warnings.iter().map(|warning| quorumscale_util::redact::text(warning).into()).collect();
     SettingList { version: view.settings_version(), settings, warnings }
 }
 
-fn describe(setting: &Setting, section: &str, current: CurrentValue, editable: bool) -> SettingEntry {
+fn describe(setting: &Setting, section: &Section, current: CurrentValue, editable: bool) -> SettingEntry {
     let (kind, choices): (_, &[&str]) = match setting.kind {
         Kind::Boolean => ("boolean", &[]),
         Kind::Number => ("number", &[]),
         Kind::Duration | Kind::Expiry => ("duration", &[]),
         Kind::Choice(choices) => ("choice", choices),
-        Kind::Text | Kind::Secret | Kind::Directory => ("text", &[]),
+        Kind::Text | Kind::Secret | Kind::Directory | Kind::Path | Kind::ListenAddr => ("text", &[]),
         Kind::List => ("list", &[]),
-        Kind::Structure | Kind::Providers | Kind::RelayMap => ("yaml", &[]),
+        Kind::Structure | Kind::Providers | Kind::DnsProvider | Kind::RelayMap => ("yaml", &[]),
     };
     let default = match setting.default {
         DefaultValue::Derived(text) => text.to_owned(),
@@ -210,7 +225,7 @@ fn describe(setting: &Setting, section: &str, current: CurrentValue, editable: b
     let secret = setting.kind == Kind::Secret;
     SettingEntry {
         key: setting.key.into(),
-        section: section.into(),
+        section: section.title.into(),
         kind: kind.into(),
         choices: choices.iter().map(ToString::to_string).collect(),
         description: setting.description.into(),
@@ -221,5 +236,14 @@ fn describe(setting: &Setting, section: &str, current: CurrentValue, editable: b
         overridden: current.overridden.map(|value| setting.display(&value)),
         secret,
         editable,
+        label: setting.label.map(Into::into),
+        section_label: section.label.map(Into::into),
+        help: setting.help.map(Into::into),
+        manual: setting.manual_link().map(Into::into),
+        example: match kind {
+            "list" => setting.example.map(|items| items.replace(' ', "\n")),
+            "yaml" => setting.example.map(Into::into),
+            _ => None,
+        },
     }
 }

@@ -25,6 +25,11 @@ async fn entries_describe_their_form_field() {
         (&taildrop["section"], &taildrop["value"], &taildrop["source"]),
         (&json!("Nodes"), &json!(true), &json!("default"))
     );
+    assert_eq!(
+        ["label", "sectionLabel", "help", "manual"].map(|field| taildrop[field].as_str().unwrap()),
+        ["Taildrop", "Machines", "Lets machines send files to each other.", "reference/configuration#nodes"]
+    );
+    assert_eq!(entry(&list, "funnel.addresses")["example"], "1=203.0.113.10\n2=203.0.113.20");
     assert_eq!(world.error("PATCH", "/settings", json!({"values": {"taildrop": 1}})).await.0, 409);
     assert_eq!(world.error("PATCH", "/settings", json!({"values": []})).await.0, 422);
 }

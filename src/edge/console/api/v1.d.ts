@@ -1921,10 +1921,15 @@ export interface components {
       description: string;
       display: string;
       editable: boolean;
+      example?: string;
+      help?: string;
       key: string;
+      label?: string;
+      manual?: string;
       overridden: string | null;
       secret: boolean;
       section: string;
+      sectionLabel?: string;
       source: components["schemas"]["ValueSource"];
       type: string;
       value: unknown;

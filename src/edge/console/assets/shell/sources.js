@@ -1,7 +1,7 @@
 // The places that the search looks in.
 
 import { get } from "../core/api.js";
-import { currentTailnet, isHosted } from "../core/tailnet.js";
+import { currentTailnet } from "../core/tailnet.js";
 import { href, settingHref } from "../core/url.js";
 import { count } from "../ui/format.js";
 import { routesFor } from "./routes.js";
@@ -143,15 +143,13 @@ async function listPolicyNames() {
 }
 
 async function listSettings() {
-  const { LABELS } = await import("../pages/settings/labels.js");
-  /** @type {import("../types").Settings | null} */
-  const own = isHosted() ? await get("/settings") : null;
-  const labels = Object.entries(LABELS).filter(([name]) => own?.settings.some(({ key }) => key === name) ?? true);
-  return labels.map(([key, { label, help = "" }]) => ({
-    title: key === "oidc.issuer" ? "Single sign-on (SSO)" : label,
-    keywords: `${label} ${help}`.toLowerCase(),
-    detail: key,
-    href: settingHref(key),
+  const { wording } = await import("../pages/settings/labels.js");
+  const { settings } = await get("/settings");
+  return settings.map((setting) => ({
+    title: setting.key === "oidc.issuer" ? "Single sign-on (SSO)" : wording(setting).label,
+    keywords: `${setting.label ?? ""} ${setting.help ?? ""}`.toLowerCase(),
+    detail: setting.key,
+    href: href(`settings/${setting.key}`),
   }));
 }
 

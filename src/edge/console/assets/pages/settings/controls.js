@@ -112,7 +112,7 @@ function duration(definition, props) {
  */
 function multiline(definition, props) {
   const isList = definition.type === "list";
-  const { example } = wording(definition);
+  const { example } = definition;
   const element = h("textarea", { ...props, class: "mono" });
   const resize = () => {
     element.rows = Math.min(12, Math.max(2, (element.value || element.placeholder).split("\n").length));
