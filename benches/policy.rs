@@ -216,5 +216,5 @@ fn build_filters(view: &Arc<PolicyView>, state: &State, before: Option<&Arc<Poli
 }
 
 fn set(text: String) -> Command {
-    Command::SetPolicy { text, author: String::new(), expected_version: None }
+    Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None }
 }

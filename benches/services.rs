@@ -113,7 +113,12 @@ impl Tailnet {
             tailnet.run(create_key(format!("users-{team}"), SECRET, Owner::User(UserId(team + 1))));
             tailnet.run(create_key(format!("hosts-{team}"), SECRET, Owner::Tags([tag].into())));
         }
-        tailnet.run(Command::SetPolicy { text: tailnet.policy(), author: String::new(), expected_version: None });
+        tailnet.run(Command::PutPolicy {
+            text: tailnet.policy(),
+            author: String::new(),
+            expected_version: None,
+            restores: None,
+        });
         (1..=nodes).for_each(|id| tailnet.register(NodeId(id)));
         hosts.iter().for_each(|host| _ = tailnet.run(tailnet.open(*host)));
         for service in (0..nodes / NODES_PER_SERVICE).filter(|_| has_services) {

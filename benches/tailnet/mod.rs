@@ -32,8 +32,15 @@ pub fn apply(state: &mut State, command: Command) -> Vec<Change> {
     let index = state.index() + 1;
     let request = RequestId { incarnation: 1, sequence: index, acknowledged: index - 1 };
     let (deadline, time) = (Time(1_000_000), Time(1));
-    let proposal =
-        Proposal { format: COMMAND_FORMAT, request, deadline, time, idempotency_key: None, origin: None, command };
+    let proposal = Proposal {
+        format: COMMAND_FORMAT,
+        request,
+        deadline,
+        time,
+        idempotency_key: None,
+        origin: None,
+        envelope: command.into(),
+    };
     let applied = state.apply(index, &proposal);
     applied.outcome.expect("the command is valid");
     applied.changes

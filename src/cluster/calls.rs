@@ -15,8 +15,6 @@ use std::time::Duration;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Status};
 
-/// The command format of the first release that serves calls.
-pub const FORMAT: u32 = 12;
 /// The timeout on a LAN.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -29,7 +27,7 @@ pub trait Call: Serialize + DeserializeOwned {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallError {
     Unreachable,
-    /// The replica runs an earlier release, or the feature is not running there.
+    /// The feature is not running on that replica.
     NotServed,
 }
 

@@ -85,7 +85,7 @@ pub use write::request_context::RequestContext;
 
 use futures::future::BoxFuture;
 use membership::MembershipChange;
-use quorumscale_state::{AnyCommand, Command, Done, Envelope, ReplicaId, State};
+use quorumscale_state::{Command, Done, Envelope, ReplicaId, State};
 use quorumscale_util::live::Live;
 use quorumscale_util::opaque::Opaque;
 use quorumscale_util::sensitive::Sensitive;
@@ -198,19 +198,10 @@ impl Cluster {
         self.submit(RequestContext::default(), command).await
     }
 
-    /// Applies a command like [`Cluster::write`], on behalf of an external request. The context may carry an
+    /// Applies a command like [`Cluster::write`], in this handle's tailnet and as its caller. The context may carry an
     /// `Idempotency-Key`, and the command is added to the audit log if the context has an origin.
-    pub fn write_once(&self, ctx: RequestContext, command: Command) -> BoxFuture<'_, Result<Done, WriteError>> {
-        self.submit(ctx, command)
-    }
-
-    /// Applies any command in this handle's tailnet, as this handle's caller. Every other way to write calls this.
-    pub fn submit(
-        &self,
-        ctx: RequestContext,
-        command: impl Into<AnyCommand>,
-    ) -> BoxFuture<'_, Result<Done, WriteError>> {
-        self.send(self.envelope(&ctx, command.into()), ctx)
+    pub fn submit(&self, ctx: RequestContext, command: Command) -> BoxFuture<'_, Result<Done, WriteError>> {
+        self.send(self.envelope(&ctx, command), ctx)
     }
 
     fn send(&self, envelope: Envelope, ctx: RequestContext) -> BoxFuture<'_, Result<Done, WriteError>> {
@@ -218,7 +209,7 @@ impl Cluster {
             let started_at = tokio::time::Instant::now();
             let permit = self.wait_for_quota(&envelope).await?;
             // Registrations are frequent, and cannot revoke a credential.
-            let is_registration = matches!(envelope.command.core(), Some(Command::RegisterWithKey { .. }));
+            let is_registration = matches!(envelope.command, Command::RegisterWithKey { .. });
             let before = (ctx.origin.is_some() && !is_registration).then(|| self.view());
             let done = self.replica.writer.write(ctx, envelope).await.inspect_err(|error| self.count_if_full(error))?;
             self.replica.local_status.counters.count_write(started_at.elapsed());
@@ -228,12 +219,6 @@ impl Cluster {
             }
             Ok(done)
         })
-    }
-
-    /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
-    /// callers leave newer fields out until it does.
-    pub fn supports(&self, format: u32) -> bool {
-        self.replica.release_gate.supports(format)
     }
 
     /// Waits until every replica has caught up with this one. Gives up after `time_limit`, because an unresponsive

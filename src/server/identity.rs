@@ -4,7 +4,7 @@ mod dns_names;
 mod format_hold;
 
 use super::{region, relay};
-use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_dns::ExtraRecordNames;
 use quorumscale_settings::{TailnetSettings, restart_on_change};
@@ -76,15 +76,7 @@ async fn announce_record(cluster: Cluster, mut replica: Replica, settings: Tailn
 async fn write(cluster: &Cluster, replica: &mut Replica) -> Result<Replica, WriteError> {
     has_own_region(cluster, replica);
     loop {
-        let written = cluster.write(Command::ReplicaUp(replica.clone())).await;
-        // During an upgrade, this replica's command format must be recorded before any replica can require device
-        // approval.
-        let is_known = cluster.view().replica(replica.id).is_some_and(|known| known.incarnation == replica.incarnation);
-        if !is_known && matches!(written, Err(WriteError::Unavailable(Unavailable::Mixed { .. }))) {
-            tracing::warn!("devices.approval takes effect when all replicas are upgraded");
-            cluster.write(Command::ReplicaUp(Replica { device_approval: false, ..replica.clone() })).await?;
-        }
-        written?;
+        cluster.write(Command::ReplicaUp(replica.clone())).await?;
         // If two replicas with the same region start at the same time, the second one now sees the record of the first.
         if has_own_region(cluster, replica) {
             break;

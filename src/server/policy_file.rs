@@ -187,7 +187,7 @@ fn validate(path: &Path, text: &str, state: &State) -> Result<(), PolicyError> {
     }
     let policy = Policy::check(text, state).or_else(|error| {
         let first = state.policy().is_none().then(|| Policy::check_first(text, state).ok()).flatten();
-        let Some(first) = first.filter(|first| first.is_supported_by_replicas(state)) else { return Err(error) };
+        let Some(first) = first else { return Err(error) };
         tracing::warn!(path = %path.display(), %error, "applying the first policy despite this error");
         Ok(first)
     })?;
@@ -287,19 +287,6 @@ mod tests {
         assert_eq!(active_policy(&watcher), (1, text.into()));
         std::fs::write(&watcher.path, "{\"acl\": []}").expect("a file");
         assert_eq!(check().await, Ok(()), "keeping the current policy");
-    }
-
-    #[test]
-    fn first_file_with_new_syntax_waits_for_upgrade() {
-        use quorumscale_state::{Proposal, Replica, RequestId, Time, testing};
-        let mut state = State::default();
-        let command = Command::ReplicaUp(Replica { command_format: 9, ..testing::replica(2, 1) });
-        let (request, deadline) = (RequestId { incarnation: 1, sequence: 1, acknowledged: 0 }, Time(9));
-        let proposal =
-            Proposal { format: 1, request, deadline, time: Time(1), idempotency_key: None, origin: None, command };
-        state.apply(1, &proposal).outcome.expect("valid command");
-        let error = validate(Path::new("p"), r#"{"OneCGNATRoute": ""}"#, &state).expect_err("new syntax");
-        assert!(error.to_string().contains("while replica 2 runs"), "{error}");
     }
 
     #[tokio::test]

@@ -1,4 +1,4 @@
-//! The writes that the API gained after 0.2.0 wait for the last replica's upgrade, and their data survives a restore.
+//! The API's writes have the same effect in two releases, and their data survives a restore.
 
 use crate::support::{Cluster, Machine, Reply, Settings, eventually, request};
 use crate::webhooks::receiver::Receiver;
@@ -10,7 +10,7 @@ const COLLECTOR_TOKEN: &str = "collector-token-0123";
 /// The default user and the token, as in `user:collector-token-0123`.
 const COLLECTOR_AUTHORIZATION: &str = "Basic dXNlcjpjb2xsZWN0b3ItdG9rZW4tMDEyMw==";
 
-/// The reads that show the effects of [`Tailnet::new_writes`].
+/// The reads that show the effects of [`Tailnet::writes`].
 const READS: [&str; 13] = [
     "/api/v1/inbox?rejected=true",
     "/api/v1/preauthkey/search",
@@ -27,7 +27,7 @@ const READS: [&str; 13] = [
     "/users/3",
 ];
 
-/// A cluster with data that 0.2.0 can create: three users, a renamed node, an unapproved router and an OAuth client.
+/// A cluster with three users, a renamed node, an unapproved router and an OAuth client.
 struct Tailnet {
     cluster: Cluster,
     api_key: String,
@@ -41,7 +41,6 @@ struct Tailnet {
 
 impl Tailnet {
     async fn start(size: u64, release: Option<std::path::PathBuf>) -> Self {
-        // 0.2.0 would reject this setting in a file.
         let environment = vec![("QUORUMSCALE_OUTBOUND_ALLOWED_NETWORKS".into(), "127.0.0.1/32".into())];
         let cluster = Cluster::start_with(size, Settings { release, environment, ..Settings::default() }).await;
         for name in ["alice", "bob", "carol"] {
@@ -75,8 +74,8 @@ impl Tailnet {
         }
     }
 
-    /// Returns the method, path and body of each kind of write that 0.2.0 cannot apply.
-    fn new_writes(&self) -> Vec<(&'static str, String, Value)> {
+    /// Returns the method, path and body of each kind of write.
+    fn writes(&self) -> Vec<(&'static str, String, Value)> {
         let client = format!("/tailnet/-/keys/{}", self.oauth_client);
         // The issuer is not contacted until a workload presents a token.
         let identity = json!({"keyType": "federated", "issuer": self.receiver.url, "subject": "*", "scopes": ["dns"]});
@@ -120,15 +119,15 @@ impl Tailnet {
         let deadline = std::time::Instant::now() + TIMEOUT;
         loop {
             let reply = request(method, &url, &headers, body.as_bytes()).await.expect("a response");
-            if reply.status != 503 || reply.body.contains("upgrade") || std::time::Instant::now() > deadline {
+            if reply.status != 503 || std::time::Instant::now() > deadline {
                 return reply;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
 
-    async fn apply_new_writes(&self, replica: u64) {
-        for (method, path, body) in self.new_writes() {
+    async fn apply_writes(&self, replica: u64) {
+        for (method, path, body) in self.writes() {
             let before = self.read_all(replica).await;
             let reply = self.call(replica, method, &path, &body).await;
             assert_eq!(reply.status, 200, "{method} {path}: {}", reply.body);
@@ -164,21 +163,6 @@ impl Tailnet {
         assert_eq!(*self.collected.borrow(), COLLECTOR_AUTHORIZATION);
     }
 
-    async fn rejects_new_writes(&self, replica: u64) {
-        let before = self.read_all(replica).await;
-        for (method, path, body) in self.new_writes() {
-            let reply = self.call(replica, method, &path, &body).await;
-            let names_fix = reply.body.contains("replica 3") && reply.body.contains("upgrade it first");
-            assert!(reply.status >= 400 && names_fix, "{method} {path}: {}: {}", reply.status, reply.body);
-        }
-        self.cluster.refuses(replica, "services create web", "upgrade it first");
-        assert_eq!(self.read_all(replica).await, before);
-
-        // The first request for the key set would store the signing key of ID tokens.
-        let keys = self.id_token_keys(replica).await;
-        assert_eq!(keys.status, 503, "{}", keys.body);
-    }
-
     /// Registers a node with a new reusable key, and returns the key's use count.
     async fn use_new_key(&self, name: &str) -> Value {
         let key = self.cluster.cli(1, &format!("preauthkeys create --user 1 --reusable --description {name}"));
@@ -196,9 +180,8 @@ impl Tailnet {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_defers_new_writes() {
-    let release = std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set");
-    let mut tailnet = Tailnet::start(3, Some(release.into())).await;
+async fn rolling_upgrade_applies_writes_alike_in_both_releases() {
+    let mut tailnet = Tailnet::start(3, Some(crate::support::previous_release())).await;
     tailnet.cluster.upgrade(1).await;
     tailnet.cluster.upgrade(2).await;
     // The request reaches the leader itself, a follower of a new leader, and a follower of an old leader.
@@ -209,11 +192,8 @@ async fn rolling_upgrade_defers_new_writes() {
             tailnet.cluster.status(1).is_some_and(|status| status["leader"] == leader)
         })
         .await;
-        tailnet.rejects_new_writes(1).await;
-
-        // These use commands that 0.2.0 has, and must have the same effect on both releases.
         let address = json!({"ipv4": format!("100.80.0.{leader}")});
-        let writes = [("ip", address), ("expire", Value::Null), ("key", json!({"keyExpiryDisabled": true}))];
+        let writes = [("ip", address), ("key", json!({"keyExpiryDisabled": true}))];
         for (operation, body) in writes {
             let reply = tailnet.call(1, "POST", &format!("/device/1/{operation}"), &body).await;
             assert_eq!(reply.status, 200, "{operation}: {}", reply.body);
@@ -221,15 +201,17 @@ async fn rolling_upgrade_defers_new_writes() {
         let routes = json!({"routes": [format!("10.{leader}.0.0/16")]});
         let reply = tailnet.call(1, "POST", "/api/v1/node/2/routes/approve", &routes).await;
         assert_eq!(reply.json()["node"]["approvedRoutes"].as_array().map(Vec::len), Some(leader), "{}", reply.body);
-        assert_eq!(tailnet.use_new_key(&format!("mixed-{leader}")).await, Value::Null);
+        assert_eq!(tailnet.use_new_key(&format!("mixed-{leader}")).await, 1);
+        // A refusal is stored too, and a follower gets it from the leader.
+        for replica in [1, 3] {
+            tailnet.cluster.refuses(replica, "nodes rename --identifier 1 wpad", "is reserved");
+        }
         tailnet.cluster.cli(1, "cluster verify");
     }
+    tailnet.apply_writes(1).await;
+    tailnet.cluster.cli(1, "cluster verify");
 
     tailnet.cluster.upgrade(3).await;
-    let is_accepted = || tailnet.cluster.run(1, &["settings", "set", "devices.approval", "false"]).status.success();
-    eventually("all replicas support the new commands", TIMEOUT, is_accepted).await;
-    assert_eq!(tailnet.use_new_key("upgraded").await, 1);
-    tailnet.apply_new_writes(1).await;
     assert_eq!(tailnet.read_all(3).await, tailnet.read_all(1).await);
     tailnet.delivers_events(3).await;
     assert_eq!(tailnet.id_token_keys(2).await.status, 200);
@@ -240,7 +222,7 @@ async fn rolling_upgrade_defers_new_writes() {
 async fn restore_keeps_new_data() {
     let mut tailnet = Tailnet::start(1, None).await;
     assert_eq!(tailnet.use_new_key("counted").await, 1);
-    tailnet.apply_new_writes(1).await;
+    tailnet.apply_writes(1).await;
     let before = tailnet.read_all(1).await;
 
     let cluster = &mut tailnet.cluster;

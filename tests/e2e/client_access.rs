@@ -1,7 +1,7 @@
 //! Client access without depending on one replica: the virtual IP and single point of failure warnings.
 
 use crate::support::lan::{Lan, TIMEOUT, address_of, host_of};
-use crate::support::{Cluster, Settings, eventually};
+use crate::support::{Cluster, eventually};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
@@ -289,20 +289,4 @@ async fn single_point_of_failure_is_reported() {
         warns(&cluster, &["cluster", "invite", "--replace", "1"])
     })
     .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_defers_the_virtual_ip() {
-    let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
-    let cluster_config = format!("  virtual_ip: {VIRTUAL_IP}\n");
-    let mut cluster = Cluster::start_with(3, Settings { release, cluster_config, ..Settings::default() }).await;
-    for id in 1..=3 {
-        cluster.upgrade(id).await;
-        // These replicas listen only on loopback, which they report once the virtual IP is active.
-        let expected = if id < 3 { "The virtual IP is inactive" } else { "Replica 1 cannot hold the virtual IP" };
-        eventually(expected, TIMEOUT, || cluster.cli(id, "cluster status").contains(expected)).await;
-        cluster.create_user(id, &format!("user-{id}"));
-        cluster.cli(id, "cluster verify");
-    }
 }

@@ -295,24 +295,3 @@ async fn console_shows_health_as_text_and_starts_updates() {
     browser.shows("laptop is updating its client", PAGE_TIMEOUT).await;
     browser.shows(NEW_VERSION, PAGE_TIMEOUT).await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_names_the_old_replica() {
-    let release = std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set");
-    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
-    cluster.upgrade(1).await;
-    cluster.upgrade(3).await;
-    let (key, api) = (auth_key(&cluster), Api::new(&cluster));
-    let _laptop = stock_client(&cluster, 2, &key, &[]).await;
-    assert_eq!(api.replicas_of(1).await.0, 2);
-
-    api.reports(1, "/v1/node/1/health", "message", "replica 2, whose release does not support this request").await;
-    assert!(!cluster.cli(1, "nodes get -i 1").contains("Health"));
-    cluster.refuses(1, "nodes update-client -i 1", "does not support client updates: upgrade it first");
-    cluster.cli(1, "cluster verify");
-
-    cluster.upgrade(2).await;
-    api.reports(1, "/v1/node/1/health", "status", "reported").await;
-    api.reports(1, "/v1/node/1/client_update", "status", "disabled").await;
-}

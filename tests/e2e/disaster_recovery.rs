@@ -166,12 +166,11 @@ async fn backups_resume_without_old_key_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: make check-all"]
+#[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_keeps_scheduled_backups() {
-    let release =
-        std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set: run tests/e2e/run-upgrade");
+    let release = crate::support::previous_release();
     let cluster_config = "  backup: { directory: ../backups, key_path: secret, interval: 1h }\n".to_owned();
-    let settings = Settings { release: Some(release.into()), cluster_config, ..Settings::default() };
+    let settings = Settings { release: Some(release), cluster_config, ..Settings::default() };
     let mut cluster = Cluster::start_with(3, settings).await;
     let last = |cluster: &Cluster, id| Some(cluster.status(id)?["backup"]["last"]["path"].as_str()?.to_owned());
     let first = eventually_some("the old release saves a backup", TIMEOUT, || last(&cluster, 1)).await;

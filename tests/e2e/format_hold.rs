@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 async fn start(replicas: u64, environment: Vec<(String, String)>) -> (Cluster, PathBuf) {
-    let old = PathBuf::from(std::env::var_os("QUORUMSCALE_0_4").expect("QUORUMSCALE_0_4 is set"));
+    let old = crate::support::previous_release();
     (
         Cluster::start_with(replicas, Settings { release: Some(old.clone()), environment, ..Settings::default() })
             .await,
@@ -19,7 +19,7 @@ async fn start(replicas: u64, environment: Vec<(String, String)>) -> (Cluster, P
 
 async fn shows_hold(cluster: &Cluster, is_held: bool) {
     eventually("the status", TIMEOUT, || {
-        cluster.status(1).is_some_and(|it| it.to_string().contains("go back to 0.4.0") == is_held)
+        cluster.status(1).is_some_and(|it| it.to_string().contains("go back to 0.5.0") == is_held)
     })
     .await;
 }
@@ -43,7 +43,7 @@ async fn create_users(urls: [String; 3], authorization: String, stop: Cancellati
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs release 0.4.0: make check-all"]
+#[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_with_a_hold_can_be_undone() {
     let ((mut cluster, old), stop) = (start(3, Vec::new()).await, CancellationToken::new());
     let load = tokio::spawn(create_users(
@@ -68,7 +68,7 @@ async fn rolling_upgrade_with_a_hold_can_be_undone() {
     ] {
         cluster.cli(3, line);
     }
-    cluster.refuses(2, "apikeys expire --id 2 --cascade --force", "cluster upgrade finish");
+    cluster.cli(2, "apikeys expire --id 2 --cascade --force");
     let backup = format!(
         "{} --passphrase-file {}",
         cluster.dir().join("held").display(),
@@ -105,14 +105,16 @@ async fn rolling_upgrade_with_a_hold_can_be_undone() {
     cluster.start_replica(3);
     shows_hold(&cluster, false).await;
     eventually("the new format", TIMEOUT, || {
-        cluster.run(2, &["apikeys", "expire", "--id", "2", "--cascade", "--force"]).status.success()
+        // The first write after the last replica's report changes the format.
+        cluster.run(2, &["apikeys", "create"]);
+        cluster.status(2).is_some_and(|status| status["has_earlier_format"] == false)
     })
     .await;
     assert!(cluster.cli(2, "cluster upgrade hold").contains("CANNOT go back"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs release 0.4.0: make check-all"]
+#[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_of_one_server_is_held_by_its_configuration() {
     let (mut cluster, old) = start(1, vec![("QUORUMSCALE_UPGRADE_HOLD_FORMAT".into(), "true".into())]).await;
     cluster.create_user(1, "alice");
@@ -121,4 +123,30 @@ async fn rolling_upgrade_of_one_server_is_held_by_its_configuration() {
     cluster.create_user(1, "bob");
     cluster.downgrade(1, &old).await;
     assert!(cluster.cli(1, "users list").contains("bob"));
+}
+
+/// A cluster that 0.5.0 created has entries of older formats at the start of its log, which a new replica must not replay.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the previous release: make check-all"]
+async fn rolling_upgrade_gives_new_replicas_a_snapshot() {
+    let (mut cluster, _) = start(3, Vec::new()).await;
+    cluster.create_user(1, "alice");
+    cluster.create_with_this_release();
+    let new = cluster.start_spare().await;
+    let mut add = cluster.command(1, &["cluster", "add", "4", &cluster.peer_address(new)]).spawn().unwrap();
+    eventually("the new replica refuses the old leader's log", TIMEOUT, || {
+        cluster.log(new).contains("upgrade the cluster's other replicas first")
+    })
+    .await;
+    add.kill().unwrap();
+    add.wait().unwrap();
+    for id in 1..=3 {
+        cluster.stop(id).await;
+        cluster.start_this_release(id);
+        eventually("the replica is ready", TIMEOUT, || cluster.run(id, &["health"]).status.success()).await;
+    }
+    eventually("all four replicas are equal", TIMEOUT, || {
+        cluster.run(new, &["cluster", "verify"]).stdout.starts_with(b"equal: 4 of 4")
+    })
+    .await;
 }

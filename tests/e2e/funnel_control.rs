@@ -162,37 +162,3 @@ async fn funnel_survives_quorum_loss_and_restore() {
     eventually("the old ingresses are gone", TIMEOUT, || peers(command_of(&web)) == ["funnel-ingress-1"]).await;
     net.serves(&[1], "web").await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_publishes_an_earlier_funnel() {
-    let release = std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set");
-    let mut net = FunnelLan::new("").await;
-    let new_keys = ["funnel:\n", "  tailscaled_path:", "    resolvers:"];
-    for id in 1..=3 {
-        net.lan.replica(id).release = Some(release.clone().into());
-        new_keys.iter().for_each(|key| net.lan.reconfigure(id, key, &format!("#{key}")));
-    }
-    net.lan.start().await;
-    net.set_policy(1, crate::support::funnel::POLICY);
-    // The previous release lets a client turn Funnel on, although no traffic reaches it.
-    let web = net.add_node(20, "web", "tag:web").await;
-    web.prints(&["funnel", "--bg", "3000"], "Available on the internet").await;
-
-    for id in 1..=3 {
-        net.lan.stop(id).await;
-        net.lan.replica(id).release = None;
-        new_keys.iter().for_each(|key| net.lan.reconfigure(id, &format!("#{key}"), key));
-        net.lan.start().await;
-        if id < 3 {
-            let refused = net.lan.run(id, "funnel enable");
-            assert!(String::from_utf8_lossy(&refused.stderr).contains("upgrade it first"), "{refused:?}");
-        }
-        net.lan.cli(id, "cluster verify");
-        assert!(net.addresses(id, "web").is_empty(), "an upgrade must not make a node public");
-    }
-    eventually("Funnel is enabled", TIMEOUT, || net.lan.run(1, "funnel enable").status.success()).await;
-    net.serves(&[1, 2, 3], "web").await;
-    resolves_to(&net, &[1, 2, 3]).await;
-    net.lan.cli(1, "cluster verify");
-}

@@ -39,10 +39,10 @@ async fn responses_reach_the_replica_that_has_the_stream() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs release 0.4.0: make check-all"]
+#[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_keeps_requests_to_nodes_working() {
-    let release = std::env::var_os("QUORUMSCALE_0_4").expect("QUORUMSCALE_0_4 is set");
-    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
+    let release = crate::support::previous_release();
+    let mut cluster = Cluster::start_with(3, Settings { release: Some(release), ..Settings::default() }).await;
     let client = balanced_client(&cluster, "laptop").await;
     for id in 1..=3 {
         cluster.upgrade(id).await;

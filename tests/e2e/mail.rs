@@ -32,9 +32,9 @@ async fn busy_server_gets_each_invitation_once_across_a_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs release 0.4.0: make check-all"]
-async fn rolling_upgrade_keeps_mail_and_defers_new_features() {
-    let release = Some(std::env::var_os("QUORUMSCALE_0_4").expect("run tests/e2e/run-upgrade").into());
+#[ignore = "needs the previous release: make check-all"]
+async fn rolling_upgrade_keeps_mail_and_settings() {
+    let release = Some(crate::support::previous_release());
     let mut cluster = Cluster::start_with(3, Settings { release, ..Settings::default() }).await;
     let (server, web) = (MailServer::start().await, Tailscaled::start().await);
     web.join(&cluster.url(1), "web", &cluster.key_of_new_user("alice"), &[]);
@@ -49,12 +49,9 @@ async fn rolling_upgrade_keeps_mail_and_defers_new_features() {
     for id in 1..=3 {
         cluster.upgrade(id).await;
         for command in commands {
-            let succeeds = || cluster.run(id, &Vec::from_iter(command.split(' '))).status.success();
-            match id {
-                3 => eventually(command, TIMEOUT, succeeds).await,
-                _ => cluster.refuses(id, command, "upgrade"),
-            }
+            cluster.cli(id, command);
         }
+        cluster.cli(id, "cluster verify");
         cluster.cli(id, &format!("users invite user{id} --email user{id}@example.com"));
         eventually("the invitation arrives", TIMEOUT, || server.count(&format!("TO:<user{id}@")) == 1).await;
     }

@@ -89,9 +89,9 @@ async fn replica_joins_from_a_snapshot_at_300_ms() {
 
 /// `tests/e2e/run-upgrade` builds the previous release and runs this test.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs QUORUMSCALE_PREVIOUS"]
+#[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_keeps_elections_working() {
-    let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
+    let release = Some(crate::support::previous_release());
     let settings = Settings { release, distance: Some(Distance::millis(40)), ..Settings::default() };
     let mut cluster = Cluster::start_with(3, settings).await;
     let mut users = 0;

@@ -3,7 +3,7 @@
 mod debug_bundle;
 
 use crate::console::{PAGE_TIMEOUT, PAGES, capture, open_page};
-use crate::support::{Chromium, Cluster, Fleet, Settings, Up, eventually, eventually_some};
+use crate::support::{Chromium, Cluster, Fleet, Settings, Up, eventually_some};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -236,30 +236,4 @@ async fn history_survives_recovery_from_a_survivor() {
     }
     assert_eq!(cluster.json(1, &["cluster", "events"])["faults"], serde_json::json!([]));
     assert!(cluster.cli(1, "audit list --action console.link").contains("outage session"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_defers_events() {
-    let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
-    let mut cluster = Cluster::start_with(3, Settings { release, ..Settings::default() }).await;
-    cluster.upgrade(1).await;
-    let is_partial = || cluster.json(1, &["cluster", "activity"])["unsupported"] == serde_json::json!([2, 3]);
-    eventually("the activity names the replicas that don't report it", PAGE_TIMEOUT, is_partial).await;
-    cluster.kill(2);
-    cluster.kill(3);
-    recorded(&cluster, 1, "quorum-lost?").await;
-    assert!(cluster.cli(1, "console").contains("hskey-outage-"));
-    cluster.start_replica(2);
-    cluster.start_replica(3);
-    cluster.healthy().await;
-    recorded(&cluster, 1, "quorum-restored?").await;
-    let audit = || cluster.cli(2, "audit list --action console.link").contains("outage session").then_some(());
-    eventually_some("the previous release has the audit entry", PAGE_TIMEOUT, audit).await;
-
-    cluster.upgrade(2).await;
-    cluster.upgrade(3).await;
-    let names = recorded(&cluster, 3, "quorum-restored").await;
-    assert_eq!(count(&names, "quorum-lost"), 1, "{names:?}");
-    cluster.cli(3, "cluster verify");
 }

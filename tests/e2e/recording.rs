@@ -4,9 +4,9 @@ pub mod reports;
 pub mod tailnet;
 
 use crate::support::minio::{ACCESS_KEY_ID, BUCKET, Minio, SECRET_ACCESS_KEY};
-use crate::support::{Cluster, Settings, eventually, eventually_some};
+use crate::support::{Cluster, eventually, eventually_some};
 use std::process::Command;
-use tailnet::{TAGS, TIMEOUT, Tailnet, exits, policy, reaches, stored};
+use tailnet::{TIMEOUT, Tailnet, exits, policy, reaches, stored};
 
 const NO_RECORDER: &str = "the tailnet has no recorder";
 const UNAVAILABLE: &str = "no recorder is available";
@@ -183,28 +183,6 @@ async fn recording_survives_outages_and_restore() {
     reaches(&net.laptop, "100.64.0.2").await;
     net.echo("restored").await;
     node.stores("complete", "restored").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_delays_recording() {
-    let release = std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set");
-    let settings = Settings { release: Some(release.into()), network: true, ..Settings::default() };
-    let mut net = Tailnet::on(Cluster::start_with(3, settings).await, TAGS).await;
-    let mut node = net.add_recorder(13, None).await;
-    let _recorder = node.start().await;
-    let set = format!("policy set -f {}", net.cluster.file("recorded.hujson", &policy("accept", true)));
-    for id in [3, 2] {
-        net.cluster.upgrade(id).await;
-        net.cluster.refuses(id, &set, "upgrade it first");
-        net.cluster.refuses(1, &set, "ecorder");
-    }
-    net.cluster.upgrade(1).await;
-    net.cluster.cli(1, &set);
-    net.uses(&node).await;
-    net.echo("upgraded").await;
-    node.stores("complete", "upgraded").await;
-    net.cluster.cli(2, "cluster verify");
 }
 
 #[tokio::test(flavor = "multi_thread")]

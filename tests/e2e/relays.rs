@@ -69,24 +69,20 @@ async fn relayed_traffic_continues_without_a_quorum() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs release 0.3.0: make check-all"]
+#[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_keeps_relayed_traffic() {
-    let release = std::env::var_os("QUORUMSCALE_0_3").expect("QUORUMSCALE_0_3 is set");
-    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
+    let release = crate::support::previous_release();
+    let mut cluster = Cluster::start_with(3, Settings { release: Some(release), ..Settings::default() }).await;
     cluster.create_user(1, "alice");
     let fleet = Fleet::start(&[("TS_DEBUG_ALWAYS_USE_DERP", "1")]);
     let (one, two) = (relayed(&cluster, &fleet, "one", 1, 3).await, relayed(&cluster, &fleet, "two", 3, 1).await);
     let address = two.running().await[0];
-    let subscribe = "webhooks create --url https://hooks.invalid/alerts -e certificateExpiring";
+
     for id in 1..=3 {
         cluster.upgrade(id).await;
         one.reaches(address, "two").await;
         assert!(cluster.cli(id, "cluster verify").starts_with("equal: 3 of 3"));
-        if id < 3 {
-            cluster.refuses(id, subscribe, "0.3.0");
-        }
     }
-    cluster.cli(3, subscribe);
     // A node that sees this one has also received the final relay map.
     let three = relayed(&cluster, &fleet, "three", 2, 2).await.running().await[0];
     one.reaches(three, "three").await;

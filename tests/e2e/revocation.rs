@@ -130,9 +130,9 @@ async fn stock_client_cannot_outlast_its_expiry() {
 
 /// `tests/e2e/run-upgrade` builds the previous release and runs this test.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the binary of 0.2.0 in QUORUMSCALE_PREVIOUS"]
-async fn rolling_upgrade_keeps_access_then_enforces_revocations() {
-    let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
+#[ignore = "needs the previous release: make check-all"]
+async fn rolling_upgrade_keeps_access_and_revocations() {
+    let release = Some(crate::support::previous_release());
     let config = "node: {expiry: 1h}\n".into();
     let mut cluster = Cluster::start_with(3, Settings { release, config, ..Settings::default() }).await;
     cluster.create_user(1, "alice");
@@ -160,9 +160,6 @@ async fn rolling_upgrade_keeps_access_then_enforces_revocations() {
             assert_eq!(status(&cluster, at, cookie).await, 200);
         }
         cluster.cli(id, "cluster verify");
-        if id < 3 {
-            cluster.refuses(id, "users disable --name alice", "upgrade it first");
-        }
     }
     cluster.cli(1, "apikeys expire --id 1");
     for cookie in &cookies {

@@ -1,4 +1,4 @@
-//! A host that advertises a service before or during a rolling upgrade needs no restart afterward.
+//! Services work while releases are mixed.
 
 use crate::support::{Cluster, Settings, Tailscaled, eventually};
 use serde_json::json;
@@ -8,9 +8,9 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_collects_earlier_advertisements() {
-    let release = std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set");
-    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
+async fn rolling_upgrade_keeps_services() {
+    let release = crate::support::previous_release();
+    let mut cluster = Cluster::start_with(3, Settings { release: Some(release), ..Settings::default() }).await;
     cluster.set_policy(1, &json!({"tagOwners": {"tag:host": []}}).to_string());
     let host = Tailscaled::start().await;
     host.join(&cluster.url(1), "host", &cluster.cli(1, "preauthkeys create --tags tag:host"), &[]);
@@ -25,16 +25,16 @@ async fn rolling_upgrade_collects_earlier_advertisements() {
         cluster.upgrade(replica).await;
         eventually("the host reconnects", TIMEOUT, || host.is_connected()).await;
         serve(port);
-        cluster.refuses(replica, "services create svc:web", "upgrade it first");
+
         cluster.cli(replica, "cluster verify");
     }
 
-    cluster.upgrade(3).await;
-    let create = ["services", "create", "svc:web", "--ports", "tcp:80,tcp:443,tcp:8080"];
-    eventually("all replicas support services", TIMEOUT, || cluster.run(1, &create).status.success()).await;
+    cluster.cli(1, "services create svc:web --ports tcp:80,tcp:443,tcp:8080");
     let policy = json!({"tagOwners": {"tag:host": []}, "autoApprovers": {"services": {"svc:web": ["tag:host"]}}});
     cluster.set_policy(1, &policy.to_string());
     let is_serving = || cluster.json(3, &["services", "get", "svc:web"])["hosts"][0]["state"] == "serving";
     eventually("the host serves all three ports", TIMEOUT, is_serving).await;
     cluster.cli(2, "cluster verify");
+    cluster.upgrade(3).await;
+    assert_eq!(cluster.json(3, &["services", "get", "svc:web"])["hosts"].as_array().map(Vec::len), Some(1));
 }

@@ -124,28 +124,6 @@ async fn settings_import_resolves_drift() {
     assert!(cluster.cli(3, "dns records list").contains("wiki"));
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_keeps_file_settings() {
-    let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
-    let config = "dns: {search_domains: [corp.example.com]}\n".into();
-    let mut cluster = Cluster::start_with(3, Settings { release, config, ..Settings::default() }).await;
-    cluster.create_user(1, "alice");
-    let client = join(&cluster, 1, "laptop").await;
-    for id in 1..=3 {
-        cluster.upgrade(id).await;
-        assert_eq!(cluster.cli(id, "settings get dns.search_domains"), "corp.example.com");
-        client.prints(NETMAP, "corp.example.com").await;
-        if id < 3 {
-            cluster.refuses(id, "settings import", "upgrade it first");
-        }
-    }
-    eventually("the import is accepted", TIMEOUT, || cluster.run(1, &["settings", "import"]).status.success()).await;
-    cluster.cli(2, "settings set dns.search_domains lab.example.com");
-    client.prints(NETMAP, "lab.example.com").await;
-    cluster.cli(3, "cluster verify");
-}
-
 /// Prints how long a change takes from the start of the command until a stream on each replica has it.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a benchmark"]

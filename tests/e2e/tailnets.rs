@@ -223,22 +223,17 @@ async fn tailnets_survive_restores() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs release 0.3.0: make check-all"]
-async fn rolling_upgrade_adds_tailnets() {
-    let release = std::env::var_os("QUORUMSCALE_0_3").expect("QUORUMSCALE_0_3 is set");
-    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
+#[ignore = "needs the previous release: make check-all"]
+async fn rolling_upgrade_keeps_hosted_tailnets() {
+    let release = crate::support::previous_release();
+    let mut cluster = Cluster::start_with(3, Settings { release: Some(release), ..Settings::default() }).await;
     let desk = Three::client(&cluster, 3, "desk", &cluster.key_of_new_user("alice")).await;
-    for replica in [1, 2] {
-        cluster.upgrade(replica).await;
-        cluster.refuses(replica, "tailnets create prod", "upgrade it first");
-        cluster.cli(replica, "cluster verify");
-    }
-    cluster.upgrade(3).await;
-    let create = || cluster.run(1, &["tailnets", "create", "prod"]).status.success();
-    eventually("all replicas support tailnets", TIMEOUT, create).await;
+    cluster.cli(1, "tailnets create prod");
+    cluster.upgrade(1).await;
     cluster.cli(1, "tailnets create lab");
     let three = Three::join(&cluster, desk, [1, 2]).await;
-    for replica in 1..=3 {
+    for replica in [2, 3] {
+        cluster.cli(1, "cluster verify");
         cluster.upgrade(replica).await;
     }
     three.check(&cluster, 2, "restarted").await;

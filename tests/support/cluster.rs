@@ -112,6 +112,11 @@ impl Cluster {
         id
     }
 
+    /// Makes the replicas that are created from now on run this build.
+    pub fn create_with_this_release(&mut self) {
+        self.settings.release = None;
+    }
+
     fn create_replica(&mut self, id: u64) {
         let (address, peer) = addresses(self.network.as_ref(), self.loopback, id);
         let mut replica = Replica::new(id, address, peer, self.dir.path().join(format!("node{id}")));
@@ -202,9 +207,14 @@ impl Cluster {
     /// Restarts a replica with the binary under test, and waits until the cluster is healthy.
     pub async fn upgrade(&mut self, id: u64) {
         self.stop(id).await;
+        self.start_this_release(id);
+        self.healthy().await;
+    }
+
+    /// Starts a stopped replica with this build.
+    pub fn start_this_release(&mut self, id: u64) {
         self.replica_mut(id).release = None;
         self.start_replica(id);
-        self.healthy().await;
     }
 
     /// Restarts a replica with an earlier release.
@@ -311,7 +321,7 @@ impl Cluster {
         self.command(id, arguments).output().expect("the binary runs")
     }
 
-    fn command(&self, id: u64, arguments: &[&str]) -> Command {
+    pub fn command(&self, id: u64, arguments: &[&str]) -> Command {
         let config = self.replica(id).config();
         let mut command = Replica::command(&self.dir.path().join(format!("node{id}")));
         command.arg("-c").arg(config).args(arguments);

@@ -57,7 +57,7 @@ pub use network::Network;
 pub use pebble::{HTTP_PORT, Pebble, TLS_PORT};
 pub use postgres::Postgres;
 pub use process::Process;
-pub use programs::{BINARY, program};
+pub use programs::{BINARY, previous_release, program};
 pub use provider::{Provider, config as provider_config};
 pub use replica::{Replica, without_settings};
 pub use stock::{RustClient, Tailscaled};

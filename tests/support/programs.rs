@@ -35,3 +35,8 @@ fn build() -> PathBuf {
     assert!(output.status.success(), "tests/clients/build failed");
     PathBuf::from(String::from_utf8_lossy(&output.stdout).trim())
 }
+
+/// Returns the path of the previous release's binary.
+pub fn previous_release() -> std::path::PathBuf {
+    std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set: run tests/e2e/run-upgrade").into()
+}

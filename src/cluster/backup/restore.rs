@@ -54,10 +54,11 @@ impl Backup {
 
     pub(crate) fn load(path: PathBuf, decoded: Decoded, rows: Vec<(Vec<u8>, Vec<u8>)>) -> Result<Self, BackupError> {
         let Decoded { manifest, contents } = decoded;
-        let state = State::load(rows).map_err(|error| BackupError::Unreadable {
+        let mut state = State::load(rows).map_err(|error| BackupError::Unreadable {
             path: path.clone(),
             reason: format!("{error}; it was saved by release {}", manifest.release),
         })?;
+        state.migrate();
         Ok(Self { path, manifest, contents, state })
     }
 

@@ -11,10 +11,7 @@ use super::clock_skew::PeerClocks;
 use crate::RequestContext;
 use crate::raft::node::RaftNode;
 use crate::write::Writer;
-use crate::write::compat::ReleaseGate;
-use quorumscale_state::{
-    AnyCommand, CLOCK_PULSE, CLOCK_TOLERANCE, Command, FEATURE_FORMAT, InternalCommand, State, Time,
-};
+use quorumscale_state::{CLOCK_PULSE, CLOCK_TOLERANCE, Command, State, Time};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -32,18 +29,18 @@ pub struct ClockKeeper {
     node: Arc<RaftNode>,
     clocks: Arc<PeerClocks>,
     writer: Arc<Writer>,
-    release_gate: Arc<ReleaseGate>,
+
     behind_since: Option<Instant>,
     last_reading: (Instant, Time),
 }
 
 impl ClockKeeper {
-    pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, writer: &Arc<Writer>, gate: &Arc<ReleaseGate>) -> Self {
+    pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, writer: &Arc<Writer>) -> Self {
         Self {
             node: node.clone(),
             clocks: clocks.clone(),
             writer: writer.clone(),
-            release_gate: gate.clone(),
+
             behind_since: None,
             last_reading: (Instant::now(), clocks.now()),
         }
@@ -60,9 +57,9 @@ impl ClockKeeper {
         }
     }
 
-    fn due(&mut self) -> Option<AnyCommand> {
+    fn due(&mut self) -> Option<Command> {
         let behind_since = self.behind_since.take().unwrap_or_else(Instant::now);
-        if !self.node.is_leader() || !self.release_gate.supports(FEATURE_FORMAT) {
+        if !self.node.is_leader() {
             return None;
         }
         let view = self.node.feed().view();
@@ -75,7 +72,7 @@ impl ClockKeeper {
         }
         let lead = view.clock().since(now);
         if lead <= CLOCK_TOLERANCE {
-            return (view.has_feature_format() && now.since(view.clock()) >= CLOCK_PULSE).then(|| Command::Tick.into());
+            return (now.since(view.clock()) >= CLOCK_PULSE).then_some(Command::Tick);
         }
         self.behind_since = Some(behind_since);
         let is_due = match view.explains_clock_lead(now) {
@@ -84,7 +81,7 @@ impl ClockKeeper {
         };
         is_due.then(|| {
             tracing::warn!("cluster time is {} s ahead of the replicas' clocks: moving it back", lead.as_secs());
-            InternalCommand::CorrectClock { observer: self.node.id() }.into()
+            Command::CorrectClock { observer: self.node.id() }
         })
     }
 }
@@ -92,11 +89,7 @@ impl ClockKeeper {
 /// Describes the problem if cluster time is ahead of this replica's clock.
 pub fn problem(view: &State, own: Time) -> Option<String> {
     let lead = Some(view.clock().since(own)).filter(|lead| *lead > CLOCK_TOLERANCE)?;
-    let when = match (view.has_feature_format(), view.explains_clock_lead(own)) {
-        (false, _) => "once all replicas run 0.4.0 or later",
-        (true, true) => "within seconds",
-        (true, false) => "after an hour",
-    };
+    let when = if view.explains_clock_lead(own) { "within seconds" } else { "after an hour" };
     Some(format!(
         "its clock is {} s behind cluster time, which is stopped at {}: correct the clock if it is wrong. If most \
          replicas' clocks agree with it, cluster time is moved back {when}",

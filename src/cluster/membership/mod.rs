@@ -14,7 +14,7 @@ use crate::raft::node::RaftNode;
 use crate::raft::types::{Metrics, TypeConfig};
 use crate::wire::{self, ErrorCode};
 use crate::write::Writer;
-use crate::write::compat::ReleaseGate;
+use crate::write::release_gate::ReleaseGate;
 use crate::{MembershipError, RequestContext, Unavailable};
 use futures::future::BoxFuture;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -167,7 +167,7 @@ impl MembershipChanges {
                 match response.result {
                     Some(Result::Done(id)) => Ok(Ok(ReplicaId(id))),
                     Some(Result::Refused(text)) => {
-                        Err(Refusal::ByLeader { code: ErrorCode::read(response.code, &text), text })
+                        Err(Refusal::ByLeader { code: ErrorCode::try_from(response.code).unwrap_or_default(), text })
                     }
                     Some(Result::NotLeader(other)) => Ok(Err(other.hint())),
                     None => Err(unknown("empty response")),
@@ -207,9 +207,8 @@ impl MembershipChanges {
         let Some(known) = metrics.membership_config.membership().get_node(&id.0).map(|node| &node.addr) else {
             return Err(Refusal::NotMember { id });
         };
-        // The member itself may respond at its old address under another host name. Older releases don't send their
-        // incarnation, so they skip this check.
-        if run != 0 && self.prober.probe_member(id, known).await.is_ok_and(|status| status.incarnation != run) {
+        // The member itself may respond at its old address under another host name.
+        if self.prober.probe_member(id, known).await.is_ok_and(|status| status.incarnation != run) {
             return Err(Refusal::DuplicateReplica { id, address: known.clone() });
         }
         let nodes = BTreeMap::from([(id.0, BasicNode::new(&address))]);

@@ -5,7 +5,7 @@ use crate::WriteError;
 use crate::peer_monitor::ProbeError;
 use crate::raft::leader_transfer::TransferError;
 use crate::wire::ErrorCode;
-use crate::write::compat::ReleaseTooOld;
+use crate::write::release_gate::ReleaseTooOld;
 use quorumscale_state::ReplicaId;
 
 /// An openraft error, boxed because the types are large.
@@ -60,7 +60,7 @@ pub enum Refusal {
          {needed} required; start the other replicas first, or add a new one. A stopping replica doesn't count"
     )]
     WouldLoseQuorum { id: ReplicaId, left: Vec<u64>, alive: usize, needed: usize },
-    // Release 0.1.0 recognizes this refusal by the end of its text.
+
     #[error("replica {id} is already running at {address}: two processes have its data")]
     DuplicateReplica { id: ReplicaId, address: String },
     #[error(

@@ -122,7 +122,7 @@ fn checker(secret: &Secret) -> (Checker, String) {
         time: Time(1),
         idempotency_key: None,
         origin: None,
-        command: Command::Bootstrap { settings, keys },
+        envelope: Command::Bootstrap { settings, keys }.into(),
     };
     let mut state = State::default();
     state.apply(1, &proposal).outcome.unwrap();

@@ -66,15 +66,23 @@ impl wire::Peer for PeerService {
         let caller = caller(&request)?;
         let replica = self.replica()?;
         check_own_data(&replica, caller).await?;
-        let requests = tokio_stream::StreamExt::map_while(request.into_inner(), |message| {
+        let (feed, (refuse, mut refusal)) = (replica.node.feed().clone(), tokio::sync::mpsc::unbounded_channel());
+        let requests = tokio_stream::StreamExt::map_while(request.into_inner(), move |message| {
             let request = message.and_then(|m| Ok(AppendEntriesRequest::try_from(m)?));
-            request.inspect_err(|status| tracing::debug!("a leader's stream ended: {}", status.message())).ok()
+            let request =
+                request.inspect_err(|status| tracing::debug!("a leader's stream ended: {}", status.message())).ok()?;
+            let checked = crate::store::check_entries(&feed.view(), &request.entries);
+            checked.map_err(|error| refuse.send(error)).ok().map(|()| request)
         });
         let responses = replica.node.raft().stream_append(requests).map(|response| match response {
             Ok(appended) => Ok(wire::AppendResponse::from(&appended as &AppendResult)),
             Err(_) => Err(stopping()),
         });
-        Ok(Response::new(responses.boxed()))
+        let refusal = futures::stream::poll_fn(move |_| std::task::Poll::Ready(refusal.try_recv().ok())).map(|error| {
+            tracing::error!("{error}");
+            Err(Status::failed_precondition(error.to_string()))
+        });
+        Ok(Response::new(responses.chain(refusal).boxed()))
     }
 
     async fn vote(&self, request: Request<wire::VoteRequest>) -> Result<Response<wire::VoteResponse>, Status> {

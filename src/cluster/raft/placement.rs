@@ -99,7 +99,7 @@ impl Poll<'_> {
     /// Returns true if a voter is up to date, has no problems, and is connected to all others in both directions.
     fn is_healthy(&self, status: &StatusResponse) -> bool {
         let reaches = |from: &StatusResponse, to: u64| from.round_trips.iter().any(|trip| trip.to == to);
-        // Release 0.2.0 reports no round trips.
+        // A replica that has just started has no round trips yet.
         let is_connected = |other: &&StatusResponse| {
             other.id == status.id
                 || (reaches(status, other.id) && (other.round_trips.is_empty() || reaches(other, status.id)))

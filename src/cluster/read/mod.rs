@@ -31,26 +31,6 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// than a second old.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How far the log has to be applied before a read.
-#[derive(Debug, PartialEq)]
-enum ReadPosition {
-    Id(LogId),
-    /// A response from release 0.1.0, which sends only the index.
-    Index(u64),
-}
-
-impl ReadPosition {
-    /// Converts a leader's response. Returns `None` if that replica is no longer the leader.
-    fn of(response: &wire::ReadIndexResponse) -> Option<Self> {
-        match response.result.as_ref()? {
-            wire::read_index_response::Result::Index(index) => {
-                Some(wire::from_wire(response.log_id.as_ref()).map_or(Self::Index(*index), Self::Id))
-            }
-            wire::read_index_response::Result::NotLeader(_) => None,
-        }
-    }
-}
-
 /// The read path.
 pub struct Reader {
     node: Arc<RaftNode>,
@@ -117,7 +97,7 @@ impl Reader {
                 Some(leader) if leader == self.node.id() => {
                     let position =
                         self.read_position_here(None).await.map_err(|ReplicaStopped| Unavailable::Stopping)?;
-                    position.ok().map(ReadPosition::Id)
+                    position.ok()
                 }
                 Some(leader) => self.read_position_at(leader).await,
             };
@@ -161,7 +141,7 @@ impl Reader {
         tokio::time::timeout(ATTEMPT_TIMEOUT, read).await.unwrap_or(Ok(Err(None)))
     }
 
-    async fn read_position_at(&self, leader: ReplicaId) -> Option<ReadPosition> {
+    async fn read_position_at(&self, leader: ReplicaId) -> Option<LogId> {
         let address = self.node.address(leader)?;
         let vote = self.node.current_vote().await.ok()?;
         let request = wire::ReadIndexRequest { vote: Some((&vote).into()) };
@@ -171,21 +151,14 @@ impl Reader {
             response = call => response.ok()?.ok()?.into_inner(),
             () = self.node.replaced(leader) => return None,
         };
-        ReadPosition::of(&response)
+        wire::from_wire(response.log_id.as_ref())
     }
 
-    async fn applied_up_to(&self, position: ReadPosition, deadline: Instant) -> Result<(), ()> {
-        match position {
-            ReadPosition::Index(index) => self.node.applied_here(index, deadline).await,
-            // An earlier leader may have had another entry at the same index. Raft reports an entry
-            // as applied once the view contains it.
-            ReadPosition::Id(id) => {
-                let mut applied = self.node.raft().watch_apply_progress();
-                let id = Some(id);
-                let wait = applied.wait_until_ge(&id);
-                tokio::time::timeout_at(deadline, wait).await.map_err(drop)?.map(drop).map_err(drop)
-            }
-        }
+    async fn applied_up_to(&self, id: LogId, deadline: Instant) -> Result<(), ()> {
+        // An earlier leader may have had another entry at the same index. Raft reports an entry as applied once the view
+        // contains it.
+        let (mut applied, id) = (self.node.raft().watch_apply_progress(), Some(id));
+        tokio::time::timeout_at(deadline, applied.wait_until_ge(&id)).await.map_err(drop)?.map(drop).map_err(drop)
     }
 }
 
@@ -193,16 +166,6 @@ impl Reader {
 mod tests {
     use super::*;
     use crate::tests::{TestReplicas, create};
-    use wire::read_index_response::Result::{Index, NotLeader};
-
-    #[test]
-    fn accepts_index_only_response() {
-        let id = wire::LogId { term: 3, replica: 2, index: 7 };
-        let response = |result, log_id| ReadPosition::of(&wire::ReadIndexResponse { result: Some(result), log_id });
-        assert_eq!(response(Index(7), Some(id)), Some(ReadPosition::Id((&id).into())));
-        assert_eq!(response(Index(7), None), Some(ReadPosition::Index(7)));
-        assert_eq!(response(NotLeader(wire::NotLeader { leader: 1 }), None), None);
-    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn read_waits_for_matching_log_id() {
@@ -215,10 +178,10 @@ mod tests {
             let deadline = Instant::now() + Duration::from_millis(200);
             replica.reader.applied_up_to(position, deadline).await.is_ok()
         };
-        assert!(is_applied(ReadPosition::Index(applied.index)).await);
-        assert!(is_applied(ReadPosition::Id((&applied).into())).await);
+
+        assert!(is_applied((&applied).into()).await);
         let later = wire::LogId { term: applied.term + 1, ..applied };
-        assert!(!is_applied(ReadPosition::Id((&later).into())).await);
+        assert!(!is_applied((&later).into()).await);
         drop(replica);
         replicas.stop_all().await;
     }

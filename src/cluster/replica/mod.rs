@@ -52,7 +52,7 @@ use crate::status::notes::Notes;
 use crate::status::report::StatusReporter;
 use crate::store::{RecordChecker, SnapshotReceiver, Store};
 use crate::write::Writer;
-use crate::write::compat::ReleaseGate;
+use crate::write::release_gate::ReleaseGate;
 use openraft::ServerState;
 use quorumscale_state::{Command, Standing};
 use quorumscale_util::boxed;
@@ -75,7 +75,7 @@ pub struct Replica {
 
     pub writer: Arc<Writer>,
     pub reader: Arc<Reader>,
-    pub release_gate: Arc<ReleaseGate>,
+
     pub elections: Arc<Elections>,
     pub rollback: Arc<RollbackGuard>,
     pub handover: Arc<Handover>,
@@ -191,7 +191,6 @@ impl Replica {
             keys,
             writer,
             reader,
-            release_gate,
             rollback,
             handover,
             health,
@@ -223,7 +222,7 @@ impl Replica {
         self.spawn(self.comparison.clone().compare_continuously());
         self.spawn(self.scrubber.clone().scrub_continuously());
         self.spawn(MachineWatch::new(node, &self.health, prober, handover).run());
-        self.spawn(ClockKeeper::new(node, clocks, writer, &self.release_gate).run());
+        self.spawn(ClockKeeper::new(node, clocks, writer).run());
         self.spawn(self.backups.clone().run());
         self.spawn(crate::archive::Archiver::new(node, quorum, &self.backup_source, &self.backups, &self.notes).run());
         self.spawn(BackupScheduler::new(node, quorum, clocks, prober, &self.backups).run());

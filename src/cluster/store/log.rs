@@ -53,7 +53,7 @@ impl RaftLog {
 
     /// Returns the index of the first entry that may exist.
     fn first(&self) -> io::Result<u64> {
-        Ok(self.reader.log_id(PURGED)?.map_or(0, |id| id.index + 1))
+        Ok(read_log_id(self.disk(), PURGED)?.map_or(0, |id| id.index + 1))
     }
 }
 
@@ -61,7 +61,7 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
     type LogReader = LogReader;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
-        let last_purged_log_id = self.reader.log_id(PURGED)?;
+        let last_purged_log_id = read_log_id(self.disk(), PURGED)?;
         let last = self.disk().last(ColumnFamily::Log)?.map(|(key, value)| decode(&key, &value)).transpose()?;
         let last_log_id = last.map(|entry| entry.log_id).or(last_purged_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
@@ -93,7 +93,7 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
         if self.disk().get(ColumnFamily::LogMeta, super::state_machine::STALLED)?.is_some() {
             return Ok(None);
         }
-        self.reader.log_id(COMMITTED)
+        read_log_id(self.disk(), COMMITTED)
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
@@ -124,18 +124,27 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        // Delete from where the last purge ended. Ranges starting at 0 would accumulate in RocksDB.
-        let from = self.first()?;
-        if upto.index < from {
-            return Ok(());
-        }
         self.reader.recent.purge(upto.index);
-        let mut batch = self.disk().batch();
+        purge(&self.reader.disk, upto)
+    }
+}
+
+/// Deletes the entries up to and including `upto`.
+pub fn purge(disk: &Disk, upto: LogId) -> io::Result<()> {
+    // Delete from where the last purge ended. Ranges starting at 0 would accumulate in RocksDB.
+    let from = read_log_id(disk, PURGED)?.map_or(0, |id| id.index + 1);
+    if upto.index >= from {
+        let mut batch = disk.batch();
         batch.put(ColumnFamily::LogMeta, PURGED, &checksum::seal(wire::LogId::from(&upto).encode_to_vec()));
         batch.delete_range(ColumnFamily::Log, &from.to_be_bytes(), &(upto.index + 1).to_be_bytes());
         batch.write();
-        Ok(())
     }
+    Ok(())
+}
+
+/// Returns the stored entries from an index on.
+pub fn entries(disk: &Disk, from: u64) -> impl Iterator<Item = io::Result<Entry>> {
+    disk.scan(ColumnFamily::Log, &from.to_be_bytes(), None).map(|row| row.and_then(|(key, value)| decode(&key, &value)))
 }
 
 /// Returns true if the disk has never stored a vote or a log entry.
@@ -144,14 +153,14 @@ pub fn is_unused(disk: &Disk) -> io::Result<bool> {
     Ok(lacks(VOTE)? && lacks(PURGED)? && disk.last(ColumnFamily::Log)?.is_none())
 }
 
-impl LogReader {
-    fn log_id(&self, key: &[u8]) -> io::Result<Option<LogId>> {
-        let Some(bytes) = self.disk.get(ColumnFamily::LogMeta, key)? else { return Ok(None) };
-        let description = format!("the log ID \"{}\"", String::from_utf8_lossy(key));
-        let id = wire::LogId::decode(checksum::open(&description, &bytes)?).map_err(wire::WireError::from)?;
-        Ok(Some((&id).into()))
-    }
+fn read_log_id(disk: &Disk, key: &[u8]) -> io::Result<Option<LogId>> {
+    let Some(bytes) = disk.get(ColumnFamily::LogMeta, key)? else { return Ok(None) };
+    let description = format!("the log ID \"{}\"", String::from_utf8_lossy(key));
+    let id = wire::LogId::decode(checksum::open(&description, &bytes)?).map_err(wire::WireError::from)?;
+    Ok(Some((&id).into()))
+}
 
+impl LogReader {
     /// Returns the entries with `from <= index < to`, up to a total size of `limit` bytes, but at
     /// least one.
     fn read(&self, from: u64, to: u64, limit: usize) -> io::Result<Vec<Entry>> {
@@ -205,16 +214,14 @@ impl RaftLogReader<TypeConfig> for LogReader {
 
 /// Reads the whole log, the vote and the log IDs, so that corruption is found at startup instead of when a peer
 /// requests the data.
-pub fn check(disk: &Arc<Disk>) -> io::Result<()> {
-    let reader = LogReader { disk: disk.clone(), recent: Arc::default() };
+pub fn check(disk: &Disk) -> io::Result<()> {
     if let Some(bytes) = disk.get(ColumnFamily::LogMeta, VOTE)? {
         checksum::open("the vote", &bytes)?;
     }
-    reader.log_id(COMMITTED)?;
-    let mut next = reader.log_id(PURGED)?.map(|id| id.index + 1);
-    for row in disk.scan(ColumnFamily::Log, &next.unwrap_or(0).to_be_bytes(), None) {
-        let (key, value) = row?;
-        let index = decode(&key, &value)?.log_id.index;
+    read_log_id(disk, COMMITTED)?;
+    let mut next = read_log_id(disk, PURGED)?.map(|id| id.index + 1);
+    for entry in entries(disk, next.unwrap_or(0)) {
+        let index = entry?.log_id.index;
         if next.is_some_and(|next| next != index) {
             return Err(damaged(format!("log entry {} is missing", next.unwrap_or(0))));
         }

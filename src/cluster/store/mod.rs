@@ -16,6 +16,9 @@ mod idle_trim;
 pub mod install;
 mod log;
 mod log_cache;
+mod migrate;
+#[cfg(test)]
+mod migrate_tests;
 mod offline;
 #[cfg(test)]
 mod power_failure_tests;
@@ -36,6 +39,7 @@ pub use disk::{ColumnFamily, Pair};
 pub use identity::StoredReplica;
 pub use idle_trim::IdleTrim;
 pub use install::SnapshotReceiver;
+pub use migrate::check_entries;
 pub use offline::{InitialContents, OfflineStore, StoreContents};
 pub use quorumscale_cluster_types::REPLACE;
 pub use quorumscale_cluster_types::StoreError;
@@ -91,6 +95,13 @@ pub fn has_data(data_dir: &Path) -> bool {
     data_dir.join(DIRECTORY).exists()
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Raft,
+    /// A command reads or replaces the data of a stopped replica.
+    Offline,
+}
+
 /// A replica's open store.
 pub struct Store {
     disk: Arc<Disk>,
@@ -104,11 +115,20 @@ impl Store {
     /// Opens or creates the store in `data_dir` for replica `id`, and reads its state. If the
     /// installation of a snapshot was interrupted, it is finished first.
     pub fn open(data_dir: &Path, id: ReplicaId) -> Result<(Self, StateMachine, Arc<Feed>), StoreError> {
-        Self::open_watched(data_dir, id, SyncLatency::new(Duration::ZERO))
+        Self::open_for(Purpose::Offline, data_dir, id, SyncLatency::new(Duration::ZERO))
     }
 
-    /// Opens the store like [`Store::open`], and measures its sync latency.
+    /// Opens the store of a replica that is starting, and converts the data of earlier releases.
     pub fn open_watched(
+        data_dir: &Path,
+        id: ReplicaId,
+        syncs: SyncLatency,
+    ) -> Result<(Self, StateMachine, Arc<Feed>), StoreError> {
+        Self::open_for(Purpose::Raft, data_dir, id, syncs)
+    }
+
+    fn open_for(
+        purpose: Purpose,
         data_dir: &Path,
         id: ReplicaId,
         syncs: SyncLatency,
@@ -117,17 +137,18 @@ impl Store {
         // nodes either.
         let create = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
         create.map_err(|e| open_error(data_dir, &e))?;
-        Self::with(Disk::open(&data_dir.join(DIRECTORY))?, data_dir, id, syncs)
+        Self::with(purpose, Disk::open(&data_dir.join(DIRECTORY))?, data_dir, id, syncs)
     }
 
     /// Opens a store like [`Store::open`], on a disk that is already open. Snapshots are files in
     /// `data_dir`.
     #[cfg(any(test, feature = "testing"))]
     pub fn on(disk: Disk, data_dir: &Path, id: ReplicaId) -> Result<(Self, StateMachine, Arc<Feed>), StoreError> {
-        Self::with(disk, data_dir, id, SyncLatency::new(Duration::ZERO))
+        Self::with(Purpose::Raft, disk, data_dir, id, SyncLatency::new(Duration::ZERO))
     }
 
     fn with(
+        purpose: Purpose,
         disk: Disk,
         data_dir: &Path,
         id: ReplicaId,
@@ -142,8 +163,11 @@ impl Store {
         log::check(&disk).map_err(unread)?;
         let snapshots = Snapshots::open(&data_dir.join("snapshots")).map_err(unread)?;
         let recent = Arc::new(LogCache::default());
-        let opened = StateMachine::open(disk.clone(), snapshots.clone(), recent.clone());
-        let (machine, feed) = opened.map_err(unread)?;
+        let open = || StateMachine::open(disk.clone(), snapshots.clone(), recent.clone()).map_err(unread);
+        let (mut machine, mut feed) = open()?;
+        if purpose == Purpose::Raft && migrate::run(&disk, &snapshots, &machine, data_dir)? {
+            (machine, feed) = open()?;
+        }
         let syncs = Arc::new(syncs);
         let flusher = Flusher::start(disk.clone(), syncs.clone()).map_err(unread)?;
         Ok((Self { disk, recent, flusher, snapshots, syncs }, machine, feed))

@@ -69,18 +69,11 @@ impl OfflineStore {
 
     async fn read_all(&self) -> io::Result<(StoreContents, State)> {
         let mut log = self.store.log();
-        let (mut state, mut applied) = self.machine.contents();
+        let (_, applied) = self.machine.contents();
         let committed = log.read_committed().await?.map_or(0, |id| id.index).max(applied.index());
         let at = applied.index();
         let mut reader = log.get_log_reader().await;
-        loop {
-            let from = applied.last.map_or(0, |id| id.index + 1);
-            let entries = reader.limited_get_log_entries(from, u64::MAX).await?;
-            if entries.is_empty() {
-                break;
-            }
-            self.machine.replay(&mut state, &mut applied, entries)?;
-        }
+        let (state, applied) = self.machine.replay(super::log::entries(&self.store.disk, applied.next_index()))?;
         let term = reader.read_vote().await?.map_or(0, |vote| wire::Vote::from(&vote).term);
         let contents = StoreContents {
             last: applied.last,

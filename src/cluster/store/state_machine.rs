@@ -17,7 +17,8 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use prost::Message;
 use quorumscale_state::{
-    AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash, TailnetId, Time,
+    COMMAND_FORMAT, Change, Command, LoadError, PREVIOUS_FORMAT, Proposal, ReplicaId, Row, State, StateHash, TailnetId,
+    Time,
 };
 use quorumscale_util::work::steps::{Kind, Step};
 use std::any::Any;
@@ -86,8 +87,8 @@ impl StateMachine {
         let written = stored_hash(&record)?;
         let applied: AppliedPosition = record.try_into()?;
         let state = load(&disk, written.as_ref())?;
-        // The state's hash covers the records in this release's format.
-        if written.as_ref() != Some(state.state_hash()) {
+        // The state's hash covers the records in this release's format. A migration rewrites all of them.
+        if written.as_ref() != Some(state.state_hash()) && !state.needs_migration() {
             rewrite_older_forms(&disk, &state, &applied)?;
         }
         let feed = Arc::new(Feed::new(state.clone(), applied.index(), applied.removed.clone()));
@@ -106,26 +107,39 @@ impl StateMachine {
         (self.state.clone(), self.applied.clone())
     }
 
-    /// Applies entries only in memory, and skips those that panic.
-    pub fn replay(&self, state: &mut State, applied: &mut AppliedPosition, entries: Vec<Entry>) -> io::Result<()> {
+    /// Returns the state after these entries, in at least the previous release's format. Changes nothing on disk.
+    pub fn replay(&self, entries: impl Iterator<Item = io::Result<Entry>>) -> io::Result<(State, AppliedPosition)> {
+        let (mut state, mut applied) = self.contents();
+        state.migrate();
+        let has_old_rules = self.state.command_format() < PREVIOUS_FORMAT;
         for entry in entries {
-            let (before, mut batch) = (state.clone(), ApplyBatch::default());
-            match catch_unwind(AssertUnwindSafe(|| batch.take(state, applied, entry, None))) {
-                Ok(response) => _ = response?,
-                Err(panic) => {
-                    let Some((index, logged)) = batch.commands.pop() else { resume_unwind(panic) };
+            let (entry, before, mut batch) = (entry?, state.clone(), ApplyBatch::default());
+            let result = catch_unwind(AssertUnwindSafe(|| batch.take(&mut state, &mut applied, entry, None)));
+            match (result, batch.commands.pop()) {
+                (Ok(Ok(ApplyResponse(Some(Err(refused))))), Some((index, logged))) if has_old_rules => {
+                    let proposal = decode(index, &logged)?;
+                    tracing::warn!(
+                        "log entry {index} ({}) of an earlier release was refused ({refused}): repeat that change if it \
+                         is still needed",
+                        proposal.envelope.command.name()
+                    );
+                    state.record_lost_command(&proposal, &refused);
+                }
+                (Ok(response), _) => _ = response?,
+                (Err(_), Some((index, logged))) => {
                     tracing::warn!("skipping log entry {index}, which a bug crashes");
-                    *state = before;
+                    state = before;
                     state.skip(index, &decode(index, &logged)?);
                 }
+                (Err(panic), None) => resume_unwind(panic),
             }
         }
-        Ok(())
+        Ok((state, applied))
     }
 
     /// Replaces all records on disk. Raft must not be running.
     pub fn reset(&self, state: &State, applied: &AppliedPosition) -> io::Result<()> {
-        install::write_records(&self.disk, &self.snapshots.write(state, applied)?).map(drop)
+        install::write_records(&self.disk, &self.snapshots.write(state, applied)?, false).map(drop)
     }
 
     /// Undoes the command at the end of `batch`, which has panicked, and waits for the decision to skip it.
@@ -141,7 +155,7 @@ impl StateMachine {
         // Keeping a copy of the state before each command would make every write slower.
         self.state = State::clone(&self.feed.view());
         for (index, earlier) in &batch.commands {
-            self.state.apply_any(*index, decode(*index, earlier)?);
+            self.state.apply(*index, &decode(*index, earlier)?);
         }
         std::mem::take(batch).finish(self);
         let can_wait = self.is_stalled || self.feed.stall.can_wait();
@@ -155,7 +169,7 @@ impl StateMachine {
         let proposal = decode(index, &logged)?;
         self.feed
             .stall
-            .wait(FailedEntry { index, kind: proposal.command.command.kind(), since: tokio::time::Instant::now() })
+            .wait(FailedEntry { index, kind: proposal.envelope.command.name(), since: tokio::time::Instant::now() })
             .await;
         tracing::warn!("skipping log entry {index}");
         (self.applied.last, batch.entries) = (Some(log_id), 1);
@@ -298,11 +312,11 @@ impl ApplyBatch {
                 let proposal = decode(index, &logged)?;
                 self.commands.push((index, logged.clone()));
                 let removed =
-                    if let Some(&Command::ReplicaRemoved(id)) = proposal.command.at_root() { Some(id) } else { None };
-                let (tailnet, name) = (proposal.command.tailnet, proposal.command.command.kind());
+                    if let Some(&Command::ReplicaRemoved(id)) = proposal.envelope.at_root() { Some(id) } else { None };
+                let (tailnet, name) = (proposal.envelope.tailnet, proposal.envelope.command.name());
                 // A replica that is catching up must not charge hours of work at once.
-                let source = Source::of(&proposal.command).filter(|_| Time::cluster_now() <= proposal.deadline);
-                let (result, hosted) = state.apply_with_hosted(index, proposal);
+                let source = Source::of(&proposal.envelope).filter(|_| Time::cluster_now() <= proposal.deadline);
+                let (result, hosted) = state.apply_with_hosted(index, &proposal);
                 crashes::inject("apply", |text| {
                     result.outcome.is_ok() && String::from_utf8_lossy(&logged.0).contains(text)
                 });
@@ -362,6 +376,11 @@ impl AppliedPosition {
         self.last.map_or(0, |id| id.index)
     }
 
+    /// Returns the index of the first entry that is not applied.
+    pub fn next_index(&self) -> u64 {
+        self.last.map_or(0, |id| id.index + 1)
+    }
+
     /// Returns the metadata of a snapshot for Raft.
     fn meta(&self) -> SnapshotMeta {
         SnapshotMeta { last_log_id: self.last, last_membership: self.membership.clone() }
@@ -394,14 +413,14 @@ impl TryFrom<wire::Applied> for AppliedPosition {
 
 /// Decodes a command. Returns an error if this release does not know it: skipping the command would
 /// make the replicas differ.
-fn decode(index: u64, logged: &LoggedProposal) -> io::Result<AnyProposal> {
+fn decode(index: u64, logged: &LoggedProposal) -> io::Result<Proposal> {
     let too_new = |reason: String| {
         io::Error::other(format!(
             "log entry {index} contains a command that this release cannot apply ({reason}): run the same release as \
              the other replicas"
         ))
     };
-    let proposal = AnyProposal::decode(&logged.0).map_err(|e| too_new(e.to_string()))?;
+    let proposal = Proposal::decode(&logged.0).map_err(|e| too_new(e.to_string()))?;
     if proposal.format > COMMAND_FORMAT {
         return Err(too_new(format!(
             "its format is {}, but this release supports only up to {COMMAND_FORMAT}",

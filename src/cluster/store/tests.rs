@@ -129,7 +129,7 @@ pub fn entry(index: u64, command: Command) -> Entry {
         time: quorumscale_state::Time(1_000_000),
         idempotency_key: None,
         origin: None,
-        command,
+        envelope: command.into(),
     };
     let id = wire::LogId { term: 1, replica: 1, index };
     let payload = EntryPayload::Normal(LoggedProposal(serde_json::to_vec(&proposal).unwrap().into()));
@@ -254,7 +254,7 @@ pub fn inject_fault(feed: &Feed, state: &mut State, entry: Entry) -> Entry {
         Err(_) => return entry,
     };
     let mut planned = feed.injected_fault.lock().unwrap();
-    match (planned.clone(), &mut proposal.command) {
+    match (planned.clone(), &mut proposal.envelope.command) {
         (Some(InjectedFault::Memory), _) => state.corrupt_a_user(),
         (Some(InjectedFault::Apply(other)), Command::CreateUser { name, .. }) => *name = other,
         _ => return entry,

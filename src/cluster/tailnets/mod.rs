@@ -23,8 +23,7 @@ use quorumscale_state::joining::superseded;
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{Claim, TailnetEdit, check_move};
 use quorumscale_state::{
-    AuthId, Caller, Credential, Done, Envelope, FeatureEdit, InternalCommand, LoginDecision, PendingLogin, State,
-    TailnetId,
+    AuthId, Caller, Command, Credential, Done, Envelope, LoginDecision, PendingLogin, State, TailnetId,
 };
 use quorumscale_util::sensitive::Sensitive;
 use std::sync::Arc;
@@ -90,7 +89,7 @@ impl Cluster {
 
     /// Moves a pending login into this tailnet. Knowing its ID is the permission to do so.
     pub fn adopt_login<'a>(&'a self, auth_id: &'a AuthId) -> BoxFuture<'a, Result<Done, WriteError>> {
-        let command = InternalCommand::MoveLogin { auth_id: auth_id.clone(), to: self.tailnet() };
+        let command = Command::MoveLogin { auth_id: auth_id.clone(), to: self.tailnet() };
         Box::pin(async move {
             // Anyone can ask for this, so it must not reach the log unless it changes something.
             let (root, time) = (self.root_view(), self.now());
@@ -110,7 +109,7 @@ impl Cluster {
 
     /// Moves this tailnet to the trash.
     pub fn delete_own_tailnet(&self, ctx: RequestContext, by: String) -> BoxFuture<'_, Result<Done, WriteError>> {
-        let edit = FeatureEdit::Tailnet(TailnetEdit::Delete { id: self.tailnet(), by });
+        let edit = Command::Tailnet(TailnetEdit::Delete { id: self.tailnet(), by });
         // The default tailnet cannot check this tailnet's credentials.
         let operator = self.caller.as_ref().and_then(|caller| caller.operator.clone()?.credential);
         let caller = operator.or(self.author().map(Credential::Verified)).map(Caller::from).unwrap_or_default();

@@ -4,7 +4,7 @@
 
 use crate::{Cluster, Unavailable, WriteError};
 use quorumscale_limits::Pacer;
-use quorumscale_state::{AnyCommand, Envelope, Removal, Row, State, TailnetId};
+use quorumscale_state::{Command, Envelope, Removal, Row, State, TailnetId};
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 
@@ -126,7 +126,7 @@ impl Cluster {
             self.charge(
                 source,
                 rules.removal,
-                rules.reserve.unwrap_or(envelope.command.kind()),
+                rules.reserve.unwrap_or(envelope.command.name()),
                 rules.cost,
                 rules.is_large,
             )?
@@ -183,13 +183,13 @@ impl Cluster {
     }
 
     /// Refuses a large command that the quota would not admit, so that its caller can skip validating it. Charges nothing.
-    pub fn check_large(&self, command: AnyCommand) -> Result<(), Unavailable> {
+    pub fn check_large(&self, command: Command) -> Result<(), Unavailable> {
         let envelope = self.envelope(&Default::default(), command);
         if Source::of(&envelope).is_none() || !envelope.rules(&self.root_view()).is_large {
             return Ok(());
         }
         let wait =
-            self.quotas().long_steps.reserve((self.tailnet(), envelope.command.kind()), 0.0, 1.0, Duration::ZERO);
+            self.quotas().long_steps.reserve((self.tailnet(), envelope.command.name()), 0.0, 1.0, Duration::ZERO);
         wait.map(drop).map_err(|wait| self.refuse_write(wait))
     }
 

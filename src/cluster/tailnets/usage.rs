@@ -1,11 +1,11 @@
 //! Collects hosted tailnets' resource usage on this replica, and adds it to the cluster's history.
 
 use super::Tailnets;
-use crate::calls::{Call, FORMAT};
+use crate::calls::Call;
 use crate::{Cluster, RequestContext, Unavailable, WriteError};
 use futures::future::{BoxFuture, join_all};
 use quorumscale_state::tailnets::usage::UsageReport;
-use quorumscale_state::{FeatureEdit, TailnetId};
+use quorumscale_state::{Command, TailnetId};
 use quorumscale_util::work::{Account, Usage};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -138,13 +138,13 @@ impl Tailnets {
         let mut due = ledger.collect();
         due.retain(|(_, usage)| includes_small || is_large(usage));
         for part in due.chunks(TAILNETS_PER_WRITE) {
-            if !(cluster.supports(FORMAT) && *cluster.quorum().borrow()) {
+            if !*cluster.quorum().borrow() {
                 return;
             }
             let report = UsageReport(part.iter().map(|(id, _)| (*id, ledger.take(*id))).collect());
             // After any other error, the report may have been applied, and no one must be billed twice.
             if let Err(WriteError::Unavailable(Unavailable::Refused(_))) =
-                cluster.submit(RequestContext::default(), FeatureEdit::Usage(report.clone())).await
+                cluster.submit(RequestContext::default(), Command::Usage(report.clone())).await
             {
                 report.0.iter().for_each(|(id, usage)| _ = ledger.add(*id, usage));
             }

@@ -11,7 +11,7 @@ use crate::wire::{Peer, grpc};
 use crate::{Cluster, Options, RunningReplica, StartError, wire};
 use openraft::ServerState;
 use prost::Message;
-use quorumscale_state::{AnyProposal, ReplicaId, State};
+use quorumscale_state::{Proposal, ReplicaId, State};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -145,12 +145,12 @@ impl SimulatedReplica {
 }
 
 /// Decodes a log entry as it is stored on disk. Returns `None` if it is not a command.
-pub fn decode_command(entry: &[u8]) -> io::Result<Option<AnyProposal>> {
+pub fn decode_command(entry: &[u8]) -> io::Result<Option<Proposal>> {
     let entry = wire::Entry::decode(entry).map_err(io::Error::other)?;
     if entry.kind != i32::from(wire::entry::Kind::Command) {
         return Ok(None);
     }
-    Ok(Some(AnyProposal::decode(&entry.payload)?))
+    Ok(Some(Proposal::decode(&entry.payload)?))
 }
 
 /// Decodes the index in a stored record of the applied position.

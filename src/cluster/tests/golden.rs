@@ -18,7 +18,7 @@ use crate::store::{SnapshotFile, StateMachine, Store};
 use crate::wire;
 use openraft::RaftSnapshotBuilder;
 use openraft::storage::RaftStateMachine;
-use quorumscale_state::{NodeId, Outcome, Owner, Proposal, Row, State, UserId};
+use quorumscale_state::{NodeId, Outcome, Owner, PREVIOUS_FORMAT, Proposal, Row, State, UserId};
 use samples::Sample;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Returns the directory with the files of all versions.
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     quorumscale_testing::project_root().join("tests/fixtures/golden")
 }
 
@@ -64,7 +64,7 @@ fn log_of(version: &Path) -> Vec<Proposal> {
 fn file_names(log: &[Proposal]) -> Vec<String> {
     let mut uses = BTreeMap::new();
     let name = |proposal: &Proposal| {
-        let kind = proposal.command.name();
+        let kind = proposal.envelope.command.name();
         match *uses.entry(kind).and_modify(|count| *count += 1).or_insert(1) {
             1 => kind.to_owned(),
             count => format!("{kind}-{count}"),
@@ -152,55 +152,71 @@ fn every_kind_of_command_has_a_golden_file() {
             path.display()
         );
     }
-    assert!(samples::log().iter().all(|proposal| proposal.command.format() <= quorumscale_state::COMMAND_FORMAT));
 }
 
-#[test]
-fn old_log_produces_same_outcomes() {
-    if writes() {
-        return;
-    }
-    for version in versions() {
-        let log = log_of(&version);
-        assert_eq!(log, samples::log()[..log.len()], "{}", version.display());
-        let (state, outcomes) = apply(&log);
-        let expected: Vec<Outcome> = read(&version.join("outcomes.json"));
-        for ((proposal, now), then) in log.iter().zip(&outcomes).zip(&expected) {
-            assert_eq!(now, then, "{}: {}", version.display(), proposal.command.name());
-        }
-        check(&state);
-        let (now, then) = (records(&state), read::<BTreeMap<String, Value>>(&version.join("records.json")));
-        assert_eq!(now.keys().collect::<Vec<_>>(), then.keys().collect::<Vec<_>>(), "{}", version.display());
-        for (key, value) in &then {
-            let kind = Row::kind(&hex::decode(key).unwrap());
-            assert!(contains_json(&now[key], value), "{kind} {key}: {} was {value}", now[key]);
-        }
-        let rows = then.iter().map(|(key, value)| (hex::decode(key).unwrap(), serde_json::to_vec(value).unwrap()));
-        let loaded = State::load(rows).unwrap();
-        assert_eq!(loaded.hash(), state.hash(), "the loaded records match the result of applying the log");
-    }
+/// Returns the state that a version stored after its log.
+fn stored_state(version: &Path) -> State {
+    let forms: BTreeMap<String, String> = read(&version.join("forms.json"));
+    State::load(forms.into_iter().map(|(key, value)| (hex::decode(key).unwrap(), value.into_bytes()))).unwrap()
 }
 
 /// Replicas of two releases in one cluster compare the hashes of these bytes.
 #[test]
-fn old_log_produces_identical_record_bytes() {
-    if writes() {
-        return;
-    }
-    for version in versions() {
+fn old_records_keep_their_bytes() {
+    for version in versions().into_iter().filter(|_| !writes()) {
         let (now, then) =
-            (forms(&apply(&log_of(&version)).0), read::<BTreeMap<String, String>>(&version.join("forms.json")));
+            (forms(&stored_state(&version)), read::<BTreeMap<String, String>>(&version.join("forms.json")));
         for key in now.keys().chain(then.keys()) {
             let kind = Row::kind(&hex::decode(key).unwrap());
             assert_eq!(
                 now.get(key),
                 then.get(key),
                 "{kind}: this release writes different bytes than {} did, so the replicas would appear to diverge \
-                 during an upgrade. Omit a new field while it has its default value, and set it only in commands of \
-                 a new format",
+                 during an upgrade. Omit a new field while it has its default value",
                 version.display()
             );
         }
+    }
+}
+
+#[test]
+fn old_records_migrate_whole() {
+    for version in versions().into_iter().filter(|_| !writes()) {
+        let mut state = stored_state(&version);
+        let before = records(&state);
+        state.migrate();
+        assert!(!state.needs_migration());
+        check(&state);
+        let after = records(&state);
+        for (key, value) in &before {
+            let kind = Row::kind(&hex::decode(key).unwrap());
+            assert!(kind == "clock" || after.get(key) == Some(value), "{}: {kind} {key} changed", version.display());
+        }
+    }
+}
+
+#[test]
+fn old_commands_are_readable() {
+    for version in versions().into_iter().filter(|_| !writes()) {
+        let names: Vec<String> = read(&version.join("log.json"));
+        for (name, proposal) in names.iter().zip(log_of(&version)) {
+            let mut then: Value = read(&version.join("commands").join(format!("{name}.json")));
+            if let Some(policy) = then["command"].as_object_mut().and_then(|command| command.remove("SetPolicy")) {
+                then["command"]["PutPolicy"] = policy;
+            }
+            assert!(contains_json(&serde_json::to_value(proposal).unwrap(), &then), "{}: {name}", version.display());
+        }
+    }
+}
+
+/// Logs from before format 12 are not replayed by replicas, so their outcomes may change.
+#[test]
+fn replicated_logs_produce_the_same_outcomes_and_records() {
+    for version in versions().into_iter().filter(|version| !writes() && log_of(version)[0].format >= PREVIOUS_FORMAT) {
+        let (state, outcomes) = apply(&log_of(&version));
+        assert_eq!(outcomes, read::<Vec<Outcome>>(&version.join("outcomes.json")), "{}", version.display());
+        assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
+        assert_eq!(forms(&state), forms(&stored_state(&version)), "{}", version.display());
     }
 }
 
@@ -231,7 +247,9 @@ fn unknown_fields_are_ignored() {
         for proposal in log_of(&version) {
             let mut json = serde_json::to_value(&proposal).unwrap();
             json["novelty"] = addition();
-            if let Some(fields) = json["command"].get_mut(proposal.command.name()).and_then(Value::as_object_mut) {
+            if let Some(fields) =
+                json["command"].get_mut(proposal.envelope.command.name()).and_then(Value::as_object_mut)
+            {
                 fields.insert("novelty".into(), addition());
             }
             assert_eq!(serde_json::from_value::<Proposal>(json).unwrap(), proposal);
@@ -306,7 +324,7 @@ fn snapshot_of(log: &[Proposal]) -> Vec<u8> {
 }
 
 #[test]
-fn old_snapshot_installs() {
+fn snapshots_are_readable_but_old_ones_are_not_installed() {
     if writes() {
         return;
     }
@@ -322,9 +340,16 @@ fn old_snapshot_installs() {
             last_log_id: Some((&wire::LogId { term: 1, replica: 1, index: log_of(&version).len() as u64 }).into()),
             last_membership: Default::default(),
         };
-        runtime.block_on(machine.install_snapshot(&meta, file)).unwrap();
-        check(&feed.view());
-        assert_eq!(feed.view().hash(), apply(&log_of(&version)).0.hash());
+        let stored = stored_state(&version);
+        assert_eq!(State::load(crate::store::SnapshotRows::open(&file).unwrap()).unwrap().hash(), stored.hash());
+        let installed = runtime.block_on(machine.install_snapshot(&meta, file));
+        if stored.needs_migration() {
+            assert!(installed.unwrap_err().to_string().contains("upgrade the cluster's other replicas first"));
+            assert_eq!(feed.view().index(), 0);
+        } else {
+            installed.unwrap();
+            assert_eq!(feed.view().hash(), stored.hash());
+        }
         drop(machine);
         store.close();
     }
@@ -347,7 +372,7 @@ fn write_store(to: &Path) {
 }
 
 /// Copies the files that a store needs, without the lock, RocksDB's own log and its options.
-fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let (path, name) = entry.map(|entry| (entry.path(), entry.file_name().into_string().unwrap())).unwrap();

@@ -2,7 +2,7 @@
 //! stops or is removed, and when releases are mixed.
 
 use super::*;
-use quorumscale_state::{Proposal, RequestId, Standing, Time};
+use quorumscale_state::Standing;
 use tokio_util::sync::CancellationToken;
 
 /// The longest that a planned leadership transfer may delay writes.
@@ -236,77 +236,15 @@ async fn reused_address_is_not_the_removed_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn new_command_is_rejected_until_upgrade() {
-    let replicas = TestReplicas::three().await;
-    let leader = replicas.leader_of(&[1, 2, 3]).await;
-    let old = leader % 3 + 1;
-    let other = old % 3 + 1;
-    let standing = || Command::SetStanding { replica: ReplicaId(9), incarnation: 1, standing: Standing::Away };
-    let refusal = async |id: u64| replicas.at(id).write(standing()).await.unwrap_err().to_string();
-    replicas.announce().await;
-    replicas.at(old).write(record(old, replicas.at(old).incarnation(), "0.0.9", 1)).await.unwrap();
-    let words = format!("replica {old} runs 0.0.9, which does not support SetStanding: upgrade it first");
-    let knows = |id: &u64| replicas.at(*id).view().replica(ReplicaId(old)).is_some_and(|it| it.version == "0.0.9");
-    eventually("the other replicas see the old release", || [leader, other].iter().all(knows)).await;
-    assert_eq!(refusal(leader).await, words);
-    assert_eq!(refusal(other).await, words);
-    // The leader checks the command itself, too.
-    let proposal = Proposal {
-        format: standing().format(),
-        request: RequestId { incarnation: 77, sequence: 1, acknowledged: 0 },
-        deadline: Time(0),
-        time: Time(0),
-        idempotency_key: None,
-        origin: None,
-        command: standing(),
-    };
-    let attempt = running(&replicas, leader).writer.propose_here(proposal.into_any(), TIMEOUT).await.unwrap();
-    assert!(
-        matches!(attempt, write::attempt::WriteAttempt::Unknown(mixed) if mixed.replica == old && mixed.release == "0.0.9")
-    );
-    create(replicas.at(old), "alice").await;
-    assert_eq!(replicas.at(leader).view().command_format(), 1, "the log has no commands in a newer format");
-    running(&replicas, leader).release_gate.check_release(ReplicaId(4), "0.0.9", 0).unwrap();
-
-    replicas.announce().await;
-    let upgraded = || replicas.at(other).view().replica(ReplicaId(old)).is_some_and(|it| it.version != "0.0.9");
-    eventually("the follower sees the upgrade", upgraded).await;
-    replicas.at(other).write(standing()).await.unwrap();
-    eventually("all replicas have applied the write", || {
-        [1, 2, 3].iter().all(|id| replicas.at(*id).view().has_strict_access())
-    })
-    .await;
-    let error =
-        running(&replicas, leader).release_gate.check_release(ReplicaId(4), "0.0.9", 0).unwrap_err().to_string();
-    assert!(error.contains("replica 4 runs 0.0.9") && error.contains("upgrade it first"), "{error}");
-    replicas.stop_all().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn writes_are_audited_only_after_upgrade() {
-    let replicas = TestReplicas::three().await;
-    let leader = replicas.leader_of(&[1, 2, 3]).await;
-    let (old, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    replicas.announce().await;
-    replicas.at(old).write(record(old, replicas.at(old).incarnation(), "0.0.9", 2)).await.unwrap();
-    eventually("the other replicas see the old release", || {
-        [leader, other]
-            .iter()
-            .all(|id| replicas.at(*id).view().replica(ReplicaId(old)).is_some_and(|it| it.version == "0.0.9"))
-    })
-    .await;
-    let origin = || RequestContext::from(quorumscale_state::Origin::new("root", "here"));
-    for (id, name) in [(leader, "alice"), (other, "bob")] {
-        replicas.at(id).submit(origin(), user(name)).await.unwrap();
-    }
-    assert_eq!(replicas.at(other).view().audit().count(), 0);
-    assert!(replicas.at(other).view().command_format() <= 2, "the old release can apply the whole log");
-
-    replicas.announce().await;
-    let upgraded = |id: &u64| replicas.at(*id).view().replica(ReplicaId(old)).unwrap().version != "0.0.9";
-    eventually("the other replicas see the upgrade", || [leader, other].iter().all(upgraded)).await;
-    replicas.at(other).submit(origin(), user("carol")).await.unwrap();
-    let view = replicas.at(other).view();
-    assert_eq!(view.audit().map(|record| record.subject.as_str()).collect::<Vec<_>>(), ["user 3 (carol)"]);
+async fn new_cluster_begins_in_the_current_format() {
+    let mut replicas = TestReplicas::new(3, 3);
+    replicas.start_all(&[1, 2]).await;
+    create(replicas.at(1), "alice").await;
+    assert!(replicas.at(1).view().has_current_rules(), "a member that never started must not hold back any rule");
+    let refusal = write::release_gate::ReleaseGate::new(&running(&replicas, 1).node)
+        .check_release(ReplicaId(4), "0.5.0", 12)
+        .unwrap_err()
+        .to_string();
+    assert!(refusal.contains("replica 4 runs 0.5.0") && refusal.contains("upgrade it first"), "{refusal}");
     replicas.stop_all().await;
 }

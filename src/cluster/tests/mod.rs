@@ -2,7 +2,7 @@
 
 mod disaster;
 mod fuzz;
-mod golden;
+pub(crate) mod golden;
 mod handover;
 mod integrity;
 mod request_ids;
@@ -254,11 +254,11 @@ async fn duplicate_request_applies_once() {
         time: quorumscale_state::Time(0),
         idempotency_key: None,
         origin: None,
-        command: user("alice"),
+        envelope: user("alice").into(),
     };
     let mut outcomes = Vec::new();
     for _ in 0..2 {
-        match running.writer.propose_here(proposal.clone().into_any(), TIMEOUT).await.unwrap() {
+        match running.writer.propose_here(proposal.clone(), TIMEOUT).await.unwrap() {
             write::attempt::WriteAttempt::Applied { outcome, .. } => outcomes.push(outcome),
             _ => panic!("expected a response from the leader"),
         }

@@ -972,8 +972,7 @@ pub struct FeatureResponse {
     #[prost(bytes = "vec", tag = "1")]
     pub json: ::prost::alloc::vec::Vec<u8>,
 }
-/// Identifies an error for the calling replica. The accompanying text is meant for humans. Release 0.1.0 sends no codes
-/// and recognizes errors by their text, so those texts must not change.
+/// Identifies an error for the calling replica. The accompanying text is meant for humans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ErrorCode {

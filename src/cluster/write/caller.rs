@@ -2,10 +2,7 @@
 //! spawns can write without the request's credential.
 
 use crate::{Cluster, RequestContext};
-use quorumscale_state::{
-    AnyCommand, AuditAuthor, AuditValues, Caller, Command, Credential, Envelope, FEATURE_FORMAT, FeatureEdit,
-    JOIN_RULES_FORMAT,
-};
+use quorumscale_state::{AuditAuthor, AuditValues, Caller, Command, Credential, Envelope};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,18 +33,15 @@ impl Cluster {
         self.caller.as_ref()?.author()
     }
 
-    pub(crate) fn envelope(&self, ctx: &RequestContext, command: AnyCommand) -> Envelope {
+    pub(crate) fn envelope(&self, ctx: &RequestContext, command: Command) -> Envelope {
         let mut caller = self.caller.as_deref().cloned().unwrap_or_default();
         caller.credential = caller.credential.and_then(|credential| match command {
-            AnyCommand::Internal(_) => None,
-            AnyCommand::Core(_) if ctx.origin.is_none() || !self.supports(FEATURE_FORMAT) => None,
+            _ if command.is_observation() || command.is_bare() && ctx.origin.is_none() => None,
             // A note records something that has already happened, so its credential is not checked again.
-            AnyCommand::Core(Command::Note(_)) | AnyCommand::Edit(FeatureEdit::NodeNote { .. }) => {
-                Some(Credential::Verified(credential.author()))
-            }
-            AnyCommand::Core(_) | AnyCommand::Edit(_) => Some(credential),
+            Command::Note(_) | Command::NodeNote { .. } => Some(Credential::Verified(credential.author())),
+            _ => Some(credential),
         });
-        if ctx.origin.is_none() || !self.supports(JOIN_RULES_FORMAT) {
+        if ctx.origin.is_none() {
             caller.values.0.clear();
         }
         Envelope { tailnet: self.tailnet(), caller, command }

@@ -24,9 +24,9 @@
 
 pub mod attempt;
 mod caller;
-pub mod compat;
 mod forward;
 pub mod optimistic;
+pub mod release_gate;
 pub mod request_context;
 mod request_ids;
 
@@ -38,8 +38,8 @@ use crate::raft::backoff::Backoff;
 use crate::raft::node::{RaftNode, ReplicaStopped};
 use crate::raft::types::{LoggedProposal, Raft, TypeConfig};
 use crate::write::attempt::WriteAttempt;
-use crate::write::compat::ReleaseGate;
 use crate::write::forward::Forwarder;
+use crate::write::release_gate::ReleaseGate;
 use crate::write::request_ids::RequestIds;
 use crate::{RequestContext, Unavailable, WriteError, wire};
 use futures::StreamExt;
@@ -47,7 +47,7 @@ use futures::future::{BoxFuture, join_all};
 use openraft::errors::ClientWriteError;
 use openraft::raft::WriteResult;
 pub use quorumscale_cluster_types::PROPOSAL_LIMIT;
-use quorumscale_state::{AnyProposal, Done, Envelope, Proposal, ReplicaId, Time};
+use quorumscale_state::{Done, Envelope, PREVIOUS_FORMAT, Proposal, ReplicaId, Time};
 use quorumscale_util::batcher::{BatchLimits, Batcher};
 use quorumscale_util::boxed::SpawnBoxed;
 use quorumscale_util::request_id::TraceId;
@@ -165,12 +165,13 @@ impl Writer {
             return Err(Unavailable::Removed(self.node.id()).into());
         }
         self.node.feed().stall.check()?;
-        self.release_gate.check_known(&command)?;
+        self.release_gate.check_known(&command.command)?;
         let request = self.requests.begin();
         // The leader sets the time, the deadline and the final format.
         let RequestContext { idempotency_key, origin } = ctx;
-        let (time, format) = (Time::default(), compat::required_format(&command, origin.is_some()));
-        let proposal = Proposal { format, request: request.id, deadline: time, time, idempotency_key, origin, command };
+        let (time, format) = (Time::default(), PREVIOUS_FORMAT);
+        let proposal =
+            Proposal { format, request: request.id, deadline: time, time, idempotency_key, origin, envelope: command };
         let bytes = proposal.encode();
         if bytes.len() > PROPOSAL_LIMIT {
             return Err(Unavailable::TooLarge(bytes.len()).into());
@@ -181,7 +182,7 @@ impl Writer {
     /// Retries a proposal until it has an outcome, or until further attempts are pointless.
     async fn settle(
         &self,
-        proposal: &AnyProposal,
+        proposal: &Proposal,
         bytes: &[u8],
         started_at: Instant,
         trace: Option<TraceId>,
@@ -233,21 +234,24 @@ impl Writer {
     /// Makes one attempt, if this replica is the leader. `time_limit` is the request's remaining time.
     pub async fn propose_here(
         &self,
-        mut proposal: AnyProposal,
+        mut proposal: Proposal,
         time_limit: Duration,
     ) -> Result<WriteAttempt, ReplicaStopped> {
-        if let Some(reason) = self.health.refusal(&proposal.command) {
+        if let Some(reason) = self.health.refusal(&proposal.envelope) {
             return Ok(self.refused_here(reason));
         }
-        if let Err(Unavailable::Mixed { replica, release, command }) = self.release_gate.check_known(&proposal.command)
-        {
-            return Ok(WriteAttempt::Unknown(wire::Mixed { replica: replica.0, release, command }));
+        match self.release_gate.check_known(&proposal.envelope.command) {
+            Ok(()) => {}
+            Err(Unavailable::Mixed { replica, release, command }) => {
+                return Ok(WriteAttempt::Unknown(wire::Mixed { replica: replica.0, release, command }));
+            }
+            Err(held) => return Ok(self.refused_here(held.to_string())),
         }
         // A write that no quorum receives would have an unknown outcome.
         if self.node.has_lease_expired() {
             return Ok(WriteAttempt::NotLeader(None));
         }
-        self.release_gate.settle_format(&mut proposal);
+        proposal.format = self.release_gate.format_of(&proposal.envelope);
         // The state ignores a time that is behind its own. Using the state's time here would undo a clock correction
         // that is in flight.
         proposal.time = self.clocks.now();
@@ -300,7 +304,7 @@ impl Writer {
             tracing::debug!(replica = self.node.id().0, "handling a forwarded write");
         }
         let time_limit = Duration::from_millis(request.timeout_ms).min(FORWARDED_TIMEOUT);
-        let proposal = match AnyProposal::decode(&request.proposal) {
+        let proposal = match Proposal::decode(&request.proposal) {
             Ok(proposal) => proposal,
             Err(error) => {
                 tracing::warn!(%error, "rejected a command that this release does not support");

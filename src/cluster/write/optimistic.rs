@@ -48,7 +48,7 @@ mod tests {
     }
 
     fn policy(text: &str, expected_version: Option<u64>) -> Command {
-        Command::SetPolicy { text: text.into(), author: String::new(), expected_version }
+        Command::PutPolicy { text: text.into(), author: String::new(), expected_version, restores: None }
     }
 
     /// Writes a policy conditional on the version that was read, while concurrent writes replace that version `others`

@@ -5,7 +5,7 @@
 
 use super::ViaFormerUrl;
 use http::{Extensions, HeaderMap, Request, header};
-use quorumscale_cluster::{Cluster, calls};
+use quorumscale_cluster::Cluster;
 use quorumscale_config::ServerUrl;
 use quorumscale_http2::Reuse;
 use quorumscale_tailcfg::CapVer;
@@ -60,11 +60,9 @@ pub(super) fn after_request(version: CapVer) -> Reuse {
     if version >= RETRIES_AFTER_GOAWAY { Reuse::UntilAnswered } else { Reuse::UntilQuiet }
 }
 
-/// Returns true if there is a replica to fail over to, and all replicas can pass a client's request on to the one that
-/// has its stream.
+/// Returns true if there is a replica to fail over to.
 pub(super) fn is_limited(cluster: &Cluster) -> bool {
-    let view = cluster.view();
-    view.replicas().nth(1).is_some() && view.replicas().all(|replica| replica.command_format >= calls::FORMAT)
+    cluster.view().replicas().nth(1).is_some()
 }
 
 #[cfg(test)]

@@ -26,8 +26,6 @@ use std::sync::Arc;
 const MAX_FORM: usize = 8 << 10;
 /// The form field that carries the confirmation token. Scripts rely on Headscale's name for it.
 const TOKEN: &str = "headscale_register_confirm";
-/// The field's name in forms served by replicas that run 0.1.0.
-const OLDER_TOKEN: &str = "token";
 
 /// Redirects to the provider, or shows a choice if there are several. Returns `None` if no provider is configured or
 /// none has been discovered yet.
@@ -221,7 +219,7 @@ pub async fn confirm(
     let Ok(form) = axum::body::to_bytes(body, MAX_FORM).await else {
         return error_page(StatusCode::PAYLOAD_TOO_LARGE, "");
     };
-    let is_token = |name: &str| name == TOKEN || name == OLDER_TOKEN;
+    let is_token = |name: &str| name == TOKEN;
     let token = form_urlencoded::parse(&form).find(|(name, _)| is_token(name)).map(|(_, value)| value);
     let token = token.unwrap_or_default();
     if oidc.is_for_ssh_check(&token) {

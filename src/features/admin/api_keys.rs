@@ -6,7 +6,7 @@ use crate::{Options, WriteContext, write};
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_operations::secret::NewKey;
 use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::{ApiKeyId, Command, Done, Role, STRICT_ACCESS_FORMAT};
+use quorumscale_state::{ApiKeyId, Command, Done, Role};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ pub async fn create(
     let inherits =
         owner.is_empty() && principal.operator()?.user.is_none() && principal.user(&options.cluster.view()).is_some();
     let owner = if inherits { creator.clone() } else { owner };
-    let user = principal.operator()?.user.filter(|_| options.cluster.supports(STRICT_ACCESS_FORMAT));
+    let user = principal.operator()?.user;
     let command = |key: &NewKey| {
         let expiration = Some(key.expiration(expiration, DEFAULT_LIFETIME));
         Command::CreateApiKey {

@@ -28,9 +28,6 @@ const MAX_KEY_DAYS: u64 = 90;
 /// The tolerance for a browser whose clock is ahead of the server's.
 const CLOCK_MARGIN: Duration = Duration::from_secs(15 * 60);
 
-/// The first command format with disposable keys.
-const DISPOSABLE_FORMAT: u32 = 10;
-
 /// An auth key to create.
 pub struct NewAuthKey {
     pub user: KeyUser,
@@ -79,9 +76,7 @@ pub async fn create(
     } else if !new.tags.is_empty() {
         principal.check_tag_assignment(&options.policies.in_force(&view), &new.tags)?;
     }
-    let disposable = !new.reusable
-        && matches!(principal, Principal::OauthClient(_))
-        && view.replicas().all(|replica| replica.command_format >= DISPOSABLE_FORMAT);
+    let disposable = !new.reusable && matches!(principal, Principal::OauthClient(_));
     loop {
         let command = |key: &NewKey| Command::CreatePreAuthKey {
             prefix: key.prefix.clone(),

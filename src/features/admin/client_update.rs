@@ -4,7 +4,7 @@ use crate::audit::{AdminActions, admin_action};
 use crate::error::{ErrorKind, OperationError};
 use crate::nodes::health::safe_text;
 use crate::{Options, WriteContext};
-use quorumscale_cluster::{C2nError, C2nRequest, C2nResponse, Cluster, Unavailable};
+use quorumscale_cluster::{C2nError, C2nRequest, C2nResponse, Cluster};
 use quorumscale_state::AuditValues;
 use quorumscale_state::{Command, Node, ReplicaId, State as View};
 use serde::Deserialize;
@@ -106,7 +106,7 @@ pub async fn start(
     style: ErrorStyle,
 ) -> Result<(), OperationError> {
     let cluster = &options.cluster;
-    require_upgraded_cluster(cluster, view, node)?;
+
     if ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
         // The write changes nothing. It fails if the key belongs to a different request.
         cluster.submit(ctx.0, record_of(node)).await.map_err(|error| OperationError::write(ACTION, error))?;
@@ -134,18 +134,6 @@ pub async fn start(
 
 fn record_of(node: &Node) -> Command {
     Command::RecordClientUpdate { id: node.id, from_version: node.hostinfo.ipn_version.clone() }
-}
-
-/// Fails during a rolling upgrade, in which an update could be started but not recorded.
-pub fn require_upgraded_cluster(cluster: &Cluster, view: &View, node: &Node) -> Result<(), Unavailable> {
-    let format = record_of(node).format();
-    let old = view.replicas().find(|replica| replica.command_format < format);
-    match old.filter(|_| !cluster.supports(format)) {
-        Some(old) => {
-            Err(Unavailable::Mixed { replica: old.id, release: old.version.clone(), command: "client updates".into() })
-        }
-        None => Ok(()),
-    }
 }
 
 /// A client that accepts requests to update itself.

@@ -83,8 +83,7 @@ impl<'v> Change<'v> {
         ];
         let is_kept = self.nodes.values().any(|node| !node.ephemeral && !node.ingress)
             || self.users.len() + self.services.len() > 0;
-        let retention =
-            Some(trash::limits(view).retention).filter(|time| is_kept && view.has_feature_format() && !time.is_zero());
+        let retention = Some(trash::limits(view).retention).filter(|time| is_kept && !time.is_zero());
         Impact {
             consequences: parts.into_iter().flatten().flatten().collect(),
             nodes: self.nodes.len(),

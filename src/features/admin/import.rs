@@ -5,7 +5,7 @@ use crate::formats;
 use crate::{Options, PolicyMode, RequestAuthor, WriteContext};
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_policy::Policy;
-use quorumscale_state::{Command, Done, Import, Origin, Proposal, RequestId, Settings, State as View, Time};
+use quorumscale_state::{Command, Done, Import, Origin, Proposal, Settings, State as View, Time};
 use quorumscale_tailcfg::MachineKey;
 use quorumscale_util::sensitive::Sensitive;
 use schemars::JsonSchema;
@@ -104,17 +104,7 @@ fn seal(cluster: &Cluster, request: &ImportRequest) -> Result<String, OperationE
 /// Returns the state that the import would produce, without changing the cluster.
 fn dry_run_result(view: &View, command: &Command) -> Result<View, OperationError> {
     let mut after = view.clone();
-    let time = Time::cluster_now().max(view.clock());
-    let proposal = Proposal {
-        format: command.format(),
-        // A placeholder: no replica has incarnation 0.
-        request: RequestId { incarnation: 0, sequence: 1, acknowledged: 0 },
-        deadline: time + Duration::from_secs(1),
-        time,
-        idempotency_key: None,
-        origin: None,
-        command: command.clone(),
-    };
+    let proposal = Proposal::after(view, Time::cluster_now(), command.clone());
     let outcome = after.apply(view.index() + 1, &proposal).outcome;
     outcome.map_err(|refused| OperationError::refused(ACTION, &refused))?;
     Ok(after)

@@ -57,7 +57,7 @@ use crate::error::OperationError;
 pub use options::{LocalSettings, Options, PolicyMode, RequestAuthor, WriteContext};
 use quorumscale_cluster::{Cluster, RequestContext};
 use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::{Command, Done, FeatureEdit};
+use quorumscale_state::{Command, Done};
 
 /// Waits until a revocation made on this replica has taken effect on all replicas. A write that revokes one of its
 /// own tailnet's credentials does this by itself.
@@ -74,7 +74,7 @@ async fn edit_feature(
     options: &Options,
     ctx: RequestContext,
     action: &str,
-    edit: FeatureEdit,
+    edit: Command,
 ) -> Result<Done, OperationError> {
     options.cluster.submit(ctx, edit).await.map_err(|error| OperationError::write(action, error))
 }
@@ -85,5 +85,5 @@ async fn edit_people(
     action: &str,
     edit: PeopleEdit,
 ) -> Result<Done, OperationError> {
-    edit_feature(options, ctx, action, FeatureEdit::People(edit)).await
+    edit_feature(options, ctx, action, Command::People(edit)).await
 }

@@ -8,8 +8,8 @@ use quorumscale_cluster::WriteError;
 use quorumscale_operations::login::{Approval, adopt, permit_takeover};
 use quorumscale_state::people::accounts;
 use quorumscale_state::{
-    AuthId, Command, Done, JOIN_RULES_FORMAT, LoginDecision, NodeId, Owner, PendingLogin, Refused, RegisterMethod,
-    SshCheck, State as View, UserId,
+    AuthId, Command, Done, LoginDecision, NodeId, Owner, PendingLogin, Refused, RegisterMethod, SshCheck,
+    State as View, UserId,
 };
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use std::collections::BTreeSet;
@@ -50,8 +50,8 @@ pub async fn register(
         if principal.member().is_some() && !has_account && !login.hostinfo.request_tags.is_empty() {
             return Err(members::tags_refused());
         }
-        // Earlier releases take `Cli` for an admin's approval.
-        let may_use_cli = principal.member().is_none() || has_account && options.cluster.supports(JOIN_RULES_FORMAT);
+
+        let may_use_cli = principal.member().is_none() || has_account;
         let method = if may_use_cli { RegisterMethod::Cli } else { RegisterMethod::Oidc };
         let approval = Approval { user, method, seed, provider_expiry: None };
         approval.command(&options.policies, view, login).map_err(|refused| OperationError::refused(ACTION, &refused))

@@ -10,7 +10,7 @@ use quorumscale_operations::providers;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::directory::{self, Directory, DirectoryEdit, LinkBy, Provision};
 use quorumscale_state::people::moving;
-use quorumscale_state::{AuditAuthor, Done, FeatureEdit, JOIN_RULES_FORMAT, Origin, Refused, SecretHash, State};
+use quorumscale_state::{AuditAuthor, Caller, Command, Done, Origin, Refused, SecretHash, State};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -81,10 +81,10 @@ pub async fn provision(
     if let Provision::PutUser(revision, profile) = &change {
         let config = options.settings.config(&options.cluster.view());
         let all = providers::describe(&config.oidc, &[&revision.name, &profile.email]);
-        caller = providers::caller(&options.cluster, AuditAuthor::Provider, &all).unwrap_or(caller);
+        caller = Caller { providers: all, ..AuditAuthor::Provider.into() };
     }
     let edit = PeopleEdit::Directory(DirectoryEdit::Provision { token, change: change.into() });
-    match options.cluster.acting_as(caller).submit(origin.into(), FeatureEdit::People(edit)).await {
+    match options.cluster.acting_as(caller).submit(origin.into(), Command::People(edit)).await {
         Ok(Done::Changes(id)) => Ok(Some(id.concat())),
         Ok(_) => Ok(Some(String::new())),
         Err(WriteError::Refused(Refused::Stale)) => Ok(None),
@@ -112,7 +112,7 @@ impl NewConnection {
         let is_allowed = provider.is_some_and(|it| it.allowed_domains.iter().any(|domain| is_own(domain)));
         let is_foreign = !is_allowed && !other.is_empty() && own.len() <= other.len();
         let is_second = directory::all(view).any(|(_, other)| other.issuer == issuer && !other.is_confined);
-        !issuer.is_empty() && (is_foreign || is_second) && options.cluster.supports(JOIN_RULES_FORMAT)
+        !issuer.is_empty() && (is_foreign || is_second)
     }
 
     fn domain(&self) -> Result<String, OperationError> {

@@ -4,7 +4,7 @@ use crate::Options;
 use crate::error::{ErrorKind, OperationError, unexpected};
 use quorumscale_cluster::RequestContext;
 use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::{Done, FeatureEdit, SecretHash};
+use quorumscale_state::{Command, Done, SecretHash};
 
 /// A write that creates secrets. With an `Idempotency-Key`, a retry yields the secrets of the first attempt.
 pub struct SecretWrite<'a> {
@@ -31,11 +31,8 @@ impl<'a> SecretWrite<'a> {
 
     /// `request` distinguishes this request from others, and must not contain a password.
     pub async fn commit(&mut self, action: &str, request: &str, edit: PeopleEdit) -> Result<(), OperationError> {
-        let edit = FeatureEdit::Salted {
-            request: SecretHash::of(&format!("{action} {request}")),
-            salt: self.salt.clone(),
-            edit,
-        };
+        let edit =
+            Command::Salted { request: SecretHash::of(&format!("{action} {request}")), salt: self.salt.clone(), edit };
         match self
             .options
             .cluster

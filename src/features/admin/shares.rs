@@ -7,7 +7,7 @@ use quorumscale_cluster::tailnets::Offer;
 use quorumscale_limits::FailureLimiter;
 use quorumscale_state::outbox::{Message, Topic};
 use quorumscale_state::sharing::{self, Share, ShareEdit, Terms};
-use quorumscale_state::{Done, FeatureEdit, NodeId, State as View, TailnetId, UserId};
+use quorumscale_state::{Command, Done, NodeId, State as View, TailnetId, UserId};
 use std::sync::{Arc, LazyLock};
 
 /// Creates invitations, and returns them with a view that contains them.
@@ -87,7 +87,7 @@ fn no_mailer() -> OperationError {
 }
 
 async fn write(options: &Options, ctx: WriteContext, action: &str, edit: ShareEdit) -> Result<Done, OperationError> {
-    options.cluster.submit(ctx.0, FeatureEdit::Share(edit)).await.map_err(|error| OperationError::write(action, error))
+    options.cluster.submit(ctx.0, Command::Share(edit)).await.map_err(|error| OperationError::write(action, error))
 }
 
 fn check_unlocked(view: &View) -> Result<(), OperationError> {

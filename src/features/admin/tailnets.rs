@@ -12,7 +12,7 @@ use quorumscale_state::SecretHash;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{NewTailnet, PackedTailnet, Quotas, TailnetEdit, transfer};
-use quorumscale_state::{Done, FeatureEdit, State as View, TailnetId};
+use quorumscale_state::{Command, Done, State as View, TailnetId};
 use quorumscale_util::sensitive::Sensitive;
 use quorumscale_util::work::Usage;
 use std::collections::BTreeMap;
@@ -149,7 +149,7 @@ async fn write(
     action: &str,
     edit: TailnetEdit,
 ) -> Result<(TailnetId, Option<String>), OperationError> {
-    let written = options.cluster.submit(ctx.0, FeatureEdit::Tailnet(edit)).await;
+    let written = options.cluster.submit(ctx.0, Command::Tailnet(edit)).await;
     let done = written.map_err(|error| OperationError::write(action, error))?;
     let Done::Changes(ids) = &done else { return Err(unexpected(action, &done)) };
     let id = ids.first().and_then(|id| id.parse().ok()).ok_or_else(|| unexpected(action, &done))?;

@@ -3,7 +3,7 @@
 //! If every replica could claim the address, two that cannot reach each other would take it from each other in turn.
 
 use super::liveness::Liveness;
-use super::{FORMAT, IDLE_INTERVAL, POLL_INTERVAL, RENEW_INTERVAL};
+use super::{IDLE_INTERVAL, POLL_INTERVAL, RENEW_INTERVAL};
 use futures::future::select_ok;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_state::{ClientAccessEdit, Command, LeaseHolder, Standing, State};
@@ -24,7 +24,7 @@ pub(super) async fn run(cluster: &Cluster, liveness: &Liveness) {
         let candidates = candidates(&view);
         let is_due = !candidates.is_empty() && cluster.is_leader() && is_vacant(&view, liveness);
         drop(view);
-        if is_due && cluster.supports(FORMAT) {
+        if is_due {
             if let Err(error) = assign(cluster, liveness, &candidates).await {
                 tracing::debug!(%error, "the virtual IP is not assigned yet");
             }

@@ -48,8 +48,6 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The command format of [`ClientAccessEdit`](quorumscale_state::ClientAccessEdit).
-const FORMAT: u32 = 10;
 /// How long one confirmation is valid. The kernel counts whole seconds, so a prompt confirmation yields a lifetime of
 /// two, which outlasts an election.
 const LEASE: Duration = Duration::from_millis(2250);

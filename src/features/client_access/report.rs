@@ -3,7 +3,7 @@
 use super::liveness::Liveness;
 use super::resolver::Resolution;
 use super::verdict::{self, Deployment, Member};
-use super::{FORMAT, IDLE_INTERVAL, RENEW_INTERVAL};
+use super::{IDLE_INTERVAL, RENEW_INTERVAL};
 use quorumscale_cluster::{ClientAccess, Cluster};
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_state::{
@@ -27,7 +27,7 @@ pub(super) async fn keep_record(
         // A later change of the URL is only noticed if this one was recorded, so the first report must not wait.
         let is_unrecorded = view.replica_access(replica).is_none();
         drop(view);
-        if is_due && cluster.supports(FORMAT) {
+        if is_due {
             let edit = ClientAccessEdit::Report { replica, access };
             if let Err(error) = cluster.write(Command::EditClientAccess { edit }).await {
                 tracing::debug!(%error, "cannot record how clients reach this replica yet");
@@ -71,14 +71,8 @@ fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution
             .virtual_ip_lease()
             .filter(|lease| lease.address == address && lease.phase == LeasePhase::Held && !liveness.is_lost(lease));
         access.virtual_ip_holder = lease.filter(|_| *cluster.quorum().borrow()).map(|lease| lease.holder.replica.0);
-        if cluster.supports(FORMAT) {
-            list_candidates(&view, &members, address, &mut access);
-            access.virtual_ip_problems.extend(outdated_files(&view, cluster, address));
-        } else {
-            let problem = "The virtual IP is inactive until every replica runs release 0.3.0 or later. Upgrade and \
-                           start the remaining replicas.";
-            access.virtual_ip_problems.push(problem.into());
-        }
+        list_candidates(&view, &members, address, &mut access);
+        access.virtual_ip_problems.extend(outdated_files(&view, cluster, address));
     }
     let is_local = members.iter().flat_map(|member| &member.addresses).all(IpAddr::is_loopback);
     let shared_loopback = config.cluster.client_access.virtual_ip.filter(|_| is_local);

@@ -96,10 +96,8 @@ async fn flush(cluster: &Cluster, journal: &Journal) -> Result<(), WriteError> {
         return Ok(());
     }
     let command = Command::RecordEvents { events: backlog.events.clone() };
-    // During a rolling upgrade, the events stay in the journal.
-    if cluster.supports(command.format()) {
-        cluster.write(command).await?;
-        journal.update(|rest| rest.events.retain(|event| !backlog.events.contains(event)));
-    }
+
+    cluster.write(command).await?;
+    journal.update(|rest| rest.events.retain(|event| !backlog.events.contains(event)));
     Ok(())
 }

@@ -185,7 +185,8 @@ mod tests {
     }
 
     async fn set_policy(cluster: &Cluster) {
-        let set = Command::SetPolicy { text: POLICY.into(), author: String::new(), expected_version: None };
+        let set =
+            Command::PutPolicy { text: POLICY.into(), author: String::new(), expected_version: None, restores: None };
         cluster.write(set).await.expect("a policy");
     }
 

@@ -10,7 +10,7 @@ use quorumscale_policy::sharing::{self, Guests, Links, MAX_LINKS, Side};
 use quorumscale_state::sharing::ShareEdit;
 #[allow(clippy::disallowed_types, reason = "connects tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::{FeatureEdit, KindHash, NodeId, PolicyText, State, TailnetId};
+use quorumscale_state::{Command, KindHash, NodeId, PolicyText, State, TailnetId};
 use quorumscale_util::boxed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -96,7 +96,7 @@ impl Sharing {
 
 async fn assign(tailnets: Tailnets, id: TailnetId, edit: ShareEdit) -> TailnetId {
     let cluster = tailnets.open(id);
-    if let Err(error) = cluster.submit(Default::default(), FeatureEdit::Share(edit)).await {
+    if let Err(error) = cluster.submit(Default::default(), Command::Share(edit)).await {
         tracing::debug!(tailnet = %id, %error, "cannot assign addresses to shared nodes yet");
         tokio::time::sleep(RETRY).await;
     }

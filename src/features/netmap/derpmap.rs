@@ -5,7 +5,7 @@ use super::lock;
 use super::render::{Json, to_json};
 use quorumscale_policy::NetworkOptions;
 use quorumscale_policy::sharing::GuestRelays;
-use quorumscale_state::{FEATURE_FORMAT, Relay, Replica, ReplicaId, State, retired_relays};
+use quorumscale_state::{Relay, Replica, ReplicaId, State, retired_relays};
 use quorumscale_tailcfg::{DerpMap, DerpNode, DerpRegion};
 use serde::Serialize;
 use std::collections::{BTreeMap, HashSet};
@@ -115,11 +115,10 @@ impl DerpMapCache {
 /// Lists the other replicas' relays in each replica's region. Without a control connection, a client keeps its home
 /// region, but it does try that region's nodes in order.
 ///
-/// Relays of earlier releases are left out, because they don't forward packets. So are those whose region the policy
-/// has removed or replaced. Leaving out a `withdrawn` relay also makes clients close their connections to it.
+/// Relays whose region the policy has removed or replaced are left out. Leaving out a `withdrawn` relay also makes
+/// clients close their connections to it.
 fn add_fallbacks(map: &mut DerpMap, replicas: &[Arc<Replica>], withdrawn: &[ReplicaId], avoided: Option<ReplicaId>) {
-    let forwarding = replicas.iter().filter(|replica| replica.command_format >= FEATURE_FORMAT);
-    let regions = forwarding.filter_map(|replica| Some((replica.id, region(replica.relay.as_ref()?))));
+    let regions = replicas.iter().filter_map(|replica| Some((replica.id, region(replica.relay.as_ref()?))));
     let meshed: Vec<_> = regions.filter(|(_, region)| map.regions.get(&region.region_id) == Some(region)).collect();
     for (position, (_, own)) in meshed.iter().enumerate() {
         // Each region falls back to a different relay first, which spreads the load.
@@ -239,38 +238,28 @@ mod tests {
     }
 
     /// Returns each region's nodes, with an asterisk for those that offer STUN.
-    fn regions(formats: [u32; 3], withdrawn: &[ReplicaId], edit: fn(&mut DerpMap)) -> Vec<String> {
-        regions_avoiding(None, formats, withdrawn, edit)
+    fn regions(withdrawn: &[ReplicaId], edit: fn(&mut DerpMap)) -> Vec<String> {
+        regions_avoiding(None, withdrawn, edit)
     }
 
-    fn regions_avoiding(
-        avoided: Option<ReplicaId>,
-        formats: [u32; 3],
-        withdrawn: &[ReplicaId],
-        edit: fn(&mut DerpMap),
-    ) -> Vec<String> {
+    fn regions_avoiding(avoided: Option<ReplicaId>, withdrawn: &[ReplicaId], edit: fn(&mut DerpMap)) -> Vec<String> {
         let relay = |id| Relay { stun_port: 3478, ..relay(id) };
-        let replica = |(id, command_format): (u32, _)| {
-            Arc::new(Replica {
-                relay: Some(relay(id)),
-                command_format,
-                ..quorumscale_state::testing::replica(id.into(), 1)
-            })
-        };
+        let replica =
+            |id: u32| Arc::new(Replica { relay: Some(relay(id)), ..quorumscale_state::testing::replica(id.into(), 1) });
         let mut map = DerpMap { regions: (1..=3).map(|id| (id, region(&relay(id)))).collect(), ..DerpMap::default() };
         edit(&mut map);
-        add_fallbacks(&mut map, &(1..).zip(formats).map(replica).collect::<Vec<_>>(), withdrawn, avoided);
+        add_fallbacks(&mut map, &(1..=3).map(replica).collect::<Vec<_>>(), withdrawn, avoided);
         let name = |node: &DerpNode| format!("{}{}", node.name, if node.stun_port > 0 { "*" } else { "" });
         map.regions.values().map(|region| region.nodes.iter().map(name).collect::<Vec<_>>().join(" ")).collect()
     }
 
     #[test]
     fn regions_fall_back_to_usable_relays() {
-        assert_eq!(regions([11; 3], &[], |_| {}), ["1* 1-2 1-3", "2* 2-3 2-1", "3* 3-1 3-2"]);
-        assert_eq!(regions([11; 3], &[ReplicaId(2)], |_| {}), ["1* 1-3", "2-3* 2-1", "3* 3-1"]);
-        assert_eq!(regions([11; 3], &[1, 2, 3].map(ReplicaId), |_| {}), ["1*", "2*", "3*"]);
-        assert_eq!(regions([11, 10, 11], &[], |_| {}), ["1* 1-3", "2*", "3* 3-1"]);
-        assert_eq!(regions([11; 3], &[], |map| drop(map.regions.remove(&2))), ["1* 1-3", "3* 3-1"]);
+        assert_eq!(regions(&[], |_| {}), ["1* 1-2 1-3", "2* 2-3 2-1", "3* 3-1 3-2"]);
+        assert_eq!(regions(&[ReplicaId(2)], |_| {}), ["1* 1-3", "2-3* 2-1", "3* 3-1"]);
+        assert_eq!(regions(&[1, 2, 3].map(ReplicaId), |_| {}), ["1*", "2*", "3*"]);
+
+        assert_eq!(regions(&[], |map| drop(map.regions.remove(&2))), ["1* 1-3", "3* 3-1"]);
     }
 
     #[test]
@@ -283,7 +272,7 @@ mod tests {
 
     #[test]
     fn avoided_relay_is_measured_but_dialed_last() {
-        let regions = regions_avoiding(Some(ReplicaId(2)), [11; 3], &[], |_| {});
+        let regions = regions_avoiding(Some(ReplicaId(2)), &[], |_| {});
         assert_eq!(regions, ["1* 1-3 1-2", "2-stun* 2-3 2-1 2", "3* 3-1 3-2"]);
     }
 

@@ -7,7 +7,7 @@
 use super::Inner;
 use super::mailbox::StreamEnd;
 use super::registry::StreamId;
-use quorumscale_state::{FEATURE_FORMAT, InternalCommand, NodeId, SessionId};
+use quorumscale_state::{Command, NodeId, SessionId};
 use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,8 +53,8 @@ impl Inner {
             if !is_clone {
                 return self.end(stream, StreamEnd::Replaced);
             }
-            if !view.is_duplicate(session) && self.cluster.supports(FEATURE_FORMAT) {
-                match self.cluster.submit(Default::default(), InternalCommand::FlagDuplicate { session }).await {
+            if !view.is_duplicate(session) {
+                match self.cluster.submit(Default::default(), Command::FlagDuplicate { session }).await {
                     Ok(_) => tracing::warn!(node = %stream.node, "several running clients share this node's key"),
                     Err(error) => tracing::debug!(%error, "cannot flag a cloned node yet"),
                 }

@@ -3,7 +3,7 @@
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;
 use quorumscale_state::people::provider_id::id_prefixes;
-use quorumscale_state::{FEATURE_FORMAT, InternalCommand, ProviderReport};
+use quorumscale_state::{Command, ProviderReport};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -19,10 +19,9 @@ pub async fn report_providers(cluster: Cluster, mut config: LiveConfig) {
         // Only the cluster's settings change while a replica runs.
         let report = ProviderReport { replica: cluster.id(), removed_everywhere: &previous - &providers, providers };
         let is_due = cluster.view().needs_provider_report(&report);
-        let is_ready = cluster.view().replica(cluster.id()).is_some() && cluster.supports(FEATURE_FORMAT);
+        let is_ready = cluster.view().replica(cluster.id()).is_some();
         if !is_due
-            || is_ready
-                && cluster.submit(Default::default(), InternalCommand::ReportProviders(report.clone())).await.is_ok()
+            || is_ready && cluster.submit(Default::default(), Command::ReportProviders(report.clone())).await.is_ok()
         {
             previous = report.providers;
         }
@@ -43,8 +42,7 @@ pub async fn report_hosted_providers(cluster: Cluster, mut config: LiveConfig) {
         let known = cluster.view().used_providers();
         let is_due = *leadership.borrow_and_update() && known != providers;
         let report = ProviderReport { replica: cluster.id(), removed_everywhere: &known - &providers, providers };
-        let has_failed =
-            is_due && cluster.submit(Default::default(), InternalCommand::ReportProviders(report)).await.is_err();
+        let has_failed = is_due && cluster.submit(Default::default(), Command::ReportProviders(report)).await.is_err();
         tokio::select! {
             Ok(()) = config.changed() => {}
             Ok(()) = leadership.changed() => {}

@@ -30,9 +30,7 @@ use super::refusals::{Breaker, Circumstances, Refusal, is_mass_refusal};
 use super::{DiscoveredProvider, Oidc, access_rules, seal, user_access};
 use futures::StreamExt;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
-use quorumscale_state::{
-    AuditAuthor, Command, Origin, RefreshToken, STRICT_ACCESS_FORMAT, State, Time, User, UserAccess, UserId,
-};
+use quorumscale_state::{AuditAuthor, Command, Origin, RefreshToken, State, Time, User, UserAccess, UserId};
 use quorumscale_util::sensitive::Sensitive;
 use rand::seq::SliceRandom;
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,7 +125,7 @@ impl Oidc {
             subject: subject.into(),
             sealed,
             refreshed: self.now(),
-            client_id: self.environment.cluster.supports(STRICT_ACCESS_FORMAT).then(|| idp.rules.client_id.clone()),
+            client_id: Some(idp.rules.client_id.clone()),
             grace: None,
         })
     }
@@ -374,10 +372,7 @@ impl<'a> Refresher<'a> {
             }
             return;
         };
-        if !self.cluster().supports(STRICT_ACCESS_FORMAT) {
-            tracing::warn!(%user, reason, "refresh was rejected; the user keeps access until all replicas are upgraded");
-            return self.note_failure(user, token.into());
-        }
+
         count("deferred");
         let next = RefreshToken { grace: Some(grace), ..token.clone() };
         if self.store(user, &token, Some(next), |known| known.access.clone()).await && token.grace.is_none() {

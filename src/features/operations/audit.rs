@@ -1,7 +1,7 @@
 //! Declares the audit entries of a route, and writes the entries that have no command of their own.
 
 use quorumscale_cluster::{Cluster, RequestContext, WriteError};
-use quorumscale_state::{AdminAction, Command, FEATURE_FORMAT, FeatureEdit, NodeId, State};
+use quorumscale_state::{AdminAction, Command, NodeId, State};
 
 /// A route's effect on the audit log. Every edge declares it for each of its routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,8 +40,8 @@ pub async fn note(
     node: Option<NodeId>,
     note: AdminAction,
 ) -> Result<(), WriteError> {
-    let written = match node.filter(|_| cluster.supports(FEATURE_FORMAT)) {
-        Some(node) => cluster.submit(ctx, FeatureEdit::NodeNote { node, note }),
+    let written = match node {
+        Some(node) => cluster.submit(ctx, Command::NodeNote { node, note }),
         None => cluster.submit(ctx, Command::Note(note)),
     };
     written.await.map(drop)

@@ -3,8 +3,7 @@
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_policy::{CompiledPolicies, PolicyView};
 use quorumscale_state::{
-    AuthId, Command, FEATURE_FORMAT, InternalCommand, Node, Owner, PendingLogin, Refused, RegisterMethod, Role, State,
-    Tag, TakeoverPermit, Time, UserId,
+    AuthId, Command, Node, Owner, PendingLogin, Refused, RegisterMethod, Role, State, Tag, TakeoverPermit, Time, UserId,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,9 +29,9 @@ pub async fn permit_takeover(
         Owner::User(_) => false,
     };
     let node = view.nodes_of_machine(&login.machine_key).find(is_entitled);
-    if let Some(node) = node.filter(|_| cluster.supports(FEATURE_FORMAT)) {
+    if let Some(node) = node {
         let permit = TakeoverPermit::new(&view, node, id, user.id);
-        cluster.submit(Default::default(), InternalCommand::PermitTakeover { node: node.id, permit }).await?;
+        cluster.submit(Default::default(), Command::PermitTakeover { node: node.id, permit }).await?;
     }
     Ok(())
 }

@@ -1,9 +1,7 @@
 //! Describes the configured identity providers to the state machine, which decides who owns an address.
 
-use quorumscale_cluster::Cluster;
 use quorumscale_config::{Oidc, Usernames};
 use quorumscale_state::people::addresses::Provider;
-use quorumscale_state::{AuditAuthor, Caller, JOIN_RULES_FORMAT};
 
 /// Returns the providers, each with those of `addresses` that its settings list.
 pub fn describe<'a>(all: impl IntoIterator<Item = &'a Oidc>, addresses: &[&str]) -> Vec<Provider> {
@@ -23,9 +21,4 @@ fn lists(provider: &Oidc, address: &str) -> bool {
     let verdicts = [has(&provider.allowed_domains, domain), has(&provider.allowed_users, address)];
     verdicts.contains(&Some(true)) && !verdicts.contains(&Some(false))
         || provider.roles.iter().any(|(_, entry)| entry.eq_ignore_ascii_case(address))
-}
-
-/// Returns the caller for a write that claims addresses, or `None` while a replica runs a release before 0.5.0.
-pub fn caller(cluster: &Cluster, author: AuditAuthor, providers: &[Provider]) -> Option<Caller> {
-    cluster.supports(JOIN_RULES_FORMAT).then(|| Caller { providers: providers.into(), ..author.into() })
 }

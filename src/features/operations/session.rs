@@ -2,9 +2,7 @@
 
 use crate::secret::NewKey;
 use quorumscale_cluster::{Cluster, RequestContext, WriteError};
-use quorumscale_state::{
-    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Role, STRICT_ACCESS_FORMAT, Time, UserId,
-};
+use quorumscale_state::{Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Role, Time, UserId};
 use quorumscale_util::sensitive::Sensitive;
 use std::time::Duration;
 
@@ -38,9 +36,7 @@ impl NewSession {
         link: Option<String>,
     ) -> Result<(NewKey, Option<ConsoleSession>), WriteError> {
         let Self { kind, role, owner, issuer } = self;
-        // Omit the issuer during a rolling upgrade so that users can still sign in. Sessions without an issuer are
-        // invalidated by the first revocation after the upgrade.
-        let issuer = issuer.filter(|_| cluster.supports(STRICT_ACCESS_FORMAT));
+
         let lifetime = if kind == ConsoleSessionKind::Link { LINK_LIFETIME } else { SESSION_LIFETIME };
         let command = |key: &NewKey| {
             let (id, hash, expires) = (key.prefix.clone(), key.hash(), key.expiration(None, lifetime));

@@ -6,9 +6,7 @@ use quorumscale_cluster::Cluster;
 use quorumscale_state::AlertKind::{self, *};
 use quorumscale_state::Unapproved::Pending;
 use quorumscale_state::people::access::{self, RequestStatus};
-use quorumscale_state::{
-    Alert, AlertData, ConditionGroup, HostHealth, InternalCommand, MAX_CONDITIONS, NodeId, State, Time,
-};
+use quorumscale_state::{Alert, AlertData, Command, ConditionGroup, HostHealth, MAX_CONDITIONS, NodeId, State, Time};
 use quorumscale_util::live::Live;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -61,11 +59,11 @@ fn changes(
     group: ConditionGroup,
     before: &BTreeSet<String>,
     mut current: BTreeMap<String, AlertData>,
-) -> Option<InternalCommand> {
+) -> Option<Command> {
     let ended: Vec<_> =
         view.reported_conditions(group).filter(|key| current.remove(*key).is_none()).map(String::from).collect();
     let begun: Vec<_> = current.into_iter().filter(|(key, _)| before.contains(key)).take(MAX_BEGUN).collect();
-    (!begun.is_empty() || !ended.is_empty()).then_some(InternalCommand::ReportConditions { group, begun, ended })
+    (!begun.is_empty() || !ended.is_empty()).then_some(Command::ReportConditions { group, begun, ended })
 }
 
 fn find(view: &State, kind: AlertKind, now: Time) -> Box<dyn Iterator<Item = Condition> + '_> {

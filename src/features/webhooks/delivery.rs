@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{Request, StatusCode, header};
 use http_body_util::Full;
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{Command, FEATURE_FORMAT, FeatureEdit, Webhook, WebhookAttempt, WebhookEdit, WebhookProvider};
+use quorumscale_state::{Command, Webhook, WebhookAttempt, WebhookEdit, WebhookProvider};
 use quorumscale_util::http_client::{RequestError, RequestLimits};
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
@@ -127,10 +127,9 @@ impl Sender {
         while Instant::now() < end {
             let queue = self.cluster.view().webhook_queue(id);
             // A test event clears the stored time, but has to wait too.
-            if (!is_stored || queue.retry_at.is_none()) && queue.pending() > 0 && self.cluster.supports(FEATURE_FORMAT)
-            {
+            if (!is_stored || queue.retry_at.is_none()) && queue.pending() > 0 {
                 let seconds = u32::try_from((end - Instant::now()).as_millis().div_ceil(1000)).unwrap_or(u32::MAX);
-                let edit = FeatureEdit::DelayWebhook { id, seconds };
+                let edit = Command::DelayWebhook { id, seconds };
                 is_stored = self.cluster.submit(Default::default(), edit).await.is_ok();
             }
             sleep_until(end.min(Instant::now() + CLUSTER_RETRY)).await;
@@ -140,10 +139,6 @@ impl Sender {
     /// Returns the oldest event that the receiver accepts. Recording it drops those before it. A receiver that rejects
     /// everything, for example because of a wrong secret, loses no events.
     async fn skip_rejected(&self, id: u64, failures: u32) -> Option<Accepted> {
-        // Older replicas would not count the skipped events as dropped.
-        if !self.cluster.supports(FEATURE_FORMAT) {
-            return None;
-        }
         let (position, later) = self.send_each(id, 1..MAX_SKIPPED + 1, failures).await??;
         // The receiver may just have been fixed, so the earlier events get another attempt.
         Some(self.send_each(id, 0..position, failures).await?.map_or(later, |(_, earlier)| earlier))

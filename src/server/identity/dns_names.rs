@@ -2,7 +2,7 @@
 
 use quorumscale_cluster::Cluster;
 use quorumscale_dns::ExtraRecordNames;
-use quorumscale_state::{Command, DnsEdit, DnsName, ReplicaId, STRICT_ACCESS_FORMAT, State};
+use quorumscale_state::{Command, DnsEdit, DnsName, ReplicaId, State};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -19,15 +19,13 @@ pub(super) async fn replicate(cluster: Cluster, mut source: ExtraRecordNames, re
     loop {
         let view = cluster.view();
         let own = source.read().await.and_then(|names| next_edit(&view, cluster.id(), names));
-        // Older releases cannot reserve names, and an upgrade must not keep clients waiting.
-        let is_mixed =
-            view.replicas().any(|other| other.id != cluster.id() && other.command_format < STRICT_ACCESS_FORMAT);
-        if own.is_none() || is_mixed {
+
+        if own.is_none() {
             reserved.cancel();
         }
         let own = own.filter(|_| view.replica(cluster.id()).is_some());
         let edit = own.or_else(|| cluster.is_leader().then(|| release_removed(&view)).flatten());
-        if let Some(edit) = edit.filter(|_| !is_mixed) {
+        if let Some(edit) = edit {
             match cluster.write(Command::EditDns { edit }).await {
                 Ok(_) => continue,
                 Err(error) => tracing::debug!(%error, "failed to replicate the names of the extra DNS records"),

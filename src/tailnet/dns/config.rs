@@ -136,8 +136,15 @@ mod tests {
         for (sequence, command) in (1..).zip(commands) {
             let request = RequestId { incarnation: 1, sequence, acknowledged: 0 };
             let (deadline, time) = (Time(9), Time(1));
-            let proposal =
-                Proposal { format: 1, request, deadline, time, idempotency_key: None, origin: None, command };
+            let proposal = Proposal {
+                format: 1,
+                request,
+                deadline,
+                time,
+                idempotency_key: None,
+                origin: None,
+                envelope: command.into(),
+            };
             state.apply(sequence, &proposal).outcome.expect("valid command");
         }
         state

@@ -56,7 +56,7 @@ impl Diagnosis {
 
 impl Policy {
     /// Parses and validates a policy before it is applied. Fails if the policy is malformed, has an ambiguous user
-    /// name, uses a feature that this or another replica doesn't support, or fails its own tests.
+    /// name, uses an unsupported feature, or fails its own tests.
     pub fn check(text: &str, state: &State) -> Result<Self, PolicyError> {
         Self::check_within(text, state, &Budget::of(state))
     }
@@ -94,27 +94,12 @@ impl Policy {
     pub fn warnings(&self) -> &[Diagnostic] {
         &self.warnings
     }
-
-    /// Returns whether every replica's release understands this policy.
-    pub fn is_supported_by_replicas(&self, state: &State) -> bool {
-        outdated_replica(state, self.format).is_none()
-    }
 }
 
-fn outdated_replica(state: &State, format: u32) -> Option<&Replica> {
-    state.replicas().map(AsRef::as_ref).find(|replica| replica.command_format < format)
-}
-
-/// Rejects syntax that a replica doesn't understand, and warns about regions that replace a replica's relay.
+/// Warns about regions that replace a replica's relay.
 fn check_replicas(document: &Document, state: &State) {
     let findings = &mut *document.findings.borrow_mut();
-    let unsupported =
-        findings.new_syntax.iter().find_map(|(format, used)| Some((used, outdated_replica(state, *format)?)));
-    if let Some(((offset, feature), replica)) = unsupported {
-        let Replica { id, version, .. } = replica;
-        let message = format!("{feature:?} cannot be used here while replica {id} runs {version}; upgrade it first");
-        findings.errors.add(*offset, None, message);
-    }
+
     for (offset, reference) in &findings.references {
         let Reference::Region(id) = reference else { continue };
         let has_region = |replica: &Replica| replica.relay.as_ref().is_some_and(|relay| relay.region_id == *id);

@@ -3,9 +3,7 @@
 use super::explain::{Explanation, Question, explain};
 use super::tests::{run, set, tailnet};
 use super::{CompiledPolicies, Policy};
-use quorumscale_state::{
-    COMMAND_FORMAT, Command, NodeId, PostureEdit, PostureSetting, PostureUpdate, Replica, State, Time, testing,
-};
+use quorumscale_state::{Command, NodeId, PostureEdit, PostureSetting, PostureUpdate, State, Time};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -120,21 +118,6 @@ fn policy_tests_ignore_stored_values() {
         {"src": "alice@", "srcPostureAttrs": {"custom:a": 80}, "accept": ["bob@:22"]}],"#;
     Policy::check(&policy("custom:a >= 80", tests), &state).expect("the tests should pass");
     assert!(Policy::check(&policy("custom:a > 80", tests), &state).expect_err("a failed test").is_failed_test());
-}
-
-#[test]
-fn new_syntax_waits_for_all_replicas() {
-    let mut state = tailnet(&["alice", "bob"]);
-    let test = r#""tests": [{"src": "alice@", "srcPostureAttrs": {"custom:a": 1}, "deny": ["bob@:22"]}],"#;
-    let texts = [policy("custom:a IS SET", ""), policy("node:os IS SET", test), r#"{"attrConfig": {}}"#.into()];
-    for command_format in [9, COMMAND_FORMAT] {
-        run(&mut state, Command::ReplicaUp(Replica { command_format, ..testing::replica(1, command_format.into()) }));
-        for text in &texts {
-            let error = Policy::check(text, &state).err().map(|error| error.to_string());
-            let expected = (command_format == 9).then_some(true);
-            assert_eq!(error.as_ref().map(|error| error.contains("upgrade it first")), expected, "{error:?}");
-        }
-    }
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Tests for the errors and warnings of a submitted policy.
 
-use super::tests::{run, set, state};
+use super::tests::{set, state};
 use super::{Budget, CompiledPolicies, Diagnosis, Policy};
-use quorumscale_state::{Command, Replica, State, testing};
+use quorumscale_state::State;
 
 fn diagnose(text: &str, state: &State) -> Diagnosis {
     Policy::diagnose(text, state, &Budget::of(state))
@@ -165,43 +165,4 @@ fn attribute_that_stops_clients_is_rejected_and_never_sent() {
     set(&mut state, text);
     let attributes = CompiledPolicies::default().in_force(&state).attributes(state.nodes().next().expect("a node"));
     assert_eq!(attributes.keys().collect::<Vec<_>>(), ["drive:share"]);
-}
-
-#[test]
-fn new_syntax_waits_for_all_replicas() {
-    let mut state = state(&[("alice", "")]);
-    let replica = |command_format| Command::ReplicaUp(Replica { command_format, ..testing::replica(2, 1) });
-    let grant = |src: &str| {
-        format!(r#""hosts": {{"h": "10.0.0.1"}}, "grants": [{{"src": ["{src}"], "dst": ["*"], "ip": ["*"]}}]"#)
-    };
-    let test = |fields: &str| format!(r#""tests": [{{{fields}}}]"#);
-    let sections = [
-        grant("autogroup:owner"),
-        grant("autogroup:shared"),
-        grant("group:a@example.com"),
-        grant("host:h"),
-        test(r#""src": "alice@", "proto": "icmp", "accept": ["alice@:0"]"#),
-        test(r#""user": "alice@", "allow": ["alice@:1"]"#),
-        r#""tagOwners": {"tag:a": ["autogroup:owner"]}"#.into(),
-        r#""autoApprovers": {"exitNode": ["autogroup:billing-admin"]}"#.into(),
-        r#""autoApprovers": {"services": null}"#.into(),
-        r#""grants": [{"src": ["*"], "dst": ["svc:web"], "ip": ["*"]}]"#.into(),
-        r#""acls": [{"action": "accept", "src": ["*"], "dst": ["svc:web:443"]}]"#.into(),
-        test(r#""src": "alice@", "accept": ["svc:web:443"]"#),
-        r#""ipsets": {"ipset:a": ["10.0.0.1-10.0.0.2"]}"#.into(),
-        r#""ipsets": {"ipset:a": []}, "nodeAttrs": [{"target": ["ipset:a"]}]"#.into(),
-        r#""nodeAttrs": [{"target": ["*"], "app": {"example.com/a": []}}]"#.into(),
-        r#""derpMap": null"#.into(),
-        r#""extraDNSRecords": []"#.into(),
-    ];
-    run(&mut state, replica(9));
-    Policy::check(&format!("{{{}}}", grant("autogroup:admin")), &state).expect("old syntax");
-    for section in &sections {
-        let error = Policy::check(&format!("{{{section}}}"), &state).expect_err(section).to_string();
-        assert!(error.contains("while replica 2 runs"), "{error}");
-    }
-    run(&mut state, replica(10));
-    for section in &sections {
-        Policy::check(&format!("{{{section}}}"), &state).unwrap_or_else(|error| panic!("{section}: {error}"));
-    }
 }

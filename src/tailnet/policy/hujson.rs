@@ -10,7 +10,7 @@ use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 use quorumscale_util::text_file;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::fmt::Display;
 
 /// The hint for policies written in YAML, which older Headscale versions accepted.
@@ -51,8 +51,6 @@ pub(super) struct Findings {
     /// Whether the errors are failed tests.
     pub has_failed_tests: bool,
     pub references: Vec<(usize, Reference)>,
-    /// The first feature that needs each command format.
-    pub new_syntax: BTreeMap<u32, (usize, String)>,
 }
 
 /// A name that can only be checked against a cluster's state.
@@ -170,16 +168,6 @@ impl<'a> Document<'a> {
         let parsed = parse();
         swap();
         parsed
-    }
-
-    /// Records a feature that release 0.2.0 would reject or misread.
-    pub fn uses_new_syntax(&self, span: &impl Ranged, feature: &str) {
-        self.needs_format(quorumscale_state::STRICT_ACCESS_FORMAT, span, feature);
-    }
-
-    /// Records a feature that the releases before a command format would reject or misread.
-    pub fn needs_format(&self, format: u32, span: &impl Ranged, feature: &str) {
-        self.findings.borrow_mut().new_syntax.entry(format).or_insert_with(|| (span.start(), feature.into()));
     }
 
     /// Returns the number of errors so far. Parsers compare it to avoid reporting the consequences of an error.

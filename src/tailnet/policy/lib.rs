@@ -167,8 +167,7 @@ pub struct Policy {
     randomize_client_port: bool,
     disable_ipv4: bool,
     options: Arc<NetworkOptions>,
-    /// The command format of the first release that understands the text, or 0 if all do.
-    format: u32,
+
     /// Whether a posture tests `ip:publicAddress`.
     tests_public_address: bool,
     /// Whether any node may see the groups of users.

@@ -62,13 +62,13 @@ pub(super) fn run(state: &mut State, command: Command) {
         time: Time(1),
         idempotency_key: None,
         origin: None,
-        command,
+        envelope: command.into(),
     };
     state.apply(sequence, &proposal).outcome.expect("valid command");
 }
 
 pub(super) fn set(state: &mut State, text: &str) {
-    run(state, Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None });
+    run(state, Command::PutPolicy { text: text.into(), author: String::new(), expected_version: None, restores: None });
 }
 
 #[test]

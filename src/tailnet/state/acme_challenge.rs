@@ -150,7 +150,7 @@ impl State {
     }
 
     fn authorize_for_certificate<'n>(&self, node: &'n Node, now: Time) -> Result<Authorized<'n>, CertificateDenied> {
-        self.authorize_write(node, now).map_err(|denied| match denied {
+        self.authorize(node, now).map_err(|denied| match denied {
             Denied::Expired => CertificateDenied::Expired,
             Denied::AwaitingApproval | Denied::UserDisabled | Denied::LockedOut => CertificateDenied::NoAccess,
         })
@@ -172,9 +172,7 @@ impl State {
             [ClaimKind::Record, ClaimKind::Configured].iter().any(|kind| self.indexes.dns.has(*kind, name))
         };
         let covers_server = || self.server_names().iter().any(|host| host.within(name).is_some());
-        self.has_feature_format() && covers_server()
-            || has_record(name)
-            || has_record(&format!("_acme-challenge.{name}"))
+        covers_server() || has_record(name) || has_record(&format!("_acme-challenge.{name}"))
     }
 }
 

@@ -45,7 +45,7 @@ fn taken_until(state: &State, pool: IpNet, address: IpAddr) -> Option<u128> {
     match state.reservation_of(address).filter(|reserved| !reserved.contains(&pool)) {
         Some(reserved) => Some(to_bits(reserved.broadcast())),
         // Clients translate the addresses in this /64 to IPv4, so a node could not use one.
-        None if matches!(address, IpAddr::V6(address) if is_4via6(address)) && state.has_feature_format() => {
+        None if matches!(address, IpAddr::V6(address) if is_4via6(address)) => {
             Some(to_bits(address) | u128::from(u64::MAX))
         }
         None => (is_special(address) || is_assigned(state, address)).then(|| to_bits(address)),

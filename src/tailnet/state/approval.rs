@@ -20,8 +20,7 @@ pub enum Unapproved {
 pub(super) type ApprovalIndex = [NodeRequests; 2];
 
 /// The requests that have one status.
-///
-/// The released API exposes these as `imbl` sets.
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeRequests {
     devices: OrdSet<NodeId>,

@@ -1,6 +1,6 @@
 //! Internal records: the clock, ID counters, and the request history used for deduplication.
 
-use super::{Done, SecretHash, Time};
+use super::{Done, PREVIOUS_FORMAT, SecretHash, Time};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
@@ -36,7 +36,7 @@ impl Clock {
         let is_first = self.index == 0;
         let leaderless = if is_first || pause <= millis(LEADERLESS) { 0 } else { pause - millis(LEADER_TICK_INTERVAL) };
         let leaderless = self.leaderless.saturating_add(leaderless);
-        Self { index, time, leaderless, format: self.format.max(format) }
+        Self { index, time, leaderless, format: self.format.max(format).max(PREVIOUS_FORMAT) }
     }
 
     /// Returns the time on the leader clock, which pauses while there is no leader.
@@ -61,7 +61,7 @@ pub(super) struct Counters {
     /// Where sequential address allocation resumes.
     pub last_v4: Option<Ipv4Addr>,
     pub last_v6: Option<Ipv6Addr>,
-    /// Omitted while it is zero, so that older releases encode the record identically.
+    /// Omitted while it is zero, because the stored bytes must not change.
     #[serde(skip_serializing_if = "is_zero")]
     pub webhooks: u64,
     #[serde(skip_serializing_if = "is_zero")]

@@ -1,19 +1,12 @@
 //! Commands, which are the only way to change the state.
 
-mod encoding;
+pub(crate) mod encoding;
 pub(crate) mod envelope;
-mod format;
-pub(crate) mod internal;
+
 pub(crate) mod rules;
 
-use super::record::*;
-use super::{
-    AcmeDigest, AdminAction, AdoptedKey, ApiKeyId, AuthId, AuthKeyId, CertificateId, CertificateStep, ClientAccessEdit,
-    ClusterEvent, ConsoleSession, DnsEdit, FileSettings, InvitationStep, KeyNote, LogStreamEdit, NodeId, Origin,
-    PackedImport, ProviderUser, RefreshToken, ReplicaId, Role, Scope, SettingsEdit, SshCheck, Time, UserAccess, UserId,
-    WebhookEdit, WireguardPeer,
-};
-use super::{FederationEdit, IdTokenKey, OauthSettings};
+use crate::previous_release::Always;
+use crate::*;
 use ipnet::{IpNet, Ipv4Net};
 use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde::{Deserialize, Serialize};
@@ -21,21 +14,14 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// The newest command format that this release can apply. Increase it when adding a command or field that older
-/// releases do not support. See [`Command::format`].
-pub const COMMAND_FORMAT: u32 = 12;
-
-/// The first format with the access rules of 0.3.0. See [`State::has_strict_access`](super::State::has_strict_access).
-pub const STRICT_ACCESS_FORMAT: u32 = 10;
-/// The first format with callers, hosted tailnets and the rules of 0.4.0.
-pub const FEATURE_FORMAT: u32 = 11;
-/// The first format with the rules of 0.5.0.
-pub const JOIN_RULES_FORMAT: u32 = 12;
+/// The format of this release's commands and records. Formats 1 to 7 belong to 0.1.0, 8 and 9 to 0.2.0, 10 to 0.3.0, 11 to
+/// 0.4.0, and 12 to 0.5.0.
+pub const COMMAND_FORMAT: u32 = 13;
 
 /// A command and its metadata, as stored in the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Proposal<C = Command> {
-    /// The format that a replica must support to apply the command.
+pub struct Proposal {
+    /// The format whose rules apply from this command on.
     pub format: u32,
     /// Identifies the request, so that retries are deduplicated.
     pub request: RequestId,
@@ -47,11 +33,11 @@ pub struct Proposal<C = Command> {
     /// outcome.
     #[serde(default)]
     pub idempotency_key: Option<String>,
-    /// The author, for the audit log. Omitted while any member runs a release without an audit log. See
-    /// [`Proposal::format_of`].
+    /// The author, for the audit log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
-    pub command: C,
+    #[serde(rename = "command")]
+    pub envelope: Envelope,
 }
 
 /// Identifies a request across retries.
@@ -66,7 +52,7 @@ pub struct RequestId {
 }
 
 /// An atomic change to the state.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr, strum::VariantNames)]
 pub enum Command {
     /// Initializes a cluster. Rejected if the cluster already has keys.
     Bootstrap {
@@ -231,8 +217,7 @@ pub enum Command {
         /// See [`Registration::v4_pools`].
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         v4_pools: Vec<Ipv4Net>,
-        /// The expiry of the identity provider's token. A client can request an earlier expiry, or any expiry under the
-        /// rules before 0.3.0.
+        /// The expiry of the identity provider's token. A client can request an earlier expiry.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         provider_expiry: Option<Time>,
     },
@@ -346,13 +331,8 @@ pub enum Command {
         seed: u64,
     },
 
-    SetPolicy {
-        text: String,
-        author: String,
-        /// The command is rejected as stale if the current version differs.
-        expected_version: Option<u64>,
-    },
-    /// Like `SetPolicy`, but keeps the previous policy in the history. Does nothing if the text is unchanged.
+    /// Replaces the policy, and keeps the previous one in the history. Does nothing if the text is unchanged.
+    #[serde(alias = "SetPolicy")]
     PutPolicy {
         text: String,
         author: String,
@@ -461,6 +441,75 @@ pub enum Command {
     /// Expires everything that is due at the command's time, including node keys, ephemeral nodes, pending logins, SSH
     /// checks and approvals, ACME challenge responses and stored outcomes.
     Tick,
+
+    Trash(trash::TrashEdit),
+    Restoration(restoration::RestorationEdit),
+    People(people::PeopleEdit),
+    Tailnet(tailnets::TailnetEdit),
+    Share(sharing::ShareEdit),
+    Joining(joining::JoiningEdit),
+    Usage(tailnets::usage::UsageReport),
+    Outbox(outbox::OutboxEdit),
+    FunnelDomain(funnel_domains::SetFunnelDomain),
+    Wake(wake::Wake),
+    Absence(absence::AbsenceEdit),
+    /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
+    DelayWebhook {
+        id: u64,
+        seconds: u32,
+    },
+    /// Adds an audit entry like [`Command::Note`], with a node as its resource.
+    NodeNote {
+        node: NodeId,
+        note: AdminAction,
+    },
+    /// An edit that contains secrets, which differ each time it is built. A retry is recognized by `request`, and
+    /// returns the first `salt`, from which the caller derives the same secrets.
+    Salted {
+        request: SecretHash,
+        salt: String,
+        edit: people::PeopleEdit,
+    },
+
+    // The observations of replicas, which have no caller, audit entry or idempotency key.
+    /// Moves cluster time back to the proposal's time.
+    CorrectClock {
+        observer: ReplicaId,
+    },
+    /// Withdraws or restores the services of a replica.
+    SetWithdrawal {
+        replica: ReplicaId,
+        withdrawal: Withdrawal,
+    },
+    /// Queues an alert for each condition that has begun, unless it has already been reported.
+    ReportConditions {
+        group: ConditionGroup,
+        begun: Vec<(String, AlertData)>,
+        ended: Vec<String>,
+    },
+    /// Records that a session's client still responds, although another client has taken over its node.
+    FlagDuplicate {
+        session: SessionId,
+    },
+    /// Records whether a node connects through a former `server_url`.
+    RecordLoginUrl {
+        node: NodeId,
+        is_former: bool,
+    },
+    /// Lets a pending login retag or untag a tagged node on its machine, instead of creating a new node.
+    PermitTakeover {
+        node: NodeId,
+        permit: TakeoverPermit,
+    },
+    /// Records a replica's identity providers.
+    ReportProviders(ProviderReport),
+    /// Records the addresses that nodes connect from.
+    RecordPublicAddresses(Vec<(NodeId, IpAddr)>),
+    /// Hands a pending login to the tailnet that its user has chosen.
+    MoveLogin {
+        auth_id: AuthId,
+        to: TailnetId,
+    },
 }
 
 /// When a key expires.
@@ -486,14 +535,10 @@ pub struct Registration {
     /// from the tailnet's whole prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub v4_pools: Vec<Ipv4Net>,
-    /// Enables the rules of format 7: an already registered machine may request any tags, which are ignored, and a
-    /// valid key renews its expiry.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub renews: bool,
-    /// Enables the rules of format 8: the key's tags replace the node's, the key's creator determines whose personal
-    /// node can become tagged, and a single-use key is consumed only if the login changes something.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub applies_key: bool,
+    #[serde(skip_deserializing)]
+    pub renews: Always,
+    #[serde(skip_deserializing)]
+    pub applies_key: Always,
     /// Whether the client requested an ephemeral node, regardless of its auth key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ephemeral: bool,
@@ -512,8 +557,8 @@ impl Registration {
             expiry: None,
             seed: 0,
             v4_pools: Vec::new(),
-            renews: true,
-            applies_key: true,
+            renews: Always,
+            applies_key: Always,
             ephemeral: false,
             lock: Default::default(),
         }
@@ -551,19 +596,29 @@ pub struct NodeUpdate {
 }
 
 impl Proposal {
-    /// The first format that supports [`Proposal::origin`].
-    pub const ORIGIN_FORMAT: u32 = 3;
-
-    /// Returns the format that a replica must support to apply `command` with this origin.
-    pub fn format_of(command: &Command, origin: Option<&Origin>) -> u32 {
-        command.format().max(if origin.is_some() { Self::ORIGIN_FORMAT } else { 1 })
+    /// Returns a proposal for the log position after a state, for a dry run or a cluster that has not started.
+    pub fn after(state: &State, time: Time, envelope: impl Into<Envelope>) -> Self {
+        let time = time.max(state.clock());
+        Self {
+            format: state.command_format(),
+            // No replica has incarnation 0.
+            request: RequestId { incarnation: 0, sequence: state.index() + 1, acknowledged: state.index() },
+            deadline: time,
+            time,
+            idempotency_key: None,
+            origin: None,
+            envelope: envelope.into(),
+        }
     }
 }
 
 impl Command {
     /// Returns the name of the variant. Logs use it instead of the content, which may be secret.
     pub fn name(&self) -> &'static str {
-        self.into()
+        match self {
+            Self::People(edit) | Self::Salted { edit, .. } => edit.into(),
+            _ => self.into(),
+        }
     }
 }
 

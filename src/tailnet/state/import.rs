@@ -1,8 +1,8 @@
 //! Data imported from another server.
 
 use super::User;
-use super::record::{ApiKey, Node, Owner, PreAuthKey, Settings, Tag};
-use super::{ApiKeyId, AuthKeyId, KeyHash, OauthClient, SecretHash, Time};
+use super::record::{ApiKey, Node, Owner, PreAuthKey, Settings};
+use super::{ApiKeyId, AuthKeyId, OauthClient, SecretHash, Time};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use quorumscale_tailcfg::MachineKey;
@@ -75,33 +75,6 @@ impl Import {
         }
         Ok(import)
     }
-
-    /// Returns the oldest command format that supports all of the content. Older releases would skip or reject parts of
-    /// it.
-    fn format(&self) -> u32 {
-        let of_keys = self.pre_auth_keys.iter().map(|key| &key.owner);
-        let mut owners = of_keys.chain(self.nodes.iter().map(|node| &node.owner));
-        let mut client_tags = self.oauth_clients.iter().flat_map(|client| &client.tags);
-        let has_plain_tags = owners.all(Owner::is_plain) && client_tags.all(Tag::is_plain);
-        let of_keys = self.pre_auth_keys.iter().map(|key| &key.hash).chain(self.api_keys.iter().map(|key| &key.hash));
-        let mut hashes = of_keys.chain(self.oauth_clients.iter().map(|client| &client.hash)).filter_map(KeyHash::slow);
-        if !has_plain_tags || hashes.any(|hash| hash.sha256().is_some()) {
-            8
-        } else if self.uses_format_7() {
-            7
-        } else {
-            5
-        }
-    }
-
-    /// Returns true if the content uses a feature introduced in format 7.
-    fn uses_format_7(&self) -> bool {
-        let is_new_hash = |hash: &KeyHash| hash.slow().is_some_and(|slow| slow.argon2id().is_some());
-        let needs_format_7 = |key: &PreAuthKey| !key.note.is_empty() || key.revoked.is_some() || is_new_hash(&key.hash);
-        !self.oauth_clients.is_empty()
-            || self.pre_auth_keys.iter().any(needs_format_7)
-            || self.api_keys.iter().any(|key| is_new_hash(&key.hash))
-    }
 }
 
 /// An [`Import`] encoded for the log as base64 of compressed JSON. Log entries are limited in size, and this encoding
@@ -116,24 +89,11 @@ impl PackedImport {
     /// The maximum size of the decompressed JSON in bytes, which is held in memory. Must be the same on all replicas.
     const MAX: u64 = 512 << 20;
 
-    /// The prefix for each [`Import::format`]. The prefixes are not valid base64, so a release that does not support
-    /// the format fails to read the import.
-    const PREFIXES: [(&str, u32); 2] = [("2:", 7), ("3:", 8)];
-
     /// Serializes and compresses an import.
     pub fn of(import: &Import) -> Self {
         let json = serde_json::to_vec(import).expect("records should serialize to JSON");
         let packed = zstd::encode_all(json.as_slice(), Self::LEVEL).expect("compressing to memory should not fail");
-        Self(format!("{}{}", Self::prefix(import.format()), STANDARD.encode(packed)))
-    }
-
-    /// Returns the format that a replica must support to read the import.
-    pub fn format(&self) -> u32 {
-        Self::PREFIXES.iter().find(|(prefix, _)| self.0.starts_with(prefix)).map_or(5, |(_, format)| *format)
-    }
-
-    fn prefix(format: u32) -> &'static str {
-        Self::PREFIXES.iter().find(|(_, known)| *known == format).map_or("", |(prefix, _)| prefix)
+        Self(format!("{}{}", crate::previous_release::import_prefix(import), STANDARD.encode(packed)))
     }
 
     /// Unpacks the import. The error describes why it cannot be read.
@@ -142,19 +102,13 @@ impl PackedImport {
     }
 
     pub(super) fn unpack(&self) -> Result<Import, UnpackError> {
-        let packed = STANDARD.decode(&self.0[Self::prefix(self.format()).len()..])?;
+        let packed = STANDARD.decode(self.0.split_once(':').map_or(&*self.0, |(_, packed)| packed))?;
         let mut json = Vec::new();
         zstd::Decoder::new(packed.as_slice())?.take(Self::MAX + 1).read_to_end(&mut json)?;
         if json.len() as u64 > Self::MAX {
             return Err(UnpackError::TooLarge);
         }
-        let import: Import = serde_json::from_slice(&json)?;
-        // The prefix determines the command's format, so it must match the content.
-        if import.format() != self.format() {
-            let (found, expected) = (Self::prefix(self.format()), Self::prefix(import.format()));
-            return Err(UnpackError::WrongPrefix { found, expected });
-        }
-        Ok(import)
+        Ok(serde_json::from_slice(&json)?)
     }
 }
 
@@ -169,11 +123,6 @@ pub(super) enum UnpackError {
     TooLarge,
     #[error("its content: {0}")]
     Json(#[from] serde_json::Error),
-    #[error(
-        "its content begins with {found:?} instead of {expected:?}, which does not fit what is in it: use \
-         \"quorumscale import\" of this release"
-    )]
-    WrongPrefix { found: &'static str, expected: &'static str },
 }
 
 impl fmt::Debug for PackedImport {

@@ -10,12 +10,9 @@ impl User {
 }
 
 impl State {
-    /// Returns the owner of a key. Before format 12, a key could lack a stored owner until that user changed.
+    /// Returns the owner of a key.
     pub(crate) fn key_owner(&self, key: &ApiKey) -> Option<UserId> {
-        let recorded = self.tables.api_key_owners.get(&key.id.0).map(|user| **user);
-        recorded
-            .or_else(|| Some(self.user_by_name(&key.owner).filter(|_| !self.has_join_rules())?.id))
-            .filter(|_| self.has_feature_format())
+        self.tables.api_key_owners.get(&key.id.0).map(|user| **user)
     }
 
     /// Returns true if the key's owner is a user who has been disabled or deleted.

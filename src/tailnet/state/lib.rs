@@ -7,7 +7,8 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `command`, `outcome`, `change` | the commands, their results, and the changes that subscribers receive |
-//! | `command/format` | the format of each command, which makes rolling upgrades safe |
+//! | [`previous_release`] | the one switch between the rules of the previous release and this one's |
+//! | `migrate` | the conversion of older data |
 //! | `command/envelope`, `command/rules` | a command's tailnet and caller; its scope, permission, urgency and cost |
 //! | `apply/` | the effect of each command, with one file per topic |
 //! | `record` | nodes, keys and replicas; other records have their own modules, such as `user` and `dns` |
@@ -60,14 +61,15 @@ mod key_hash;
 mod key_owners;
 mod lock;
 mod log_stream;
+mod migrate;
 mod names;
 mod node_access;
 mod node_warnings;
 mod oauth;
-mod old_roles;
 mod ordered;
 mod outcome;
 mod posture;
+pub mod previous_release;
 mod provider;
 mod provider_registry;
 mod record;
@@ -115,12 +117,11 @@ pub use change::{Batch, Change, NodeChange, ServiceChange};
 pub use client_access::*;
 pub use clock_history::{CLOCK_PULSE, CLOCK_TOLERANCE, ClockCorrection};
 pub use cluster_event::*;
-pub use command::envelope::{AnyCommand, AnyProposal, Caller, Envelope, OperatorAccess};
-pub use command::internal::InternalCommand;
+pub use command::envelope::{Caller, Envelope, OperatorAccess};
+
 pub use command::rules::{Removal, Urgency};
 pub use command::{
-    COMMAND_FORMAT, ClientReport, Command, Expiry, FEATURE_FORMAT, JOIN_RULES_FORMAT, NodeUpdate, Probe, Proposal,
-    Registration, RequestId, STRICT_ACCESS_FORMAT, login_source,
+    COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId, login_source,
 };
 pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
 pub use credential::Credential;
@@ -144,12 +145,12 @@ pub use log_stream::*;
 pub use node_access::NodeAccess;
 pub use node_access::{Authorized, Denied};
 pub use oauth::{KeyNote, OauthClient, OauthSettings};
-pub use old_roles::{ApiKeyRole, ConsoleRole};
 pub use outcome::{Done, Outcome, Refused, tagged_devices};
 pub use posture::{
     MAX_POSTURE_ATTRIBUTES, PostureAttribute, PostureEdit, PostureError, PostureName, PostureSetting, PostureUpdate,
     PostureValue,
 };
+pub use previous_release::PREVIOUS_FORMAT;
 pub use provider::ProviderUser;
 pub use provider_registry::ProviderReport;
 pub use quorumscale_tka as tka;

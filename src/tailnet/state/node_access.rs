@@ -96,14 +96,6 @@ impl State {
         self.authorize_applied(self.node(id)?).ok()
     }
 
-    /// Like [`Self::authorize`], for the commands that ignored tailnet lock before format 11.
-    pub(crate) fn authorize_write<'n>(&self, node: &'n Node, now: Time) -> Result<Authorized<'n>, Denied> {
-        match self.authorize(node, now) {
-            Err(Denied::LockedOut) if !self.has_feature_format() => Ok(Authorized(node)),
-            result => result,
-        }
-    }
-
     /// Returns whether a node has access at `now`. Maps, relays, DNS, routes, SSH and certificates all rely on this
     /// check.
     pub fn node_access(&self, node: &Node, now: Time) -> NodeAccess {

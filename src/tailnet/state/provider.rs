@@ -13,14 +13,7 @@ pub struct ProviderUser {
     /// The trusted email address. If `None`, the stored address is kept.
     pub email: Option<String>,
     pub profile_pic_url: String,
-    /// Whether the user keeps their name even if a local user has the same one. Requires format 8.
+    /// Whether the user keeps their name even if a local user has the same one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_name: bool,
-}
-
-impl ProviderUser {
-    /// Returns the oldest [command format](super::Command::format) that can store this value.
-    pub(super) fn format(&self) -> u32 {
-        if self.shares_name { 8 } else { 4 }
-    }
 }

@@ -40,12 +40,6 @@ impl Tag {
     pub fn as_str(&self) -> &str {
         &self.0
     }
-
-    /// Returns true if releases before format 8 can read the tag. They allow only lowercase letters, digits and dashes.
-    pub(super) fn is_plain(&self) -> bool {
-        let name = self.0.strip_prefix("tag:").unwrap_or_default();
-        name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-    }
 }
 
 impl std::str::FromStr for Tag {
@@ -97,14 +91,6 @@ impl Owner {
 
     pub fn has_any_tag<'t>(&self, tags: impl IntoIterator<Item = &'t Tag>) -> bool {
         matches!(self, Self::Tags(own) if tags.into_iter().any(|tag| own.contains(tag)))
-    }
-
-    /// Returns true if releases before format 8 can read this value.
-    pub(super) fn is_plain(&self) -> bool {
-        match self {
-            Self::User(_) => true,
-            Self::Tags(tags) => tags.iter().all(Tag::is_plain),
-        }
     }
 }
 

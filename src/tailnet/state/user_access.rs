@@ -1,6 +1,6 @@
 //! User groups and roles.
 
-use super::{Node, Owner, Role, STRICT_ACCESS_FORMAT, State, Time, UserId};
+use super::{Node, Owner, Role, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -18,14 +18,6 @@ impl UserAccess {
     /// Returns true for an enabled member without groups.
     pub fn is_default(&self) -> bool {
         *self == Self::default()
-    }
-
-    /// Returns the oldest [command format](super::Command::format) that can store this value.
-    #[deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
-    pub(super) fn format(&self) -> u32 {
-        match self.role {
-            Role::Member | Role::Auditor | Role::NetworkAdmin | Role::Admin => 9,
-        }
     }
 }
 
@@ -45,13 +37,6 @@ pub struct RefreshToken {
     /// Set while a user who was rejected by the provider still has access.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace: Option<GracePeriod>,
-}
-
-impl RefreshToken {
-    /// Returns the oldest [command format](super::Command::format) that can store this value.
-    pub(super) fn format(&self) -> u32 {
-        if self.client_id.is_some() || self.grace.is_some() { STRICT_ACCESS_FORMAT } else { 9 }
-    }
 }
 
 /// The period in which a user can log in again after a rejection that may be unrelated to their account.

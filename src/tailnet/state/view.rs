@@ -88,7 +88,12 @@ pub struct LoadError {
 impl State {
     /// Applies the command at log position `index`, which must be higher than the last applied index.
     pub fn apply(&mut self, index: u64, proposal: &Proposal) -> Applied {
-        self.apply_any(index, proposal.clone().into_any())
+        self.apply_with_hosted(index, proposal).0
+    }
+
+    /// Like [`State::apply`], and also returns the changes in hosted tailnets.
+    pub fn apply_with_hosted(&mut self, index: u64, proposal: &Proposal) -> (Applied, tailnets::HostedChanges) {
+        apply::apply(self, index, proposal)
     }
 
     /// Returns all records, sorted by key. This is the content of a snapshot.
@@ -414,18 +419,9 @@ impl State {
         replica.is_some_and(|replica| replica.standing == Standing::Away)
     }
 
-    /// Returns the highest command format applied so far. A replica must support it to apply the log.
+    /// Returns the format of the records. A replica must support it to apply the log.
     pub fn command_format(&self) -> u32 {
         self.tables.clock.get(&()).map_or(1, |clock| clock.format.max(1))
-    }
-
-    /// Returns true if the stricter access rules from 0.3.0 apply.
-    ///
-    /// Older releases must be able to apply the same log with the same results, so a stricter rule for an existing
-    /// command takes effect only after the last replica is upgraded. The leader marks that point by writing
-    /// [`STRICT_ACCESS_FORMAT`] into its next proposal.
-    pub fn has_strict_access(&self) -> bool {
-        self.command_format() >= STRICT_ACCESS_FORMAT
     }
 
     /// Returns a node's open sessions.

@@ -143,7 +143,7 @@ impl ClientModel {
             (68..78, _) => {
                 let text = format!(r#"{{"hosts":{{"h{n}":"100.64.0.1"}},"acls":[]}}"#);
                 let expected_version = rng.random_bool(0.5).then_some(self.policy);
-                write(Command::SetPolicy { text, author: "socket".into(), expected_version })
+                write(Command::PutPolicy { text, author: "socket".into(), expected_version, restores: None })
             }
             (78..88, _) if self.devices.contains_key(&client) => {
                 let Device { node, node_key } = self.devices[&client];

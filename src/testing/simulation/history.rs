@@ -35,7 +35,7 @@ pub fn check(history: &[Operation], reference: &mut Reference) -> Result<Count, 
     check_at_most_once(reference)?;
     let mut by_name: BTreeMap<String, Vec<(u64, Outcome)>> = BTreeMap::new();
     for logged in &reference.commands {
-        if let Some(name) = name(&logged.proposal.command) {
+        if let Some(name) = name(&logged.proposal.envelope.command) {
             by_name.entry(name).or_default().push((logged.index, logged.outcome.clone()));
         }
     }
@@ -105,7 +105,7 @@ fn name(command: &Command) -> Option<String> {
         Command::RenameUser { name, .. } => format!("new name {name}"),
         Command::CreatePreAuthKey { prefix, .. } => format!("key {prefix}"),
         Command::RegisterWithKey { registration, .. } => format!("machine {}", registration.machine_key),
-        Command::SetPolicy { text, .. } => format!("policy {text}"),
+        Command::PutPolicy { text, .. } => format!("policy {text}"),
         _ => return None,
     })
 }
@@ -137,16 +137,17 @@ fn check_at_most_once(reference: &Reference) -> Result<(), Violation> {
     let mut requests = BTreeMap::new();
     for Logged { index, proposal, outcome } in &reference.commands {
         let request = (proposal.request.incarnation, proposal.request.sequence);
-        let first: &mut (&Command, Vec<&Outcome>) = requests.entry(request).or_insert((&proposal.command, Vec::new()));
-        if *first.0 != proposal.command {
+        let first: &mut (&Command, Vec<&Outcome>) =
+            requests.entry(request).or_insert((&proposal.envelope.command, Vec::new()));
+        if *first.0 != proposal.envelope.command {
             return Err(format!("two commands have the request ID {request:?}, the second at {index}"));
         }
         if outcome.is_ok() && first.1.iter().any(|other| other.is_ok() && *other != outcome) {
             return Err(format!("request {request:?} had two outcomes, the second at {index}"));
         }
         first.1.push(outcome);
-        let (Ok(result), Some(name)) = (outcome, name(&proposal.command)) else { continue };
-        match &proposal.command {
+        let (Ok(result), Some(name)) = (outcome, name(&proposal.envelope.command)) else { continue };
+        match &proposal.envelope.command {
             Command::CreatePreAuthKey { prefix, reusable: many, .. } => drop(reusable.insert(prefix, *many)),
             Command::RegisterWithKey { prefix, .. } => {
                 users_of_key.entry(prefix).or_default().insert(name.clone());

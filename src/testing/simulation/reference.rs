@@ -4,7 +4,7 @@
 use super::machine::Machine;
 use super::net::MachineId;
 use quorumscale_cluster::testing::{LogChange, RaftProgress, decode_applied_index, decode_command};
-use quorumscale_state::{AnyCommand, Envelope, Outcome, Proposal, State};
+use quorumscale_state::{Outcome, Proposal, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -135,17 +135,8 @@ impl Reference {
     fn commit(&mut self, index: u64, bytes: Arc<[u8]>) -> Result<(), Violation> {
         let proposal = decode_command(&bytes).map_err(|e| format!("entry {index}: {e}"))?;
         self.entries.insert(index, bytes);
-        match proposal.map(|proposal| proposal.with_command(())) {
-            Some((header, Envelope { command: AnyCommand::Core(command), .. })) => {
-                drop(self.log(index, header.with_command(command).0))
-            }
-            // No client sends these, so they are not part of the history.
-            Some((header, command)) => {
-                let mut state = self.state(index);
-                state.apply_any(index, header.with_command(command).0);
-                self.states.insert(index, state);
-            }
-            None => {}
+        if let Some(proposal) = proposal {
+            _ = self.log(index, proposal);
         }
         Ok(())
     }

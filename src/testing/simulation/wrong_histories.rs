@@ -90,7 +90,15 @@ impl TestHistory {
 fn proposal(request: u64, command: Command) -> Proposal {
     let request = RequestId { incarnation: 1, sequence: request, acknowledged: 0 };
     let (deadline, time) = (Time(i64::MAX), Time(1));
-    Proposal { format: COMMAND_FORMAT, request, deadline, time, idempotency_key: None, origin: None, command }
+    Proposal {
+        format: COMMAND_FORMAT,
+        request,
+        deadline,
+        time,
+        idempotency_key: None,
+        origin: None,
+        envelope: command.into(),
+    }
 }
 
 fn created_user(id: u64, name: &str) -> Outcome {

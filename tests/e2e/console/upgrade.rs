@@ -8,9 +8,9 @@ use tokio::net::{TcpListener, TcpStream};
 const MAX_LOADS: usize = 20;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: run tests/e2e/run-upgrade"]
+#[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_keeps_console_loading() {
-    let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
+    let release = Some(crate::support::previous_release());
     let mut cluster = Cluster::start_with(3, Settings { release, ..Settings::default() }).await;
     for id in [1, 2] {
         cluster.upgrade(id).await;

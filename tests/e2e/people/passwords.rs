@@ -90,23 +90,3 @@ async fn passwords_and_invitations_survive_a_restore() {
     assert_eq!(sign_in(&cluster, 1, json!({"name": "bob", "password": PASSWORD})).await.status, 200);
     assert_eq!(accept(&cluster, 1, &link, PASSWORD).await.status, 200);
 }
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_delays_accounts_and_provisioning() {
-    let release = std::env::var_os("QUORUMSCALE_0_3").expect("QUORUMSCALE_0_3 is set");
-    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
-    cluster.create_user(1, "bob");
-    let credentials = json!({"name": "bob", "password": PASSWORD});
-    for id in [1, 2] {
-        cluster.upgrade(id).await;
-        for command in ["users invite bob", "users set-end-date bob 1d", "scim connect example.com"] {
-            cluster.refuses(id, command, "upgrade it first");
-        }
-        refused(sign_in(&cluster, id, credentials.clone()).await, 401, "no one has an account");
-    }
-    cluster.upgrade(3).await;
-    Person::invite(&cluster, "bob").await;
-    assert_eq!(sign_in(&cluster, 3, credentials).await.status, 200);
-    cluster.cli(1, "cluster verify");
-}

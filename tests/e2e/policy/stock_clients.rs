@@ -1,6 +1,6 @@
 //! The policy's options, warnings and tags, as stock clients and the CLI show them.
 
-use crate::support::{Cluster, Settings, Tailscaled, eventually_some};
+use crate::support::{Cluster, Tailscaled, eventually_some};
 use std::process::Command;
 use std::time::Duration;
 
@@ -92,28 +92,4 @@ async fn ssh_server_honors_accept_env() {
     })
     .await;
     assert_eq!(String::from_utf8_lossy(&output.stdout).lines().last(), Some("listed=yes other="));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make check-all"]
-async fn rolling_upgrade_delays_new_syntax() {
-    let release = std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set");
-    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
-    // The previous release accepts this route, and this one doesn't.
-    cluster.set_policy(
-        1,
-        r#"{"nodeAttrs": [{"target": ["*"], "app": {"tailscale.com/app-connectors": [{"routes": ["ipset:a"]}]}}]}"#,
-    );
-    let set = format!("policy set -f {}", cluster.file("options.hujson", POLICY));
-    let service = r#"{"grants": [{"src": ["*"], "dst": ["svc:web"], "ip": ["443"]}]}"#;
-    let set_service = format!("policy set -f {}", cluster.file("service.hujson", service));
-    for id in [1, 2] {
-        cluster.upgrade(id).await;
-        cluster.refuses(id, &set, "upgrade it first");
-        cluster.refuses(id, &set_service, "upgrade it first");
-    }
-    cluster.upgrade(3).await;
-    cluster.cli(3, &set);
-    cluster.cli(3, &set_service);
-    cluster.cli(3, "policy rollback 1");
 }

@@ -1,6 +1,6 @@
 //! A client restarts its login, and presents its single-use key again with a new node key.
 
-use crate::support::{Cluster, Machine, Session, Settings, server_key};
+use crate::support::{Cluster, Machine, Session, server_key};
 
 const USED: &str = "authkey already used";
 
@@ -66,23 +66,4 @@ async fn restore_allows_only_pending_login_retries() {
     assert_eq!(register(&cluster, 1, &connected.with_new_node_key(), &connected_key).await, USED);
     assert_eq!(register(&cluster, 1, &pending.with_new_node_key(), &pending_key).await, "");
     assert_eq!(cluster.nodes(1).len(), 2);
-}
-
-/// `tests/e2e/run-upgrade` builds the previous release and runs this test.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the binary of 0.2.0 in QUORUMSCALE_PREVIOUS"]
-async fn rolling_upgrade_defers_login_retries() {
-    let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
-    let mut cluster = Cluster::start_with(3, Settings { release, ..Settings::default() }).await;
-    for id in 1..=3 {
-        cluster.upgrade(id).await;
-        cluster.run(id, &["cluster", "transfer-leader", &id.to_string()]);
-        let key = cluster.cli(id, "preauthkeys create --tags tag:web");
-        let machine = Machine::new(&format!("web-{id}"));
-        assert_eq!(register(&cluster, id, &machine, &key).await, "");
-        cluster.cli(id, "cluster verify");
-        let expected = if id < 3 { USED } else { "" };
-        assert_eq!(register(&cluster, id, &machine.with_new_node_key(), &key).await, expected, "replica {id}");
-        cluster.cli(id, "cluster verify");
-    }
 }

@@ -1,4 +1,4 @@
-//! The golden file for the commands of format 11 and later. `features.json` continues a version's log, and has the
+//! The golden file for commands with callers, and for those of hosted tailnets and people. `features.json` continues a version's log, and has the
 //! exact rows that each entry writes.
 
 use super::*;
@@ -11,9 +11,8 @@ use quorumscale_state::tailnets::{NewTailnet, TailnetEdit};
 use quorumscale_state::trash::{TrashEdit, TrashLimits};
 use quorumscale_state::{AdminAction, AuditAuthor, AuthId, NodeId, PendingLogin, SecretHash, TailnetId};
 use quorumscale_state::{
-    Alert, AlertKind, AnyProposal, Caller, ClientAccessEdit, Command, ConditionGroup, Credential, Envelope,
-    FeatureEdit, InternalCommand, JOIN_RULES_FORMAT, ProviderReport, ReplicaAccess, RequestId, TakeoverPermit,
-    WebhookEdit, WebhookProvider, WebhookUrl, Withdrawal,
+    Alert, AlertKind, Caller, ClientAccessEdit, Command, ConditionGroup, Credential, Envelope, Proposal,
+    ProviderReport, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit, WebhookProvider, WebhookUrl, Withdrawal,
 };
 use quorumscale_state::{AuditValues, Time};
 
@@ -22,7 +21,7 @@ type Step = (Value, BTreeMap<String, Option<String>>);
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
+pub(super) fn proposals(state: &State) -> Vec<Proposal> {
     let (replica, session) = (state.replicas().next().unwrap().id, state.sessions().next().unwrap());
     let url = |url: &str| Command::EditClientAccess {
         edit: ClientAccessEdit::Report { replica, access: ReplicaAccess { server_url: url.into(), virtual_ip: None } },
@@ -41,13 +40,13 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
     let permit = TakeoverPermit::new(state, state.node(session.node).unwrap(), &login, UserId(1));
     let providers = |providers: &[&str]| {
         let providers = providers.iter().map(ToString::to_string).collect();
-        InternalCommand::ReportProviders(ProviderReport { replica, providers, removed_everywhere: Default::default() })
+        Command::ReportProviders(ProviderReport { replica, providers, removed_everywhere: Default::default() })
     };
     let key = state.api_keys().find_map(|key| Some((key.id, state.key_authority(key, state.clock())?.role))).unwrap();
     let rename = Command::RenameNode { id: session.node, given_name: "renamed-by-key".into() };
     let note = AdminAction { action: "sample".into(), subject: "sample".into(), detail: String::new() };
     let note = Command::Note(note);
-    let feature = |edit: FeatureEdit| Envelope::from(edit);
+    let feature = |edit: Command| Envelope::from(edit);
     let commands: [Envelope; _] = [
         providers(&["https://id.example.com/"]).into(),
         providers(&[]).into(),
@@ -60,81 +59,92 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
             ..note.into()
         },
         Command::EditWebhooks { edit }.into(),
-        feature(FeatureEdit::DelayWebhook { id: 3, seconds: 30 }),
+        feature(Command::DelayWebhook { id: 3, seconds: 30 }),
         url("http://192.0.2.1:8080").into(),
         url("https://example.net").into(),
-        InternalCommand::RecordLoginUrl { node: session.node, is_former: false }.into(),
-        InternalCommand::SetWithdrawal { replica, withdrawal }.into(),
-        InternalCommand::ReportConditions { group, begun, ended: vec!["old".into()] }.into(),
-        InternalCommand::PermitTakeover { node: session.node, permit }.into(),
-        InternalCommand::RecordPublicAddresses(vec![(session.node, [192, 0, 2, 7].into())]).into(),
+        Command::RecordLoginUrl { node: session.node, is_former: false }.into(),
+        Command::SetWithdrawal { replica, withdrawal }.into(),
+        Command::ReportConditions { group, begun, ended: vec!["old".into()] }.into(),
+        Command::PermitTakeover { node: session.node, permit }.into(),
+        Command::RecordPublicAddresses(vec![(session.node, [192, 0, 2, 7].into())]).into(),
         Envelope {
             caller: Caller { owns_tags_at: Some(state.policy_version()), ..Caller::default() },
             ..Command::Tick.into()
         },
         Command::SetApprovedRoutes { id: session.node, routes: ["0.0.0.0/0".parse().unwrap()].into() }.into(),
-        InternalCommand::FlagDuplicate { session }.into(),
+        Command::FlagDuplicate { session }.into(),
         Command::DeleteNode { id: session.node }.into(),
-        feature(FeatureEdit::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
-        feature(FeatureEdit::Trash(TrashEdit::SetLimits(TrashLimits { retention: DAY, max_bytes: 1 << 20 }))),
-        feature(FeatureEdit::Restoration(RestorationEdit::Begin { replica, source: "s3://backups".into() })),
-        feature(FeatureEdit::Usage(quorumscale_state::tailnets::usage::UsageReport(vec![(
+        feature(Command::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
+        feature(Command::Trash(TrashEdit::SetLimits(TrashLimits { retention: DAY, max_bytes: 1 << 20 }))),
+        feature(Command::Restoration(RestorationEdit::Begin { replica, source: "s3://backups".into() })),
+        feature(Command::Usage(quorumscale_state::tailnets::usage::UsageReport(vec![(
             TailnetId(TailnetId::HOSTED.start),
             Default::default(),
         )]))),
-        feature(FeatureEdit::Outbox(OutboxEdit::Queue(vec![Message {
+        feature(Command::Outbox(OutboxEdit::Queue(vec![Message {
             id: "m".into(),
             topic: Topic::Notice,
             to: "a@example.com".into(),
             subject: "s".into(),
             text: "t".into(),
         }]))),
-        feature(FeatureEdit::Outbox(OutboxEdit::Record {
+        feature(Command::Outbox(OutboxEdit::Record {
             key: "m".into(),
             id: "m".into(),
             delivery: Delivery::Retrying("busy".into()),
         })),
-        feature(FeatureEdit::Outbox(OutboxEdit::RetryNow)),
-        feature(FeatureEdit::Absence(AbsenceEdit::Observe {
+        feature(Command::Outbox(OutboxEdit::RetryNow)),
+        Command::NodeNote {
+            node: session.node,
+            note: AdminAction { action: "sample".into(), subject: "node".into(), detail: String::new() },
+        }
+        .into(),
+        Command::Salted {
+            request: SecretHash::of("request"),
+            salt: "salt".into(),
+            edit: quorumscale_state::people::PeopleEdit::CountAttempt(Vec::new()),
+        }
+        .into(),
+        feature(Command::Absence(AbsenceEdit::Observe {
             cluster: "c".into(),
             seconds: 900,
             absent: state.nodes().map(|it| it.id).collect(),
         })),
-        feature(FeatureEdit::Absence(AbsenceEdit::Alert {
+        feature(Command::Absence(AbsenceEdit::Alert {
             offline: vec![],
             online: vec![],
             unwatched: vec![session.node],
             emails: vec![],
         })),
-        feature(FeatureEdit::Absence(AbsenceEdit::Delete {
+        feature(Command::Absence(AbsenceEdit::Delete {
             node: session.node,
             after: Duration::ZERO,
             settings_version: state.settings_version(),
         })),
-        feature(FeatureEdit::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
-        feature(FeatureEdit::Wake(quorumscale_state::wake::Wake {
+        feature(Command::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
+        feature(Command::Wake(quorumscale_state::wake::Wake {
             node: session.node,
             address: "00:00:5e:00:53:01".parse().ok(),
         })),
-        feature(FeatureEdit::FunnelDomain(quorumscale_state::funnel_domains::SetFunnelDomain {
+        feature(Command::FunnelDomain(quorumscale_state::funnel_domains::SetFunnelDomain {
             domain: "app.example.org".parse().unwrap(),
             nodes: vec![session.node],
         })),
-        feature(FeatureEdit::Joining(JoiningEdit::ConfirmMap(session.node))),
-        feature(FeatureEdit::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
+        feature(Command::Joining(JoiningEdit::ConfirmMap(session.node))),
+        feature(Command::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),
-        InternalCommand::CorrectClock { observer: replica }.into(),
+        Command::CorrectClock { observer: replica }.into(),
     ];
     let proposal = |(sequence, command)| Proposal {
-        format: JOIN_RULES_FORMAT,
+        format: quorumscale_state::COMMAND_FORMAT,
         request: RequestId { incarnation: 11, sequence, acknowledged: sequence - 1 },
         deadline: state.clock() + DAY,
         time: state.clock() + if command == Command::Tick.into() { DAY } else { Duration::ZERO },
         idempotency_key: None,
         origin: Some(quorumscale_state::Origin::new("admin", "192.0.2.1")),
-        command,
+        envelope: command,
     };
-    let people = super::people::edits(state).into_iter().map(|edit| feature(FeatureEdit::People(edit)));
+    let people = super::people::edits(state).into_iter().map(|edit| feature(Command::People(edit)));
     (1..)
         .zip(people.chain(super::people::identities(state, key)).chain(tailnets(state, session.node)).chain(commands))
         .map(proposal)
@@ -144,7 +154,7 @@ pub(super) fn proposals(state: &State) -> Vec<AnyProposal> {
 /// Returns the life of a hosted tailnet, which receives a share of `node`.
 fn tailnets(state: &State, node: NodeId) -> Vec<Envelope> {
     let id = TailnetId(TailnetId::HOSTED.start + 7);
-    let manage = |change| FeatureEdit::Tailnet(change).into();
+    let manage = |change| Command::Tailnet(change).into();
     let hosted = |command: Envelope| Envelope { tailnet: id, ..command };
     let new = NewTailnet {
         name: "acme".into(),
@@ -156,8 +166,9 @@ fn tailnets(state: &State, node: NodeId) -> Vec<Envelope> {
         client: Some(("00000000acme".into(), SecretHash::of("secret"))),
     };
     let log = samples::log();
-    let sample =
-        |is_wanted: fn(&Command) -> bool| log.iter().find(|it| is_wanted(&it.command)).unwrap().command.clone();
+    let sample = |is_wanted: fn(&Command) -> bool| {
+        log.iter().find(|it| is_wanted(&it.envelope.command)).unwrap().envelope.command.clone()
+    };
     let Command::StartLogin(login) = sample(|command| matches!(command, Command::StartLogin(_))) else {
         unreachable!()
     };
@@ -176,19 +187,19 @@ fn tailnets(state: &State, node: NodeId) -> Vec<Envelope> {
         manage(TailnetEdit::Create(Box::new(new))),
         hosted(sample(|command| matches!(command, Command::CreateUser { .. })).into()),
         Command::StartLogin(login).into(),
-        InternalCommand::MoveLogin { auth_id, to: id }.into(),
-        FeatureEdit::Share(ShareEdit::Invite(vec![terms])).into(),
-        hosted(FeatureEdit::Share(ShareEdit::Accept(received)).into()),
-        hosted(FeatureEdit::Share(ShareEdit::SetGuests { added: vec![node], removed: Vec::new() }).into()),
+        Command::MoveLogin { auth_id, to: id }.into(),
+        Command::Share(ShareEdit::Invite(vec![terms])).into(),
+        hosted(Command::Share(ShareEdit::Accept(received)).into()),
+        hosted(Command::Share(ShareEdit::SetGuests { added: vec![node], removed: Vec::new() }).into()),
         manage(TailnetEdit::Update { id, name: Some("lab".into()), is_suspended: Some(true), quotas: None }),
         manage(TailnetEdit::Delete { id, by: "admin".into() }),
     ]
 }
 
 fn step(state: &mut State, proposal: Value) -> Step {
-    let decoded = AnyProposal::decode(proposal.to_string().as_bytes()).unwrap();
+    let decoded = Proposal::decode(proposal.to_string().as_bytes()).unwrap();
     assert_eq!(serde_json::from_slice::<Value>(&decoded.encode()).unwrap(), proposal);
-    let applied = state.apply_any(state.index() + 1, decoded);
+    let applied = state.apply(state.index() + 1, &decoded);
     assert!(applied.outcome.is_ok(), "{proposal}: {:?}", applied.outcome);
     let row = |row: Row| (hex::encode(row.key), row.value.map(|value| String::from_utf8(value).unwrap()));
     (proposal, applied.rows.into_iter().map(row).collect())
@@ -202,17 +213,27 @@ fn every_feature_command_has_a_golden_entry() {
         write(&path, pretty(&proposals.map(|proposal| step(&mut state, proposal)).collect::<Vec<_>>()));
     }
     let steps: Vec<Step> = read(&path);
-    for name in InternalCommand::NAMES {
-        assert!(steps.iter().any(|(proposal, _)| proposal["command"].get(name).is_some()), "{name} has no sample");
-    }
+    let mut sampled: BTreeSet<&str> = samples::log().iter().map(|it| (&it.envelope.command).into()).collect();
+    let decode = |step: Step| serde_json::from_value::<Proposal>(step.0).unwrap().envelope.command;
+    sampled.extend(steps.into_iter().map(|step| <&str>::from(decode(step))));
+    let missing: Vec<_> =
+        <Command as strum::VariantNames>::VARIANTS.iter().filter(|it| !sampled.contains(*it)).collect();
+    assert!(missing.is_empty(), "{missing:?} have no sample");
 }
 
 #[test]
 fn old_feature_commands_write_identical_rows() {
     for version in versions().into_iter().filter(|version| !writes() && version.join("features.json").exists()) {
-        let mut state = apply(&log_of(&version)).0;
+        let mut state = stored_state(&version);
         for expected in read::<Vec<Step>>(&version.join("features.json")) {
-            assert_eq!(step(&mut state, expected.0.clone()), expected, "{}", version.display());
+            let proposal: Proposal = serde_json::from_value(expected.0.clone()).unwrap();
+            if proposal.format >= PREVIOUS_FORMAT {
+                assert_eq!(step(&mut state, expected.0.clone()), expected, "{}", version.display());
+            } else {
+                // An older log's unapplied entries get today's rules.
+                let outcome = state.apply(state.index() + 1, &proposal).outcome;
+                assert!(outcome.is_ok(), "{}: {outcome:?}", expected.0);
+            }
         }
         let loaded = State::load(state.rows().map(|row| (row.key, row.value.unwrap()))).unwrap();
         assert_eq!(loaded.hash(), state.hash());

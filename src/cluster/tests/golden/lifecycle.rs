@@ -10,8 +10,7 @@ use quorumscale_state::testing::{linked_tables, portable_tables, table_of};
 use quorumscale_state::trash::TrashEdit;
 use quorumscale_state::wake::Wake;
 use quorumscale_state::{
-    Authority, COMMAND_FORMAT, Command, Credential, Envelope, FeatureEdit, Owner, ReplicaId, RequestId, WebhookAttempt,
-    WebhookEdit,
+    Authority, COMMAND_FORMAT, Command, Credential, Envelope, Owner, ReplicaId, RequestId, WebhookAttempt, WebhookEdit,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,10 +25,10 @@ fn history() -> Vec<State> {
     let (mut state, log) = (State::default(), samples::log());
     let features = features::proposals(&apply(&log).0);
     let step = |proposal| {
-        state.apply_any(state.index() + 1, proposal);
+        state.apply(state.index() + 1, &proposal);
         state.clone()
     };
-    let mut states: Vec<_> = log.into_iter().map(Proposal::into_any).chain(features).map(step).collect();
+    let mut states: Vec<_> = log.into_iter().chain(features).map(step).collect();
     let branches: Vec<_> = states.iter().step_by(4).flat_map(branches).collect();
     states.extend(branches);
     states.push(with_rare_rows(&state));
@@ -57,7 +56,7 @@ fn branches(state: &State) -> Vec<State> {
         .find(|node| matches!(node.owner, Owner::User(_)))
         .map(|node| Command::SetTags { id: node.id, tags, policy_version: state.policy_version() }.into());
     let supersede =
-        state.logins().map(|login| FeatureEdit::Joining(JoiningEdit::SupersedeLogins(login.machine_key)).into());
+        state.logins().map(|login| Command::Joining(JoiningEdit::SupersedeLogins(login.machine_key)).into());
     let attempt = state.webhooks().last().map(|webhook| {
         let (started, replica, kinds) = (state.clock(), ReplicaId(1), Vec::new());
         let attempt = WebhookAttempt {
@@ -97,17 +96,14 @@ fn branches(state: &State) -> Vec<State> {
     });
     let offline = state.nodes().filter(|node| !state.is_online(node.id)).take(1).flat_map(|node| {
         [
-            FeatureEdit::Absence(AbsenceEdit::Alert {
+            Command::Absence(AbsenceEdit::Alert {
                 offline: vec![node.id],
                 online: vec![],
                 unwatched: vec![],
                 emails: vec![],
             }),
-            FeatureEdit::Wake(Wake { node: node.id, address: "00:00:5e:00:53:01".parse().ok() }),
-            FeatureEdit::FunnelDomain(SetFunnelDomain {
-                domain: "app.example.org".parse().unwrap(),
-                nodes: vec![node.id],
-            }),
+            Command::Wake(Wake { node: node.id, address: "00:00:5e:00:53:01".parse().ok() }),
+            Command::FunnelDomain(SetFunnelDomain { domain: "app.example.org".parse().unwrap(), nodes: vec![node.id] }),
         ]
     });
     key.into_iter()
@@ -130,9 +126,9 @@ fn after(state: &State, command: impl Into<Envelope>) -> Option<State> {
         time,
         idempotency_key: None,
         origin: None,
-        command,
+        envelope: command,
     };
-    next.apply_any(index, proposal.clone()).outcome.ok()?;
+    next.apply(index, &proposal).outcome.ok()?;
     assert_eq!(next.dangling_references(), [""; 0], "after {proposal:?}");
     Some(next)
 }
@@ -197,7 +193,7 @@ fn restoring_undoes_everything_but_revocations() {
             nodes.chain(users.map(|user| (Command::DeleteUserWithNodes { id: user.id }, format!("user:{}", user.id))))
         {
             let deleted = after(&state, delete).unwrap();
-            let Some(undone) = after(&deleted, FeatureEdit::Trash(TrashEdit::Restore(vec![target.clone()]))) else {
+            let Some(undone) = after(&deleted, Command::Trash(TrashEdit::Restore(vec![target.clone()]))) else {
                 panic!("cannot restore {target} at {}", state.index());
             };
             assert_eq!(&expected ^ &lasting(&undone), BTreeSet::new(), "{target} at {}", state.index());
@@ -212,7 +208,7 @@ fn merges_and_transfers_leave_no_dangling_reference() {
     let mut merged = 0;
     for state in history() {
         for into in state.users().map(|user| user.id) {
-            let merge = |from| after(&state, FeatureEdit::People(PeopleEdit::Merge { from, into }));
+            let merge = |from| after(&state, Command::People(PeopleEdit::Merge { from, into }));
             for next in state.users().filter_map(|from| merge(from.id)) {
                 assert_eq!((next.node_count(), next.shares().count()), (state.node_count(), state.shares().count()));
                 merged += 1;
@@ -249,7 +245,7 @@ fn import_keeps_the_rows_of_every_portable_table() {
         name: None,
         replace: false,
     };
-    let imported = portable(after(young, FeatureEdit::Tailnet(import)).unwrap().hosted(hosted.tailnet_id()).unwrap());
+    let imported = portable(after(young, Command::Tailnet(import)).unwrap().hosted(hosted.tailnet_id()).unwrap());
     let changed: BTreeSet<_> =
         portable(&exported).iter().filter(|row| !imported.contains(row)).map(|row| table_of(&row.key)).collect();
     // The other side of each share stays in the old cluster.

@@ -74,19 +74,9 @@ pub(super) fn identities(state: &State, issuer: (ApiKeyId, Role)) -> Vec<Envelop
         owner: "renamed".into(),
         user: None,
     };
-    let edit = |edit| FeatureEdit::People(edit).into();
+    let edit = |edit| Command::People(edit).into();
     let mut next = state.clone();
-    let request = RequestId { incarnation: u64::MAX, sequence: 1, acknowledged: 0 };
-    let (time, command) = (state.clock(), key.clone());
-    let proposal = Proposal {
-        format: JOIN_RULES_FORMAT,
-        request,
-        deadline: time,
-        time,
-        idempotency_key: None,
-        origin: None,
-        command,
-    };
+    let proposal = Proposal::after(state, state.clock(), key.clone());
     let Ok(Done::ApiKey(created)) = next.apply(state.index() + 1, &proposal).outcome else { panic!("not a key") };
     vec![
         Envelope {

@@ -23,8 +23,8 @@ use quorumscale_state::{
     Endpoint, Expiry, GracePeriod, Import, InvitationStep, Issuer, KeyHash, KeyNote, LastNumbers, LoginDecision,
     Masquerade, Node, NodeId, NodeUpdate, Origin, Owner, PackedImport, PendingLogin, PreAuthKey, Probe, Proposal,
     ProviderUser, RecordData, RefreshToken, RegisterMethod, Registration, Relay, Replica, ReplicaId, RequestId, Role,
-    STRICT_ACCESS_FORMAT, SecretHash, ServerKeys, SessionId, Settings, SshCheck, SshVerdict, Standing, Tag, Time, User,
-    UserAccess, UserId, Wireguard, WireguardPeer,
+    SecretHash, ServerKeys, SessionId, Settings, SshCheck, SshVerdict, Standing, Tag, Time, User, UserAccess, UserId,
+    Wireguard, WireguardPeer,
 };
 use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use std::collections::BTreeSet;
@@ -35,8 +35,8 @@ const BEGIN: Time = Time(1_700_000_000_000);
 /// Returns proposals with a command of every kind, in a valid order.
 pub fn log() -> Vec<Proposal> {
     let mut log: Vec<Proposal> = Vec::new();
-    let since_format_10 = [
-        strict_access(),
+    let further = [
+        with_options(),
         cluster_wide::commands(),
         identity::commands(),
         retried_login(),
@@ -48,7 +48,7 @@ pub fn log() -> Vec<Proposal> {
     ]
     .into_iter()
     .flatten();
-    let mut commands: Vec<Command> = std::iter::successors(Some(first()), after).chain(since_format_10).collect();
+    let mut commands: Vec<Command> = std::iter::successors(Some(first()), after).chain(further).collect();
     commands.extend(services::commands(commands.len() as u64 + 1));
     commands.extend(decisions::commands());
     commands.extend(lock::commands());
@@ -57,26 +57,23 @@ pub fn log() -> Vec<Proposal> {
         let sequence = log.len() as u64 + 1;
         let time = BEGIN + Duration::from_secs(sequence);
         let repeatable = matches!(command, Command::CreateUser { .. });
-        let mut origin = repeatable.then(|| Origin::new("root on replica 1", "socket of replica 1"));
-        if command.format() >= STRICT_ACCESS_FORMAT {
-            origin =
-                Some(Origin { actor: Some(Actor::Operator("user 1".into())), ..Origin::new("alice", "192.0.2.1") });
-        }
+        let origin =
+            Some(Origin { actor: Some(Actor::Operator("user 1".into())), ..Origin::new("alice", "192.0.2.1") });
         log.push(Proposal {
-            format: Proposal::format_of(&command, origin.as_ref()),
+            format: quorumscale_state::COMMAND_FORMAT,
             request: RequestId { incarnation: 5, sequence, acknowledged: sequence.saturating_sub(3) },
             deadline: time + Duration::from_secs(10),
             time,
             idempotency_key: repeatable.then(|| "a-key-of-the-client".into()),
             origin,
-            command,
+            envelope: command.into(),
         });
     }
     log
 }
 
-/// Returns more commands of earlier kinds, with the fields and the results that they have since format 10.
-fn strict_access() -> Vec<Command> {
+/// Returns more commands of the same kinds, with their optional fields.
+fn with_options() -> Vec<Command> {
     let (user, later) = (UserId(1), BEGIN + Duration::from_secs(86_400));
     let grace = Some(GracePeriod { started: BEGIN, deadline: later, last_refused: BEGIN, mass_refusal: true });
     let token = RefreshToken {
@@ -348,10 +345,13 @@ fn after(command: &Command) -> Option<Command> {
             shares_name: false,
         }),
         Command::PutProviderUser(_) => Command::RenameUser { id: UserId(1), name: "alicia".into() },
-        Command::RenameUser { .. } => {
-            Command::SetPolicy { text: "{\"acls\": []}".into(), author: "socket".into(), expected_version: Some(0) }
-        }
-        Command::SetPolicy { .. } => Command::CreatePreAuthKey {
+        Command::RenameUser { .. } => Command::PutPolicy {
+            text: "{\"acls\": []}".into(),
+            author: "socket".into(),
+            expected_version: Some(0),
+            restores: None,
+        },
+        Command::PutPolicy { expected_version: Some(0), .. } => Command::CreatePreAuthKey {
             prefix: "0123456789ab".into(),
             hash: SecretHash::of("secret"),
             owner: Owner::User(UserId(1)),
@@ -380,8 +380,8 @@ fn after(command: &Command) -> Option<Command> {
                 expiry: Some(BEGIN + Duration::from_secs(86400)),
                 seed: 7,
                 v4_pools: Vec::new(),
-                renews: false,
-                applies_key: false,
+                renews: Default::default(),
+                applies_key: Default::default(),
                 ephemeral: false,
                 lock: Default::default(),
             },
@@ -602,28 +602,7 @@ fn after(command: &Command) -> Option<Command> {
             used_token: None,
         },
         Command::SetUserAccess { user, .. } => Command::SetUserDisabled { user: *user, disabled: true },
-        // The log continues with `strict_access` and `cluster_wide`.
-        Command::SetUserDisabled { .. }
-        | Command::DeleteUserWithNodes { .. }
-        | Command::EnableNodeExpiry { .. }
-        | Command::ResetNodeName { .. }
-        | Command::RejectNode { .. }
-        | Command::SetNodeOwner { .. }
-        | Command::DecideRoutes { .. }
-        | Command::UpdateOauthClient { .. }
-        | Command::EditFederatedIdentity { .. }
-        | Command::PutIdTokenKey { .. }
-        | Command::AssignReplicaId(_)
-        | Command::EditServices { .. }
-        | Command::EditSettings { .. }
-        | Command::EditPostureAttributes { .. }
-        | Command::RecordClientUpdate { .. }
-        | Command::ReportFileSettings { .. }
-        | Command::EditClientAccess { .. }
-        | Command::EditLock { .. }
-        | Command::EditFunnel { .. }
-        | Command::EditWebhooks { .. }
-        | Command::EditLogStream { .. }
-        | Command::RecordEvents { .. } => return None,
+        // The log continues with `with_options` and `cluster_wide`.
+        _ => return None,
     })
 }

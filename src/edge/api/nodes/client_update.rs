@@ -10,9 +10,7 @@ use crate::rest::shared::StartUpdate;
 use crate::{Options, types};
 use axum::extract::{Path, State};
 use quorumscale_admin::WriteContext;
-use quorumscale_admin::client_update::{
-    ErrorStyle, MAX_VERSION, UpdateError, Updater, check, require_upgraded_cluster, start,
-};
+use quorumscale_admin::client_update::{ErrorStyle, MAX_VERSION, UpdateError, Updater, check, start};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::nodes::health::safe_text;
 use schemars::JsonSchema;
@@ -51,7 +49,7 @@ pub(crate) async fn show(
     ReadState(view): ReadState,
 ) -> Result<Json<ClientUpdate>, OperationError> {
     let node = view.node(node_id(&node)?).ok_or_else(|| OperationError::not_found("node not found"))?;
-    require_upgraded_cluster(&options.cluster, &view, node)?;
+
     let checked = check(&options.cluster, node).await;
     let status = match &checked {
         Ok(Updater { is_running: false, .. }) => ClientUpdateStatus::Ready,

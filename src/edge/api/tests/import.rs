@@ -111,7 +111,12 @@ async fn import_reports_policy_file_mode() {
     assert!(text.contains("no policy is loaded") && text.contains("all traffic would be allowed"), "{text}");
     assert_eq!(world.cluster.view().users().count(), 0, "nothing should be imported without a policy");
 
-    let file = Command::SetPolicy { text: "{}".into(), author: "file on replica 1".into(), expected_version: None };
+    let file = Command::PutPolicy {
+        text: "{}".into(),
+        author: "file on replica 1".into(),
+        expected_version: None,
+        restores: None,
+    };
     world.cluster.write(file).await.unwrap();
     let response = world.ok("POST", "/import", body).await;
     assert!(response["notes"][0].as_str().unwrap().starts_with("the policy is not imported"), "{response}");

@@ -3,7 +3,7 @@
 use super::callers::{Secret, sign_in, text};
 use super::*;
 use quorumscale_cluster::WriteError;
-use quorumscale_state::{ApiKeyId, Credential, InternalCommand, Origin, ProviderReport, ProviderUser, Refused, Role};
+use quorumscale_state::{ApiKeyId, Command, Credential, Origin, ProviderReport, ProviderUser, Refused, Role};
 
 async fn works(world: &World, secret: &Secret) -> bool {
     secret.call(&world.network(), "GET", "/node", Value::Null).await.status == 200
@@ -68,7 +68,7 @@ async fn removing_a_provider_ends_its_sessions_and_keys() {
         let [providers, removed_everywhere] =
             [providers, removed].map(|all| all.iter().map(ToString::to_string).collect());
         let report = ProviderReport { replica: ReplicaId(id), providers, removed_everywhere };
-        world.cluster.submit(Default::default(), InternalCommand::ReportProviders(report)).await.unwrap();
+        world.cluster.submit(Default::default(), Command::ReportProviders(report)).await.unwrap();
     };
     for id in [1, 2] {
         world.cluster.write(Command::ReplicaUp(replica(id, 7))).await.unwrap();

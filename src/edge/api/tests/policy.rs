@@ -71,8 +71,12 @@ async fn file_mode_policy_is_read_only() {
         assert!(text.starts_with("update is disabled for modes other than 'database': "), "{text}");
         assert!(text.contains("edit the file at policy.path"), "{text}");
     }
-    let command =
-        Command::SetPolicy { text: VALID_POLICY.into(), author: "file on replica 1".into(), expected_version: None };
+    let command = Command::PutPolicy {
+        text: VALID_POLICY.into(),
+        author: "file on replica 1".into(),
+        expected_version: None,
+        restores: None,
+    };
     world.cluster.write(command).await.unwrap();
     assert_eq!(world.ok("GET", "/policy", Value::Null).await["policy"], VALID_POLICY);
 }

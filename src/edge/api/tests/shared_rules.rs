@@ -68,7 +68,7 @@ async fn member_cannot_write_a_feature_edit_about_another_user() {
         let write = world
             .cluster
             .acting_as(credential.clone())
-            .submit(Default::default(), quorumscale_state::FeatureEdit::People(edit))
+            .submit(Default::default(), quorumscale_state::Command::People(edit))
             .await;
         let refusal = write.unwrap_err().to_string();
         assert!(refusal.contains("members can only change their own"), "{refusal}");

@@ -2,7 +2,6 @@
 
 use super::v2::Client;
 use super::*;
-use quorumscale_state::Replica;
 
 const ALL: &str = "/tailnet/-/webhooks";
 const URL: &str = "https://Hooks.example.com/services/s3cr3t?a=%2f";
@@ -97,14 +96,4 @@ async fn retry_returns_the_same_secret() {
     other["endpointUrl"] = "https://Hooks.example.com/other".into();
     assert_eq!(create(other).await.status, 409);
     assert_eq!(client.world.cluster.view().webhooks().count(), 1);
-}
-
-#[tokio::test]
-async fn webhooks_wait_for_the_upgrade() {
-    let client = Client::new().await;
-    let old = Replica { command_format: 9, version: "0.2.0".into(), ..replica(2, 1) };
-    client.world.cluster.write(Command::ReplicaUp(old)).await.unwrap();
-    client.world.cluster.add_silent(ReplicaId(2));
-    let (status, text) = client.error("POST", ALL, &new_webhook().to_string()).await;
-    assert!(status == 503 && text.contains("0.2.0"), "{status} {text}");
 }

@@ -50,9 +50,6 @@ const ACTION: &str = "setting policy";
 const HUJSON: &str = "application/hujson";
 const JSON: &str = "application/json";
 
-/// The first command format whose replicas accept the ETag of the formatted policy.
-const CANONICAL_ETAG_FORMAT: u32 = 10;
-
 /// A response that contains a policy, or the reasons why it was rejected.
 struct PolicyResponse(Response);
 
@@ -83,7 +80,7 @@ async fn show(
 ) -> Result<PolicyResponse, OperationError> {
     let text = current(&view);
     if !query.details {
-        return Ok(file(&options, text, request.headers()));
+        return Ok(file(text, request.headers()));
     }
     let diagnosis = diagnose(&options, view.clone(), text.to_owned()).await?;
     let details = json!({
@@ -91,7 +88,7 @@ async fn show(
         "warnings": diagnosis.warnings.iter().map(located).collect::<Vec<_>>(),
         "errors": diagnosis.errors.iter().map(located).collect::<Vec<_>>(),
     });
-    Ok(PolicyResponse(([(header::ETAG, etag(&options, text))], Json(details)).into_response()))
+    Ok(PolicyResponse(([(header::ETAG, canonical_hash(text))], Json(details)).into_response()))
 }
 
 /// Sets the policy. With `If-Match`, fails if the policy has since been changed through any replica.
@@ -113,7 +110,7 @@ async fn set(
             .unwrap_or_default();
         return Ok(rejection(if errors.is_empty() { vec![Diagnostic::general(error)] } else { errors }).await);
     }
-    Ok(file(&options, &text, &headers))
+    Ok(file(&text, &headers))
 }
 
 /// Reads a request body as text. Returns `None` if it is empty.
@@ -164,7 +161,7 @@ pub(super) fn current(view: &View) -> &str {
 }
 
 /// Returns the policy verbatim, unless the client asks for JSON and not for HuJSON.
-fn file(options: &Options, text: &str, headers: &HeaderMap) -> PolicyResponse {
+fn file(text: &str, headers: &HeaderMap) -> PolicyResponse {
     let accepts = |kind: &str| {
         headers.get_all(header::ACCEPT).iter().any(|accept| accept.to_str().is_ok_and(|accept| accept.contains(kind)))
     };
@@ -172,13 +169,8 @@ fn file(options: &Options, text: &str, headers: &HeaderMap) -> PolicyResponse {
         true => (JSON, hujson::strict_json(text)),
         false => (HUJSON, text.to_owned()),
     };
-    let headers = [(header::CONTENT_TYPE, kind.to_owned()), (header::ETAG, etag(options, text))];
+    let headers = [(header::CONTENT_TYPE, kind.to_owned()), (header::ETAG, canonical_hash(text))];
     PolicyResponse((headers, body).into_response())
-}
-
-/// Returns an ETag that every replica accepts, even during a rolling upgrade.
-fn etag(options: &Options, text: &str) -> String {
-    if options.cluster.supports(CANONICAL_ETAG_FORMAT) { canonical_hash(text) } else { hash(text) }
 }
 
 /// Hashes the formatted policy, as `gitops-pusher` does with its local file to detect manual edits.
@@ -193,7 +185,7 @@ fn hash(text: &str) -> String {
 fn matches(expected: &str, text: &str) -> bool {
     match expected {
         "\"ts-default\"" | "ts-default" => text == DEFAULT,
-        // Earlier releases hashed the text as it was set.
+        // A program may also hash its file as it is.
         expected => expected == hash(text) || expected == canonical_hash(text),
     }
 }

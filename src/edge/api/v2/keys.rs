@@ -33,9 +33,6 @@ const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 /// The length of an OAuth client ID. Some consist only of decimal digits, but auth key IDs are never this long.
 const CLIENT_ID_LEN: usize = 12;
 
-/// The first command format with pre-approved keys.
-const PREAPPROVED_FORMAT: u32 = 9;
-
 /// Returns the operations on keys. The required scope depends on the key type.
 pub fn operations() -> Vec<Operation> {
     const KEYS_PATH: &str = "/tailnet/{tailnet}/keys";
@@ -106,11 +103,9 @@ async fn create_auth_key(
 ) -> Result<TailnetKey, OperationError> {
     principal.require(&[ManageAuthKeys])?;
     params.check_fields(AUTH)?;
-    let NewDevices { ephemeral, reusable, preauthorized, .. } = *params.devices();
+    let NewDevices { ephemeral, reusable, preauthorized: preapproved, .. } = *params.devices();
     let tags = tags(params.devices().tags())?;
-    // Many clients always set this flag, and must keep working during a rolling upgrade.
-    let preapproved =
-        preauthorized && options.cluster.view().replicas().all(|replica| replica.command_format >= PREAPPROVED_FORMAT);
+
     let requested = (params.expiry_seconds > 0).then(|| Duration::from_secs(params.expiry_seconds));
     let (expiry, description) = (KeyExpiry::After { requested, default: DEFAULT_LIFETIME }, params.description);
     let new = NewAuthKey { user: KeyUser::Caller, tags, reusable, ephemeral, preapproved, description, expiry };

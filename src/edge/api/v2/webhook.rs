@@ -74,7 +74,6 @@ pub struct WebhookDeliveries {
 
 impl Webhook {
     pub(super) fn new(record: &Record, endpoint_url: String, queue: WebhookQueue) -> Self {
-        let inactive = record.subscriptions.iter().filter(|subscription| subscription.is_inactive());
         Self {
             endpoint_id: record.id.to_string(),
             endpoint_url,
@@ -83,7 +82,7 @@ impl Webhook {
             created: record.created.to_string(),
             last_modified: record.modified.to_string(),
             subscriptions: record.subscriptions.iter().cloned().map(String::from).collect(),
-            inactive_subscriptions: inactive.cloned().map(String::from).collect(),
+            inactive_subscriptions: Vec::new(),
             secret: None,
             status: WebhookStatus {
                 pending_events: queue.pending(),

@@ -511,7 +511,10 @@ async fn funnel_query_names_the_missing_piece() {
     for (command, expected) in [
         (Command::ReplicaUp(testing::replica(2, 1)), "quorumscale funnel enable"),
         (Command::EditFunnel { edit: FunnelEdit::Enable { by: "alice".into() } }, "nodeAttrs"),
-        (Command::SetPolicy { text, author: "alice".into(), expected_version: None }, "no replica listens"),
+        (
+            Command::PutPolicy { text, author: "alice".into(), expected_version: None, restores: None },
+            "no replica listens",
+        ),
         (Command::EditFunnel { edit: report }, r#"{"Complete":true}"#),
     ] {
         world.cluster.write(command).await.unwrap();

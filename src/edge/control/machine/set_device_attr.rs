@@ -104,7 +104,10 @@ mod tests {
             cluster.write(Command::RegisterWithKey { prefix: prefix.clone(), hash, registration }).await.unwrap();
         }
         let text = r#"{"attrConfig": {"custom:a": {"type": "number", "allowSetByNode": true}}}"#.into();
-        cluster.write(Command::SetPolicy { text, author: String::new(), expected_version: None }).await.unwrap();
+        cluster
+            .write(Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None })
+            .await
+            .unwrap();
         let router =
             crate::machine::declared_audit::checked(router(&cluster, Arc::default(), Limits::default()), &cluster);
         (cluster, router)

@@ -8,11 +8,9 @@ use super::testing::{TestResponse, machine_router, post, set_disabled};
 use crate::testing::cluster;
 use axum::Router;
 use http::StatusCode;
-use quorumscale_cluster::{Cluster, Unavailable, WriteError};
-use quorumscale_state::testing::replica;
+use quorumscale_cluster::Cluster;
 use quorumscale_state::{
-    AuthId, Command, Done, Expiry, LoginDecision, Node, NodeId, Owner, RegisterMethod, Replica, SecretHash, Tag, Time,
-    UserId,
+    AuthId, Command, Done, Expiry, LoginDecision, Node, NodeId, Owner, RegisterMethod, SecretHash, Tag, Time, UserId,
 };
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use serde_json::{Value, json};
@@ -181,29 +179,6 @@ async fn reconnect_leaves_node_unchanged() {
 }
 
 #[tokio::test]
-async fn registration_works_in_mixed_cluster() {
-    let world = World::new();
-    let old = Replica { command_format: 7, ..replica(2, 1) };
-    world.cluster.add_silent(old.id);
-    world.write(Command::ReplicaUp(old)).await;
-    let alice = world.user("alice").await;
-    let key = world.key(Owner::User(alice), false, false).await;
-    for text in [key.as_str(), &key, "x"] {
-        assert_logged_in(&register(&world.one, MACHINE, node_key(1), with_key(text)).await, "alice");
-    }
-    let format_8 = world.cluster.write(Command::EndConsoleSession { id: String::new() }).await;
-    assert!(
-        matches!(format_8, Err(WriteError::Unavailable(Unavailable::Mixed { .. }))),
-        "the cluster should still be on the older command format"
-    );
-    let bob = world.user("bob").await;
-    let spent = world.key(Owner::User(bob), false, false).await;
-    register(&world.one, OTHER_MACHINE, node_key(2), with_key(&spent)).await;
-    let response = register(&world.one, MACHINE, node_key(1), with_key(&spent)).await;
-    assert_logged_in(&response, "alice");
-}
-
-#[tokio::test]
 async fn second_node_inherits_home_relay() {
     let world = World::new();
     let (alice, bob) = (world.user("alice").await, world.user("bob").await);
@@ -301,7 +276,7 @@ async fn new_node_uses_policy_ip_pool() {
     let world = World::new();
     let alice = world.user("alice").await;
     let text = r#"{"nodeAttrs": [{"target": ["alice@"], "ipPool": ["100.81.0.0/16"]}]}"#.to_owned();
-    world.write(Command::SetPolicy { text, author: String::new(), expected_version: None }).await;
+    world.write(Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None }).await;
     let key = world.key(Owner::User(alice), false, false).await;
     register(&world.one, MACHINE, node_key(1), with_key(&key)).await;
     assert_eq!(world.only_node().ipv4, Some("100.81.0.1".parse().unwrap()));

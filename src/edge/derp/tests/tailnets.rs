@@ -6,7 +6,7 @@ use quorumscale_cluster::Cluster;
 #[allow(clippy::disallowed_types, reason = "sets up several tailnets")]
 use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_state::tailnets::{NewTailnet, Quotas, TailnetEdit};
-use quorumscale_state::{Command, FeatureEdit, Owner, SecretHash, TailnetId};
+use quorumscale_state::{Command, Owner, SecretHash, TailnetId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -21,7 +21,7 @@ async fn host(root: &Cluster, key: NodeKey) {
         sealed_key: String::new(),
         client: None,
     };
-    root.submit(Default::default(), FeatureEdit::Tailnet(TailnetEdit::Create(Box::new(new)))).await.unwrap();
+    root.submit(Default::default(), Command::Tailnet(TailnetEdit::Create(Box::new(new)))).await.unwrap();
     let auth_key = Command::CreatePreAuthKey {
         prefix: "key3".into(),
         hash: SecretHash::of("secret"),

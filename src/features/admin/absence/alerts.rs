@@ -5,7 +5,7 @@ use crate::{Options, mail};
 use quorumscale_config::key;
 use quorumscale_state::absence::{self, AbsenceEdit};
 use quorumscale_state::outbox::{Message, Topic};
-use quorumscale_state::{FeatureEdit, NodeId, State as View};
+use quorumscale_state::{Command, NodeId, State as View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -59,7 +59,7 @@ impl Watch {
             unwatched: unwatched.into_iter().take(MAX_REPORTED).collect(),
             emails,
         };
-        match options.cluster.submit(Default::default(), FeatureEdit::Absence(edit)).await {
+        match options.cluster.submit(Default::default(), Command::Absence(edit)).await {
             Ok(_) => {
                 reported.iter().for_each(|node| _ = self.changed.remove(node));
                 self.last_report = Some(Instant::now());

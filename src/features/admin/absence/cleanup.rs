@@ -6,7 +6,7 @@ use crate::error::OperationError;
 use quorumscale_cluster::WriteError;
 use quorumscale_config::{duration, key};
 use quorumscale_state::absence::{self, AbsenceEdit};
-use quorumscale_state::{FeatureEdit, Node, Origin, State as View, trash};
+use quorumscale_state::{Command, Node, Origin, State as View, trash};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -84,7 +84,7 @@ pub async fn round(options: &Options, cluster_id: &str, observed: Duration) -> R
     if owners.is_empty() || after.is_zero() {
         return Ok(());
     }
-    let submit = |edit| options.cluster.submit(Origin::new("the cluster", "timer").into(), FeatureEdit::Absence(edit));
+    let submit = |edit| options.cluster.submit(Origin::new("the cluster", "timer").into(), Command::Absence(edit));
     let nodes: Vec<_> = candidates(&view, &Selection::of_owners(&view, &owners)).map(|node| node.id).collect();
     let absent = nodes.iter().copied().filter(|id| absence::observed(&view, *id).is_none()).take(BATCH).collect();
     submit(AbsenceEdit::Observe { cluster: cluster_id.into(), seconds: observed.as_secs(), absent }).await?;

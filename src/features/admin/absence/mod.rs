@@ -78,9 +78,7 @@ fn problem(options: &Options) -> Option<String> {
     let view = options.cluster.view();
     let emails = alerts::recipients(options, &view);
     let (nodes, owners) = (options.setting(key::NODE_OFFLINE_ALERTS_NODES), options.setting(key::NODE_CLEANUP_OWNERS));
-    let problem = if !options.cluster.supports(quorumscale_state::outbox::FORMAT) {
-        "offline alerts and the cleanup of absent nodes wait for the upgrade: see \"quorumscale cluster upgrade\""
-    } else if !nodes.is_empty() && !emails.is_empty() && crate::mail::mailer(options).is_none() {
+    let problem = if !nodes.is_empty() && !emails.is_empty() && crate::mail::mailer(options).is_none() {
         "offline alerts cannot be emailed: set smtp.host"
     } else if !nodes.is_empty() && emails.is_empty() && view.alert_subscribers(AlertKind::NodeOffline).is_empty() {
         "no one receives offline alerts: set node.offline_alerts.emails, or subscribe a webhook to nodeOffline"

@@ -8,7 +8,7 @@ use quorumscale_cluster::WriteError;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::accounts::Account;
 use quorumscale_state::people::throttle::{Attempt, Bucket, BucketKind};
-use quorumscale_state::{FeatureEdit, Refused};
+use quorumscale_state::{Command, Refused};
 use std::time::Duration;
 
 /// An attempt can lose the last place in each of its three sets of buckets to a parallel one.
@@ -36,7 +36,7 @@ pub async fn admit(options: &Options, attempt: &Attempt<'_>) -> Result<(Vec<Buck
         let hash = |key: &str| cluster.derive("sign-in bucket", key.as_bytes());
         let buckets = attempt.buckets(&view, now(cluster, &view), hash).map_err(throttled)?;
         let hasher = hasher(buckets.iter().any(|bucket| bucket.kind() == BucketKind::KnownBrowser))?;
-        match cluster.submit(Default::default(), FeatureEdit::People(PeopleEdit::CountAttempt(buckets.clone()))).await {
+        match cluster.submit(Default::default(), Command::People(PeopleEdit::CountAttempt(buckets.clone()))).await {
             Ok(_) => return Ok((buckets, hasher)),
             Err(WriteError::Refused(Refused::Conflict(_))) => {}
             Err(error) => return Err(OperationError::write("signing in", error)),

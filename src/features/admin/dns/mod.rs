@@ -98,7 +98,7 @@ pub async fn set_domain(
     domain: DnsName,
 ) -> Result<(), OperationError> {
     let host = options.server_url.get().parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
-    // The state machine cannot check this while older releases are members.
+    // The state has the server's name only if it is a stored setting or a replica has reported it.
     if let Some(violation) = host.and_then(|host| check_server_name(domain.as_str(), host)) {
         return Err(OperationError::conflict(violation.to_string()));
     }

@@ -3,7 +3,7 @@
 use crate::error::OperationError;
 use crate::{Options, WriteContext, edit_feature, formats};
 use quorumscale_state::funnel_domains::{self, DomainHost, SetFunnelDomain};
-use quorumscale_state::{DnsName, FeatureEdit, NodeId, State as View};
+use quorumscale_state::{Command, DnsName, NodeId, State as View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -73,13 +73,8 @@ pub async fn set(
     } else if nodes.is_empty() || (1..nodes.len()).any(|at| nodes[..at].contains(&nodes[at])) {
         "needs one or more different nodes"
     } else {
-        edit_feature(
-            options,
-            ctx.0,
-            "setting the domain",
-            FeatureEdit::FunnelDomain(SetFunnelDomain { domain, nodes }),
-        )
-        .await?;
+        edit_feature(options, ctx.0, "setting the domain", Command::FunnelDomain(SetFunnelDomain { domain, nodes }))
+            .await?;
         return Ok(describe(options, &options.cluster.view(), &name).await);
     };
     Err(OperationError::conflict(format!("{name} {problem}")))
@@ -88,7 +83,7 @@ pub async fn set(
 pub async fn delete(options: &Options, ctx: WriteContext, domain: &str) -> Result<(), OperationError> {
     let edit =
         SetFunnelDomain { domain: domain.parse::<DnsName>().map_err(OperationError::not_found)?, nodes: Vec::new() };
-    edit_feature(options, ctx.0, "deleting the domain", FeatureEdit::FunnelDomain(edit)).await.map(drop)
+    edit_feature(options, ctx.0, "deleting the domain", Command::FunnelDomain(edit)).await.map(drop)
 }
 
 async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain {

@@ -3,7 +3,7 @@
 use crate::Options;
 use quorumscale_accounts::mail::Letter;
 use quorumscale_cluster::Concern;
-use quorumscale_state::FeatureEdit;
+use quorumscale_state::Command;
 use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -89,7 +89,7 @@ pub(super) async fn attempt(options: &Options, message: &Message, time_limit: Du
 
 /// Retries until the write succeeds, because a message without a result would be sent again.
 async fn write(options: &Options, edit: OutboxEdit) {
-    while options.cluster.submit(Default::default(), FeatureEdit::Outbox(edit.clone())).await.is_err() {
+    while options.cluster.submit(Default::default(), Command::Outbox(edit.clone())).await.is_err() {
         sleep(WRITE_RETRY).await;
     }
 }

@@ -8,9 +8,7 @@ use crate::secret::{random_hex, seal};
 use quorumscale_accounts::mail::{Mailer, OauthClient, Security};
 use quorumscale_config::key;
 use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit, Topic};
-use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::people::invites::InviteEdit;
-use quorumscale_state::{Caller, FeatureEdit, User};
+use quorumscale_state::{Caller, Command, User};
 use quorumscale_util::boxed;
 use std::time::Duration;
 
@@ -56,11 +54,11 @@ pub fn message(
 
 /// Queues messages, and returns the state of each after a short wait for its first attempt.
 pub async fn send(options: &Options, messages: Vec<Message>) -> Result<Vec<Delivery>, OperationError> {
-    if messages.is_empty() || !options.cluster.supports(outbox::FORMAT) {
-        return futures::future::try_join_all(messages.into_iter().map(|it| send_directly(options, it))).await;
+    if messages.is_empty() {
+        return Ok(Vec::new());
     }
     let (keys, mut applied): (Vec<_>, _) = (messages.iter().map(Message::key).collect(), options.cluster.applied());
-    crate::edit_feature(options, Default::default(), ACTION, FeatureEdit::Outbox(OutboxEdit::Queue(messages))).await?;
+    crate::edit_feature(options, Default::default(), ACTION, Command::Outbox(OutboxEdit::Queue(messages))).await?;
     let deadline = tokio::time::Instant::now() + WAIT;
     let state =
         |key: &String| outbox::get(&options.cluster.view(), key).map_or(Delivery::Queued, |it| it.delivery.clone());
@@ -76,16 +74,6 @@ pub async fn send_or_fail(options: &Options, messages: Vec<Message>) -> Result<(
         Delivery::Failed(error) => Err(OperationError::new(ErrorKind::UpstreamFailed, error)),
         _ => Ok(()),
     })
-}
-
-/// Makes a single attempt, because the data format has no queue until all replicas are upgraded.
-async fn send_directly(options: &Options, message: Message) -> Result<Delivery, OperationError> {
-    if let Topic::Invitation(id) = &message.topic {
-        crate::edit_people(options, Default::default(), ACTION, PeopleEdit::Invite(InviteEdit::Email(id.clone())))
-            .await?;
-    }
-    let delivery = delivery::attempt(options, &message, WAIT).await;
-    Ok(delivery.error().cloned().map_or(delivery, Delivery::Failed))
 }
 
 /// Queues a notice in the background. The console has the same information, so a failure is only logged.

@@ -5,7 +5,7 @@ use crate::error::{ErrorKind, OperationError};
 use crate::{Options, WriteContext, edit_feature};
 use quorumscale_cluster::C2nRequest;
 use quorumscale_state::wake::{self, MacAddress, Wake};
-use quorumscale_state::{FeatureEdit, Node, NodeId, Owner};
+use quorumscale_state::{Command, Node, NodeId, Owner};
 use quorumscale_util::outbound::is_private;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -77,7 +77,7 @@ pub async fn wake(
             via => format!("there is no other online node named {via:?}"),
         }));
     }
-    edit_feature(options, ctx.0, "waking the node", FeatureEdit::Wake(Wake { node: id, address })).await?;
+    edit_feature(options, ctx.0, "waking the node", Command::Wake(Wake { node: id, address })).await?;
     let requests: Vec<_> =
         senders.iter().take(MAX_SENDERS).map(|(_, sender)| send(options, sender, &addresses)).collect();
     let results = futures::future::join_all(requests).await;

@@ -26,7 +26,7 @@ use endpoint::Endpoint;
 use observer::Observer;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, LiveConfig};
-use quorumscale_state::{FEATURE_FORMAT, InternalCommand, ReplicaId};
+use quorumscale_state::{Command, ReplicaId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -102,7 +102,7 @@ async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
     for (service, reason) in [("client_port", &own.client_port), ("relay", &own.relay)] {
         metrics::gauge!("quorumscale_replica_withdrawn", "service" => service).set(u8::from(reason.is_some()));
     }
-    if !cluster.is_leader() || !cluster.supports(FEATURE_FORMAT) {
+    if !cluster.is_leader() {
         return None;
     }
     let members = cluster.peer_addresses();
@@ -121,8 +121,7 @@ async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
                 Some(_) => tracing::warn!(client_port, relay, "withdrawing replica {replica}: it failed its probes"),
                 None => tracing::info!("replica {replica} is no longer withdrawn"),
             }
-            if let Err(error) =
-                cluster.submit(Default::default(), InternalCommand::SetWithdrawal { replica, withdrawal }).await
+            if let Err(error) = cluster.submit(Default::default(), Command::SetWithdrawal { replica, withdrawal }).await
             {
                 tracing::debug!(%error, "cannot record the withdrawal yet");
             }

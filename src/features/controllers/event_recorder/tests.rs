@@ -3,7 +3,7 @@ use quorumscale_cluster::{BackupFailure, BackupStatus, ClusterStatus, LastBackup
 use quorumscale_state::ClusterEventKind::{self as Kind, *};
 use quorumscale_state::Time;
 use quorumscale_state::testing::replica;
-use quorumscale_state::{Allocation, ClusterEvent, Proposal, ReplicaId, RequestId, ServerKeys, Settings, State};
+use quorumscale_state::{Allocation, ClusterEvent, Proposal, ReplicaId, ServerKeys, Settings, State};
 use quorumscale_tailcfg::MachineKey;
 
 const ONE: ReplicaId = ReplicaId(1);
@@ -40,12 +40,7 @@ impl Fixture {
     }
 
     fn write(&mut self, command: Command) {
-        let index = self.state.index() + 1;
-        let request = RequestId { incarnation: 1, sequence: index, acknowledged: 0 };
-        let (format, time) = (command.format(), self.now());
-        let deadline = time + ROUND;
-        let proposal = Proposal { format, request, deadline, time, idempotency_key: None, origin: None, command };
-        self.state.apply(index, &proposal).outcome.unwrap();
+        self.state.apply(self.state.index() + 1, &Proposal::after(&self.state, self.now(), command)).outcome.unwrap();
     }
 
     fn set_up(&mut self, id: u64, is_up: bool) {

@@ -217,7 +217,12 @@ mod tests {
             "tagOwners": {"tag:host": [], "tag:other": [], "tag:shop": []},
             "autoApprovers": {"services": {key: ["tag:host"]}},
         });
-        let set = Command::SetPolicy { text: text.to_string(), author: String::new(), expected_version: None };
+        let set = Command::PutPolicy {
+            text: text.to_string(),
+            author: String::new(),
+            expected_version: None,
+            restores: None,
+        };
         cluster.write(set).await.unwrap();
     }
 
@@ -341,7 +346,8 @@ mod tests {
         tokio::spawn(run(cluster.clone(), Arc::default()));
         hosts_become(&cluster, &[host]).await;
 
-        let unreadable = Command::SetPolicy { text: "{".into(), author: String::new(), expected_version: None };
+        let unreadable =
+            Command::PutPolicy { text: "{".into(), author: String::new(), expected_version: None, restores: None };
         cluster.write(unreadable).await.unwrap();
         let view = cluster.view();
         assert_eq!(decide(&view, &CompiledPolicies::default(), &mut all_services(&view)), None);

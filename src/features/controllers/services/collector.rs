@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 /// How long a node has to respond. During a reconnect storm, the request waits behind the node's first map.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -125,10 +125,7 @@ impl Collector {
                 retry = FIRST_RETRY;
                 continue;
             }
-            if !self.cluster.supports(advertise(node, Advertisement::default()).format()) {
-                sleep(MAX_CLUSTER_RETRY).await;
-                continue;
-            }
+
             let now = Instant::now();
             let turn = limit.reserve(now);
             if turn > now {

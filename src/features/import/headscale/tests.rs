@@ -252,7 +252,6 @@ fn reads_combined_credentials_table() {
     {
         assert!(notes.contains(expected), "{expected}: {notes}");
     }
-    assert_eq!(quorumscale_state::PackedImport::of(import).format(), 8);
 }
 
 #[test]

@@ -61,7 +61,14 @@ async fn infrastructure_never_waits() {
             "recorder": ["tag:recorder"],
         }],
     });
-    tailnet.write(Command::SetPolicy { text: policy.to_string(), author: String::new(), expected_version: None }).await;
+    tailnet
+        .write(Command::PutPolicy {
+            text: policy.to_string(),
+            author: String::new(),
+            expected_version: None,
+            restores: None,
+        })
+        .await;
     let tagged = |tag: &str| Owner::Tags([tag.parse().unwrap()].into());
     let (router, relay) = (tailnet.node("router").await, tailnet.node("relay").await);
     let recorder = tailnet.node_of(tagged("tag:recorder"), "recorder").await;

@@ -20,7 +20,7 @@ fn enable() -> Command {
 /// Returns the command that sets a policy in which alice's nodes have these attributes.
 fn policy(mut policy: Value, attributes: &[&str]) -> Command {
     policy["nodeAttrs"] = json!([{"target": ["alice@"], "attr": attributes}]);
-    Command::SetPolicy { text: policy.to_string(), author: "test".into(), expected_version: None }
+    Command::PutPolicy { text: policy.to_string(), author: "test".into(), expected_version: None, restores: None }
 }
 
 fn run_funnel(tailnet: &Tailnet, id: NodeId, enabled: bool) -> Command {

@@ -4,7 +4,7 @@ use super::*;
 use serde_json::json;
 
 fn policy(text: &str) -> Command {
-    Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None }
+    Command::PutPolicy { text: text.into(), author: String::new(), expected_version: None, restores: None }
 }
 
 #[tokio::test]

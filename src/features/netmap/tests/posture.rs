@@ -18,7 +18,7 @@ fn set_level(node: NodeId, level: Option<i64>) -> Command {
 }
 
 fn set_policy(text: &str) -> Command {
-    Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None }
+    Command::PutPolicy { text: text.into(), author: String::new(), expected_version: None, restores: None }
 }
 
 #[tokio::test]

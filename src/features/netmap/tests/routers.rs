@@ -21,7 +21,14 @@ async fn with_via_routers() -> (Tailnet, Vec<Client>) {
         "tagOwners": {"tag:east": [], "tag:west": []},
         "grants": [{"src": ["autogroup:member"], "dst": [ROUTE], "ip": ["*"], "via": ["tag:east"]}],
     });
-    tailnet.write(Command::SetPolicy { text: policy.to_string(), author: String::new(), expected_version: None }).await;
+    tailnet
+        .write(Command::PutPolicy {
+            text: policy.to_string(),
+            author: String::new(),
+            expected_version: None,
+            restores: None,
+        })
+        .await;
     let mut streams = Vec::new();
     for (name, tag) in [("west", "tag:west"), ("first", "tag:east"), ("second", "tag:east")] {
         let id = tailnet.node_of(Owner::Tags([tag.parse().unwrap()].into()), name).await;
@@ -111,7 +118,7 @@ async fn client_prefers_a_permitted_router_in_its_region() {
     wait_for_router(&mut client, &mut view, SECOND).await;
 
     let text = json!({"grants": [{"src": ["*"], "dst": [ROUTE], "ip": ["*"]}]}).to_string();
-    tailnet.write(Command::SetPolicy { text, author: String::new(), expected_version: None }).await;
+    tailnet.write(Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None }).await;
     serve(&[PRIMARY, FIRST]);
     wait_for_router(&mut client, &mut view, PRIMARY).await;
     move_to_region(&tailnet, LAPTOP, 2).await;

@@ -40,7 +40,7 @@ fn grants(rules: &str) -> Command {
 
 fn policy(sections: &str) -> Command {
     let text = format!(r#"{{"tagOwners": {{"tag:host": [], "tag:other": []}}, {sections}}}"#);
-    Command::SetPolicy { text, author: String::new(), expected_version: None }
+    Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None }
 }
 
 fn named(display_name: &str) -> ServiceSpec {

@@ -80,7 +80,7 @@ async fn new_clients_cache_maps_unless_disabled() {
     assert_eq!((caches_maps(a, 134).await, caches_maps(a, 135).await), (false, true));
     assert!(!caches_maps(ephemeral, 135).await, "ephemeral nodes must not cache maps");
     let text = r#"{"nodeAttrs": [{"target": ["*"], "attr": ["disable-cache-network-maps"]}]}"#.into();
-    tailnet.write(Command::SetPolicy { text, author: String::new(), expected_version: None }).await;
+    tailnet.write(Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None }).await;
     assert!(!caches_maps(a, 135).await);
 }
 
@@ -281,7 +281,9 @@ async fn approved_route_uses_its_router() {
     assert!(message["PeersChanged"][0]["CapMap"].get("suggest-exit-node").is_some(), "{message}");
     let text = r#"{"nodeAttrs": [{"target": ["100.64.0.1"], "attr": ["suggest-exit-node"]}],
         "acls": [{"action": "accept", "src": ["*"], "dst": ["*:*"]}]}"#;
-    tailnet.write(Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None }).await;
+    tailnet
+        .write(Command::PutPolicy { text: text.into(), author: String::new(), expected_version: None, restores: None })
+        .await;
     let message = of_a.next().await;
     assert_eq!(message["PeersChanged"][0]["AllowedIPs"], routes);
     assert!(message["PeersChanged"][0].get("CapMap").is_none(), "{message}");
@@ -327,7 +329,12 @@ async fn peer_attributes_are_sent_and_revoked() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b, c) = (tailnet.node("a").await, tailnet.node("b").await, tailnet.node("c").await);
     let resolve = json!({ "dns-subdomain-resolve": [] });
-    let policy = |text: &str| Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None };
+    let policy = |text: &str| Command::PutPolicy {
+        text: text.into(),
+        author: String::new(),
+        expected_version: None,
+        restores: None,
+    };
     let given =
         r#"{"nodeAttrs": [{"target": ["100.64.0.1"], "attr": ["dns-subdomain-resolve", "randomize-client-port"]}]}"#;
     tailnet.write(policy(given)).await;
@@ -354,7 +361,12 @@ async fn both_ends_agree_on_the_handshake() {
     }
     let tailnet = Tailnet::new(LONG).await;
     let (a, b, _) = (tailnet.node("a").await, tailnet.node("b").await, tailnet.node("c").await);
-    let policy = |text: &str| Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None };
+    let policy = |text: &str| Command::PutPolicy {
+        text: text.into(),
+        author: String::new(),
+        expected_version: None,
+        restores: None,
+    };
     let only_a = json!({"nodeAttrs": [{"target": ["100.64.0.1"], "attr": [DISABLE_HYBRID]}]}).to_string();
     tailnet.write(policy(&only_a)).await;
     let mut other = tailnet.open(b).await;
@@ -380,7 +392,12 @@ async fn client_without_ipv4_gets_only_ipv6_addresses_of_peers() {
     let announced = Hostinfo { routable_ips: vec![subnet], ..hostinfo("a") };
     tailnet.hub.update(NodeUpdate { hostinfo: Some(announced), ..tailnet.update(a) }).await.unwrap();
     let (both, ipv6) = (json!(["100.64.0.2/32", "fd7a:115c:a1e0::2/128"]), json!(["fd7a:115c:a1e0::2/128"]));
-    let policy = |text: &str| Command::SetPolicy { text: text.into(), author: String::new(), expected_version: None };
+    let policy = |text: &str| Command::PutPolicy {
+        text: text.into(),
+        author: String::new(),
+        expected_version: None,
+        restores: None,
+    };
     let disabled = r#"{"nodeAttrs": [{"target": ["100.64.0.1"], "attr": ["disable-ipv4"]}]}"#;
     tailnet.write(policy(disabled)).await;
     let mut client = tailnet.open(a).await;

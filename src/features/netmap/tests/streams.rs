@@ -163,7 +163,12 @@ async fn idle_stream_gets_requested_keep_alives() {
 #[tokio::test]
 async fn looser_policy_adds_peers_and_rules() {
     let cluster = cluster();
-    let set = |text: &str| Command::SetPolicy { text: text.into(), author: "test".into(), expected_version: None };
+    let set = |text: &str| Command::PutPolicy {
+        text: text.into(),
+        author: "test".into(),
+        expected_version: None,
+        restores: None,
+    };
     // The policy could come from a newer release, so all peers are hidden.
     cluster.write(set("unreadable")).await.unwrap();
     let tailnet = Tailnet::on(cluster, LONG, LONG).await;
@@ -196,10 +201,11 @@ async fn stricter_policy_removes_only_hidden_peers() {
     let rule = |from: NodeId, to: NodeId| {
         format!(r#"{{"action": "accept", "src": ["{}"], "dst": ["{}:22"]}}"#, ip(from), ip(to))
     };
-    let set = |rules: &str| Command::SetPolicy {
+    let set = |rules: &str| Command::PutPolicy {
         text: format!(r#"{{"acls": [{rules}]}}"#),
         author: "test".into(),
         expected_version: None,
+        restores: None,
     };
     tailnet.write(set(&rule(a, b))).await;
     let message = at_a.next().await;

@@ -112,7 +112,11 @@ async fn apply_change(tailnet: &Tailnet, kind: u8, a: u8, b: u8) {
     match kind {
         0..=2 => {
             let text = policy(a);
-            drop(tailnet.write(Command::SetPolicy { text, author: String::new(), expected_version: None }).await);
+            drop(
+                tailnet
+                    .write(Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None })
+                    .await,
+            );
         }
         3 | 4 => drop(tailnet.write(Command::SetTags { id, tags: tags(b), policy_version }).await),
         5 => {
@@ -196,7 +200,9 @@ proptest! {
 #[tokio::test]
 async fn backlog_is_distributed_without_full_maps() {
     let tailnet = Tailnet::new(LONG).await;
-    tailnet.write(Command::SetPolicy { text: policy(2), author: String::new(), expected_version: None }).await;
+    tailnet
+        .write(Command::PutPolicy { text: policy(2), author: String::new(), expected_version: None, restores: None })
+        .await;
     let (viewer, renamed) = (tailnet.node("viewer").await, tailnet.node_of(Owner::Tags(tags(0)), "web").await);
     let database = async || tailnet.node_of(Owner::Tags(tags(1)), "db").await;
     let (shown_briefly, shown_at_last) = (database().await, database().await);
@@ -235,7 +241,9 @@ async fn backlog_is_distributed_without_full_maps() {
 async fn shared_sparse_block_tracks_peer_changes() {
     let tailnet = Tailnet::new(LONG).await;
     let bob = tailnet.user("bob").await;
-    tailnet.write(Command::SetPolicy { text: policy(4), author: String::new(), expected_version: None }).await;
+    tailnet
+        .write(Command::PutPolicy { text: policy(4), author: String::new(), expected_version: None, restores: None })
+        .await;
     // Alice's 20 nodes span two blocks, with the peer in the first and the viewer in the second.
     let mut own = Vec::new();
     for n in 0..100 {
@@ -269,7 +277,9 @@ async fn shared_sparse_block_tracks_peer_changes() {
 async fn cached_sparse_block_omits_the_viewer() {
     let tailnet = Tailnet::new(LONG).await;
     let bob = tailnet.user("bob").await;
-    tailnet.write(Command::SetPolicy { text: policy(4), author: String::new(), expected_version: None }).await;
+    tailnet
+        .write(Command::PutPolicy { text: policy(4), author: String::new(), expected_version: None, restores: None })
+        .await;
     // The last of Alice's 17 nodes is alone in its block.
     let mut own = Vec::new();
     for n in 0..85 {
@@ -299,7 +309,7 @@ async fn long_source_lists_are_spliced_correctly() {
     let rules = |port: u16| {
         let rule = |src: &str| json!({"action": "accept", "src": [src], "dst": [format!("alice@:{port}")]});
         let text = json!({"acls": [rule("bob@"), rule("100.64.0.1"), rule("autogroup:member")]}).to_string();
-        Command::SetPolicy { text, author: String::new(), expected_version: None }
+        Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None }
     };
     tailnet.write(rules(22)).await;
     for _ in 0..80 {
@@ -332,10 +342,11 @@ async fn long_source_lists_are_spliced_correctly() {
 async fn policy_change_skips_unaffected_clients() {
     let tailnet = Tailnet::new(LONG).await;
     let (bob, carol) = (tailnet.user("bob").await, tailnet.user("carol").await);
-    let rules = |rest: &str| Command::SetPolicy {
+    let rules = |rest: &str| Command::PutPolicy {
         text: format!(r#"{{"acls": [{{"action": "accept", "src": ["alice@"], "dst": ["bob@:22"]}}{rest}]}}"#),
         author: String::new(),
         expected_version: None,
+        restores: None,
     };
     tailnet.write(rules("")).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node_of(Owner::User(bob), "b").await);

@@ -244,10 +244,7 @@ impl Oidc {
             LoginPurpose::Registration(id) => {
                 self.show_confirmation(&attempt, self.confirmation_token(idp, id, false, &user, &claims)).await
             }
-            // A replica of an earlier release would reject the confirmation, and approves checks without one anyway.
-            LoginPurpose::SshSession(id) if !self.environment.cluster.supports(quorumscale_state::FEATURE_FORMAT) => {
-                self.approve_ssh_check(&id, user.id, &user.provider_id, params.ip).await
-            }
+
             LoginPurpose::SshSession(id) => {
                 self.show_confirmation(&attempt, self.confirmation_token(idp, id, true, &user, &claims)).await
             }

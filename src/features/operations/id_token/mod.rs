@@ -25,9 +25,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// The purpose that the private key is encrypted for.
 const PURPOSE: &str = "id token signing key";
 
-/// The first command format with [`Command::PutIdTokenKey`].
-const KEY_FORMAT: u32 = 10;
-
 /// This replica's access to the signing key.
 pub struct Issuer {
     pub subject: Live<Subject>,
@@ -56,8 +53,6 @@ pub struct Signer {
 /// The reason that the signing key is unavailable.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
-    #[error("ID tokens are unavailable until all replicas are upgraded: \"cluster status\" lists their releases")]
-    UpgradePending,
     #[error("this replica cannot encrypt or decrypt the signing key: check its cluster secret")]
     Encryption,
     #[error("the server is stopping: try again")]
@@ -122,9 +117,6 @@ pub fn url(view: &State, server_url: String) -> String {
 
 /// Generates a signing key in the form that the state stores.
 pub async fn generate_key(cluster: &Cluster, server_url: String) -> Result<IdTokenKey, KeyError> {
-    if !cluster.supports(KEY_FORMAT) {
-        return Err(KeyError::UpgradePending);
-    }
     static WORKERS: Workers = Workers::new("key generations", 1, 16);
     let pkcs8 = WORKERS.run(|| at_low_priority(SigningKey::generate)).await??;
     let key = SigningKey::from_pkcs8(&pkcs8)?;

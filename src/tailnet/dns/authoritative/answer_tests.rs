@@ -253,7 +253,15 @@ fn challenge_is_withdrawn_with_access_or_name() {
         for (sequence, command) in (1..).zip([Command::ReplicaUp(testing::replica(1, 1)), command]) {
             let request = RequestId { incarnation: 2, sequence, acknowledged: 0 };
             let (format, deadline, time) = (COMMAND_FORMAT, Time(9), Time(1));
-            let proposal = Proposal { format, request, deadline, time, idempotency_key: None, origin: None, command };
+            let proposal = Proposal {
+                format,
+                request,
+                deadline,
+                time,
+                idempotency_key: None,
+                origin: None,
+                envelope: command.into(),
+            };
             state.apply(state.index() + 1, &proposal).outcome.unwrap();
         }
         let query = question("_acme-challenge.web.net.example.com.", RecordType::TXT).to_vec().unwrap();

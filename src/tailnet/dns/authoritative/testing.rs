@@ -80,6 +80,7 @@ pub fn apply(state: &mut State, command: Command) {
     let sequence = state.index() + 1;
     let request = RequestId { incarnation: 1, sequence, acknowledged: 0 };
     let (format, deadline, time) = (COMMAND_FORMAT, Time(9), Time(1));
-    let proposal = Proposal { format, request, deadline, time, idempotency_key: None, origin: None, command };
+    let proposal =
+        Proposal { format, request, deadline, time, idempotency_key: None, origin: None, envelope: command.into() };
     state.apply(sequence, &proposal).outcome.expect("a valid command");
 }

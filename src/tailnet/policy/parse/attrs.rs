@@ -90,9 +90,6 @@ fn entry<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Optio
     let errors = document.error_count();
     let mut targets = Vec::new();
     for (text, span) in fields.texts("target") {
-        if text.trim().starts_with("ipset:") {
-            document.uses_new_syntax(span, text);
-        }
         targets.extend(resolve(document, names, (text, span), target).flatten());
     }
     let mut attributes = Vec::new();
@@ -133,7 +130,6 @@ fn app<'a>(
             app.insert(name, connectors::apps(document, names, targets, values));
             continue;
         }
-        document.uses_new_syntax(value, &name);
         if name == VISIBLE_GROUPS {
             values.iter().for_each(|entry| visible_groups::check(document, entry));
             app.insert(name, values.iter().map(json).collect());

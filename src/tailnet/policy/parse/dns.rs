@@ -8,7 +8,7 @@ use super::names::resolve;
 use jsonc_parser::ast::Value;
 use quorumscale_dns::overrides::Overrides;
 use quorumscale_dns::{doh_fault, is_nameserver};
-use quorumscale_state::{DnsName, JOIN_RULES_FORMAT};
+use quorumscale_state::DnsName;
 
 /// A node's map compares it with each target.
 const MAX_TARGETS: usize = 500;
@@ -21,7 +21,7 @@ const TARGETS: [(&str, &str); 4] =
 
 pub(super) fn profiles<'a>(document: &Document<'a>, names: &Names, sections: &mut Fields<'_, '_, 'a>) -> DnsProfiles {
     let mut all = DnsProfiles::default();
-    let Some(section) = sections.take_since(JOIN_RULES_FORMAT, "dns") else { return all };
+    let Some(section) = sections.take("dns") else { return all };
     for (position, entry) in document.list(section, "\"dns\"").iter().enumerate() {
         let Some(mut fields) = Fields::of(document, entry, "an entry of \"dns\"") else { continue };
         let before = (all.targets.len(), document.error_count());

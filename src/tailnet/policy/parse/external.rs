@@ -6,7 +6,7 @@ use super::super::hujson::Document;
 use super::super::sharing::{ExternalSource, ExternalTailnet};
 use super::fields::Fields;
 use jsonc_parser::ast::Value;
-use quorumscale_state::{FEATURE_FORMAT, TailnetId};
+use quorumscale_state::TailnetId;
 use std::collections::BTreeMap;
 
 /// Parses the section. Invalid entries are warnings, so that stored policies stay valid.
@@ -47,10 +47,7 @@ pub(super) fn is_reference(names: &Names, text: &str) -> bool {
 pub(super) fn sources(document: &Document, names: &Names, texts: &[(&str, &Value)]) -> Vec<ExternalSource> {
     let references =
         texts.iter().map(|(text, span)| (text.trim(), *span)).filter(|(text, _)| is_reference(names, text));
-    let parse = |(text, span): (&str, &Value)| {
-        document.needs_format(FEATURE_FORMAT, span, text);
-        document.ok(span, source(document, names, text))
-    };
+    let parse = |(text, span): (&str, &Value)| document.ok(span, source(document, names, text));
     references.filter_map(parse).collect()
 }
 

@@ -38,19 +38,6 @@ impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
         (!matches!(value, Value::NullKeyword(_))).then_some(value)
     }
 
-    /// Records that these fields, even if `null`, are unknown to release 0.2.0.
-    pub fn added_after_0_2(&self, names: &[&str]) {
-        for (name, at) in names.iter().filter_map(|name| Some((name, self.position(name)?))) {
-            self.document.uses_new_syntax(self.members[at].1, name);
-        }
-    }
-
-    /// Takes a field that the releases before a command format reject, even if it is `null`.
-    pub fn take_since(&mut self, format: u32, name: &'static str) -> Option<&'v Value<'a>> {
-        self.position(name).inspect(|at| self.document.needs_format(format, self.members[*at].1, name));
-        self.take(name)
-    }
-
     /// Takes a string field and its location.
     pub fn text(&mut self, name: &'static str) -> Option<(&'v str, &'v Value<'a>)> {
         self.typed(name, "a string", |value| Some((value.as_string_lit()?.value.as_ref(), value)))
@@ -101,7 +88,6 @@ impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
 
     /// Takes a field that Tailscale documents and that can safely be ignored, and warns about it.
     pub fn ignore(&mut self, name: &'static str, reason: &str) {
-        self.added_after_0_2(&[name]);
         if let Some(value) = self.take(name) {
             self.document.warn(value, format_args!("{name:?} has no effect: {reason}"));
         }

@@ -112,7 +112,6 @@ impl<'a> Reader<'_, '_, 'a> {
         } else if let Some(net) = self.hosts.get(target) {
             of((*net).into())
         } else if let Some(range) = prefixed_host().or_else(|| address_range(target)) {
-            self.document.uses_new_syntax(span, target);
             of(range)
         } else {
             let error = match target.split_once(':') {

@@ -90,7 +90,6 @@ fn sections<'a>(
     mut sections: Fields<'_, '_, 'a>,
     expansion: &mut Expansion,
 ) -> Result<Policy, Stopped> {
-    sections.added_after_0_2(&["derpMap", "OneCGNATRoute", "extraDNSRecords", "attrConfig", "externalTailnets"]);
     let mut policy = Policy::default();
     // Parse the definitions first, because rules refer to them.
     let mut names = Names::default();
@@ -137,7 +136,7 @@ fn sections<'a>(
     }
     policy.approvers = sections.take("autoApprovers").and_then(|value| rest::approvers(document, &names, value));
     if let Some(value) = sections.take("tests") {
-        policy.tests = rest::tests(document, &names, value, expansion)?;
+        policy.tests = rest::tests(document, value, expansion)?;
     }
     if let Some(value) = sections.take("sshTests") {
         policy.ssh_tests = rest::ssh_tests(document, &names, value, expansion)?;
@@ -149,7 +148,7 @@ fn sections<'a>(
     sections.finish();
     let postures = policy.rules.iter().flatten().map(|rule| &rule.postures);
     policy.has_postures = postures.chain(policy.ssh.iter().map(|rule| &rule.postures)).any(|list| !list.is_empty());
-    policy.format = document.findings.borrow().new_syntax.keys().copied().max().unwrap_or(0);
+
     policy.add_recorder_access();
     policy.size = expansion.size();
     policy.names = Arc::new(names);

@@ -1,9 +1,8 @@
 //! Resolves the names in a document, suggests corrections, and warns about names that match nothing.
 
-use super::super::alias::{Alias, Names, SHARED, is_synced_group};
+use super::super::alias::{Alias, Names};
 use super::super::hujson::{Document, Reference};
 use jsonc_parser::ast::Value;
-use quorumscale_state::ServiceName;
 use std::fmt::Display;
 
 const AUTOGROUPS: [&str; 12] = [
@@ -44,20 +43,14 @@ pub(super) fn resolve_in<T, E: Display>(
     let parsed = parsed.map_err(|error| document.error(span, format_args!("{error}{}", hint(document, names, text))));
     let parsed = parsed.ok()?;
     match names.alias_or_service(text) {
-        Ok(Alias::Service(name)) => refer_to_service(document, name, span),
+        Ok(Alias::Service(name)) => document.refer(span, Reference::Service(name)),
         Ok(Alias::User(token)) => document.refer(span, Reference::User(token)),
         Ok(Alias::UsersOf(_)) => check_domain(in_ssh, document, text.trim_start_matches("user:*@"), span),
-        Ok(Alias::Host(..)) if text.starts_with("host:") => document.uses_new_syntax(span, text),
-        Ok(_) => check_members(document, names, text, span),
+
+        Ok(_) => check_members(document, text, span),
         Err(_) => {}
     }
     Some(parsed)
-}
-
-/// Records a service's name, which release 0.2.0 rejects.
-pub(super) fn refer_to_service(document: &Document, name: ServiceName, span: &Value) {
-    document.uses_new_syntax(span, &name);
-    document.refer(span, Reference::Service(name));
 }
 
 /// Returns a suffix for an error that suggests a defined name, or an empty string.
@@ -72,17 +65,13 @@ pub(super) fn hint(document: &Document, names: &Names, text: &str) -> String {
 }
 
 /// Warns about a valid group or autogroup that cannot have members on this server.
-pub(super) fn check_members(document: &Document, names: &Names, text: &str, span: &Value) {
-    let reason = match text.strip_prefix("autogroup:") {
-        Some("owner" | SHARED) => return document.uses_new_syntax(span, text),
-        Some("it-admin" | "billing-admin") => "the available roles are admin, network-admin and auditor",
-        None if is_synced_group(text) && !names.groups.contains_key(text) => {
-            return document.uses_new_syntax(span, text);
-        }
-        _ => return,
-    };
-    document.uses_new_syntax(span, text);
-    document.warn(span, format_args!("{text:?} matches no users: {reason}"));
+pub(super) fn check_members(document: &Document, text: &str, span: &Value) {
+    if matches!(text, "autogroup:it-admin" | "autogroup:billing-admin") {
+        document.warn(
+            span,
+            format_args!("{text:?} matches no users: the available roles are admin, network-admin and auditor"),
+        );
+    }
 }
 
 /// Checks the domain of `user:*@` or `localpart:*@`. Tailscale's service compares it case-sensitively.

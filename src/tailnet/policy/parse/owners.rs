@@ -58,12 +58,11 @@ pub(super) fn tag_owners<'a>(
                 Ok(owner) => {
                     match &owner {
                         TagGranter::User(token) => document.refer(span, Reference::User(token.clone())),
-                        _ => check_members(document, names, text, span),
+                        _ => check_members(document, text, span),
                     }
                     owners.push(owner);
                 }
                 Err(_) if text == "autogroup:tagged" => {
-                    document.uses_new_syntax(span, text);
                     document.warn(span, format_args!("{text:?} has no effect as a tag owner: list the tags instead"));
                     // No user has this role. The entry keeps the owners aligned with their text for explanations.
                     owners.push(TagGranter::Role("tagged".into()));

@@ -49,7 +49,6 @@ pub(super) fn postures<'a>(
         }
         let mut conditions = Vec::new();
         for (text, span) in document.strings(value, &format!("postures[{name:?}]")) {
-            note_attribute(document, span, text.trim());
             match condition(text, names) {
                 Ok(condition) => conditions.push(condition),
                 Err(error) => document.error(span, format_args!("postures[{name:?}]: {text:?}: {error}")),
@@ -95,7 +94,6 @@ pub(super) fn of_test<'a>(fields: &mut Fields<'_, '_, 'a>, document: &Document<'
     let members = fields.take("srcPostureAttrs").map(|value| document.members(value, "\"srcPostureAttrs\""));
     let mut posture_attrs = BTreeMap::new();
     for (name, value) in members.unwrap_or_default() {
-        note_attribute(document, value, &name);
         let Some(custom) = document.ok(value, custom_name(&name)) else { continue };
         let attr_value = match value {
             Value::StringLit(text) => AttributeValue::Text(text.value.as_ref().into()),
@@ -113,15 +111,6 @@ pub(super) fn of_test<'a>(fields: &mut Fields<'_, '_, 'a>, document: &Document<'
         }
     }
     MachineAttributes(posture_attrs)
-}
-
-/// Records which releases would reject text that starts with an attribute.
-fn note_attribute(document: &Document, span: &Value, text: &str) {
-    if text.starts_with(PostureName::PREFIX) {
-        document.uses_new_syntax(span, text);
-    } else if text.starts_with(PUBLIC_ADDRESS) {
-        document.needs_format(quorumscale_state::FEATURE_FORMAT, span, text);
-    }
 }
 
 /// Parses the name of a custom attribute. Returns `None` for an attribute that clients report, and rejects all others.

@@ -2,11 +2,11 @@
 
 use super::super::alias::{Alias, AliasError, InvalidAlias, NameKind, Names, UndefinedName, network};
 use super::super::document_rules::{Approver, Approvers, PolicyTest, SshTest};
-use super::super::hujson::Document;
+use super::super::hujson::{Document, Reference};
 use super::expansion::{Expansion, text_entries};
 use super::fields::Fields;
-use super::names::{check_members, refer_to_service, resolve};
-use super::{Stopped, ports, postures};
+use super::names::{check_members, resolve};
+use super::{Stopped, postures};
 use ipnet::IpNet;
 use jsonc_parser::ast::Value;
 use jsonc_parser::common::Ranged;
@@ -66,7 +66,6 @@ pub(super) fn approvers<'a>(document: &Document<'a>, names: &Names, value: &Valu
         }
     }
     let exit = resolve_all(fields.texts("exitNode"));
-    fields.added_after_0_2(&["services"]);
     let services = fields.take("services").map(|value| service_approvers(document, names, value)).unwrap_or_default();
     fields.finish();
     Some(Approvers { routes, exit, services })
@@ -122,7 +121,6 @@ fn approver(names: &Names, text: &str) -> Result<Approver, EntryError> {
 /// Parses `tests`.
 pub(super) fn tests<'a>(
     document: &Document<'a>,
-    names: &Names,
     value: &Value<'a>,
     expansion: &mut Expansion,
 ) -> Result<Vec<PolicyTest>, Stopped> {
@@ -132,14 +130,10 @@ pub(super) fn tests<'a>(
         let destinations = |texts: Vec<(&str, &Value<'a>)>| {
             texts.into_iter().map(|(text, span)| test_destination(document, text, span)).collect()
         };
-        fields.added_after_0_2(&["user", "allow"]);
         let (src, accept) = (fields.either("src", "user"), fields.either("accept", "allow"));
         let (source, span) = fields.text(src).unwrap_or(("", value));
-        check_members(document, names, source, span);
-        let (protocol, span) = fields.text_or_number("proto").unwrap_or(("", value));
-        if ports::protocol(protocol).is_ok_and(|number| number.is_some_and(|number| !ports::has_ports(number))) {
-            document.uses_new_syntax(span, protocol);
-        }
+        check_members(document, source, span);
+        let protocol = fields.text_or_number("proto").map_or("", |(text, _)| text);
         let test = PolicyTest {
             offset: value.start(),
             source: source.into(),
@@ -160,7 +154,7 @@ pub(super) fn tests<'a>(
 /// Copies a test's destination, and records the service that it names. Other problems are reported when the test runs.
 fn test_destination(document: &Document, text: &str, span: &Value) -> String {
     if let Some(name) = text.rsplit_once(':').and_then(|(name, _)| name.parse().ok()) {
-        refer_to_service(document, name, span);
+        document.refer(span, Reference::Service(name));
     }
     text.to_owned()
 }
@@ -181,9 +175,6 @@ pub(super) fn ssh_tests<'a>(
         let mut destinations = Vec::new();
         for (text, span) in fields.texts("dst") {
             let Some(alias) = resolve(document, names, (text, span), ssh_test_destination) else { continue };
-            if matches!(alias, Alias::Group(_)) {
-                document.uses_new_syntax(span, text);
-            }
             destinations.push((text.trim().to_owned(), alias));
         }
         let [accept, deny, check]: [Vec<String>; 3] = ["accept", "deny", "check"].map(|name| owned(fields.texts(name)));

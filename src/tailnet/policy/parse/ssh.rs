@@ -127,8 +127,6 @@ fn recording<'a>(
     fields: &mut Fields<'_, '_, 'a>,
     rule: &Value<'a>,
 ) -> Option<Recording> {
-    // A 0.2.0 replica would keep serving the previous policy, and its clients would not record.
-    fields.added_after_0_2(&["recorder", "enforceRecorder"]);
     let (errors, texts) = (document.error_count(), fields.texts("recorder"));
     let is_enforced = fields.flag("enforceRecorder");
     if texts.len() > MAX_RECORDERS {

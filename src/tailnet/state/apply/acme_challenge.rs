@@ -14,9 +14,7 @@ const MAX_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// Adds a response for the node's own name.
 pub(super) fn put(txn: &mut Transaction, node: NodeId, digest: &AcmeDigest, lifetime: Duration) -> Outcome {
     let record = txn.node(node).ok_or(Refused::NodeNotFound)?;
-    if txn.has_strict_access() {
-        txn.check_certificate_access(record, txn.now())?;
-    }
+    txn.check_certificate_access(record, txn.now())?;
     let mut all = challenges_of(txn, node);
     add(&mut all.challenges, digest, txn.now(), lifetime);
     txn.put::<AcmeChallengeTable>(node, all);

@@ -1,6 +1,6 @@
 //! Creates audit log entries for commands.
 //!
-//! Entries are part of the state hash, so their wording must stay the same as in earlier releases.
+//! Entries are part of the state hash, so new wording needs [`State::has_current_rules`].
 
 use super::super::table::Nodes;
 use super::super::*;
@@ -32,18 +32,13 @@ pub(super) fn record(txn: &mut Transaction, cause: Cause, done: &Done, event: Op
     };
     let is_truncated = [&subject, &detail].iter().any(|text| text.chars().nth(MAX_TEXT).is_some());
     let text = is_truncated.then(|| (printable(&subject).collect(), printable(&detail).collect()));
-    let values = txn.has_join_rules().then(|| {
-        let of_command = cause.command.map(|command| super::audit_values::of(txn, command, done));
-        // A change in another tailnet can add an entry here, which is not about that caller.
-        let of_caller = if origin.actor.is_some() || cause.command.is_some() {
-            txn.caller.values.clone()
-        } else {
-            AuditValues::default()
-        };
-        values.and(of_command.unwrap_or_default()).and(of_caller)
-    });
+    let of_command = cause.command.map(|command| super::audit_values::of(txn, command, done));
+    // A change in another tailnet can add an entry here, which is not about that caller.
+    let is_callers = origin.actor.is_some() || cause.command.is_some();
+    let of_caller = if is_callers { txn.caller.values.clone() } else { AuditValues::default() };
+    let values = values.and(of_command.unwrap_or_default()).and(of_caller);
     // A note that has waited for a quorum has only its text.
-    let values = values.filter(|values| !values.0.is_empty() || !matches!(cause.command, Some(Command::Note(_))));
+    let values = Some(values).filter(|values| !values.0.is_empty() || !matches!(cause.command, Some(Command::Note(_))));
     super::audit_quota::append(txn, cause, done, record, resource, values, text);
 }
 
@@ -193,7 +188,7 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
             let session = txn.console_session(&session.id)?;
             let holder = if session.owner.is_empty() { "somebody" } else { &session.owner };
             let action = if session.is_link() { "console.link" } else { "console.signin" };
-            event(action, Subject::session(&session.id, holder), describe_role(txn, session.nominal_role(txn)))
+            event(action, Subject::session(&session.id, holder), describe_role(session.nominal_role(txn)))
         }
         Command::EndConsoleSession { id } => {
             let session = txn.before().console_session(id)?;
@@ -234,7 +229,7 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
             event("node.rename", Subject::node(txn.before(), *id), format!("now {}", txn.node(*id)?.given_name))
         }
         Command::ShortenExpiry { node_key, expiry, .. } => {
-            let node = txn.node_by_key(node_key).filter(|_| txn.has_strict_access())?;
+            let node = txn.node_by_key(node_key)?;
             let detail = if node.expired { "now".into() } else { format!("at {expiry}") };
             event("node.expire", Subject::node(txn, node.id), detail)
         }
@@ -299,7 +294,6 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
             _ => None,
         },
 
-        Command::SetPolicy { .. } => policy(txn, None),
         Command::PutPolicy { restores, .. } => policy(txn, *restores),
         Command::DecideSshCheck { auth_id, approve, .. } => {
             let check = txn.before().ssh_check(auth_id)?;
@@ -337,7 +331,32 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         | Command::ReportFileSettings { .. }
         | Command::EditClientAccess { .. }
         | Command::RecordEvents { .. }
-        | Command::Tick => None,
+        | Command::Tick
+        | Command::CorrectClock { .. }
+        | Command::SetWithdrawal { .. }
+        | Command::ReportConditions { .. }
+        | Command::FlagDuplicate { .. }
+        | Command::RecordLoginUrl { .. }
+        | Command::PermitTakeover { .. }
+        | Command::ReportProviders(_)
+        | Command::RecordPublicAddresses(_)
+        | Command::MoveLogin { .. } => None,
+
+        // These return their own entries.
+        Command::Trash(_)
+        | Command::Restoration(_)
+        | Command::People(_)
+        | Command::Tailnet(_)
+        | Command::Share(_)
+        | Command::Joining(_)
+        | Command::Usage(_)
+        | Command::Outbox(_)
+        | Command::FunnelDomain(_)
+        | Command::Wake(_)
+        | Command::Absence(_)
+        | Command::DelayWebhook { .. }
+        | Command::NodeNote { .. }
+        | Command::Salted { .. } => None,
     }
 }
 
@@ -427,12 +446,12 @@ fn api_key(key: &ApiKey) -> Subject {
     Subject::new(format!("API key {} ({})", key.id, key.prefix), AuditTarget::ApiKey(key.id), None)
 }
 
-fn describe_role(state: &State, role: Role) -> String {
-    format!("role {}", if state.has_strict_access() { role.name() } else { role.wire_name() })
+fn describe_role(role: Role) -> String {
+    format!("role {}", role.name())
 }
 
 fn api_key_details(state: &State, key: &ApiKey) -> String {
-    let mut parts = vec![describe_role(state, key.role)];
+    let mut parts = vec![describe_role(key.role)];
     parts.extend(key.user.map(|user| format!("depends on {}", user_name(state, user))));
     parts.extend((!key.owner.is_empty()).then(|| format!("owner {}", key.owner)));
     parts.extend(key.expiration.map(|end| format!("until {end}")));

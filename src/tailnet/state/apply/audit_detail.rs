@@ -14,8 +14,8 @@ use super::transaction::Transaction;
 use crate::apply::Cause;
 use serde_json::{Value, json};
 
-/// The tables that format 11 audits, in its order.
-const FORMAT_11: [u8; 16] = [
+/// The tables whose changes an entry lists first, in this order.
+const FIRST: [u8; 16] = [
     Users::NUMBER,
     Nodes::NUMBER,
     PostureAttributeTable::NUMBER,
@@ -101,11 +101,10 @@ fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
     if matches!(command, Some(Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. })) {
         return Vec::new();
     }
-    let later =
-        lifecycle::DECLARATIONS.iter().filter(|table| txn.has_join_rules() && !FORMAT_11.contains(&table.number));
+    let later = lifecycle::DECLARATIONS.iter().filter(|table| !FIRST.contains(&table.number));
     // Only `dns set-domain` changes the base domain without also storing it as a setting.
     let is_repeated = |number| number == SettingsTable::NUMBER && !matches!(command, Some(Command::EditDns { .. }));
-    let tables = FORMAT_11.into_iter().filter(|number| !is_repeated(*number)).filter_map(lifecycle::of).chain(later);
+    let tables = FIRST.into_iter().filter(|number| !is_repeated(*number)).filter_map(lifecycle::of).chain(later);
     let changes = tables.filter_map(|table| table.audit.as_ref()).flat_map(|compare| compare(txn));
     changes.chain(super::audit_policy::changes(txn)).collect()
 }

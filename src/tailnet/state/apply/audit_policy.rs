@@ -28,7 +28,7 @@ struct Outline {
 }
 
 pub(super) fn changes(txn: &Transaction) -> Vec<AuditChange> {
-    if !(txn.touched().policy && txn.has_join_rules()) {
+    if !txn.touched().policy {
         return Vec::new();
     }
     let outlines = [txn.record_before::<PolicyTable>(&()), txn.policy().cloned()];

@@ -20,19 +20,14 @@ pub(super) fn append(
     values: Option<AuditValues>,
     whole_text: Option<(String, String)>,
 ) {
-    if !txn.has_strict_access() {
-        return append_shared(txn, shared_list(txn, cause.command), record);
-    }
     let explicit = cause.origin.and_then(|origin| origin.actor.clone());
     let actor = explicit.or_else(|| actor_of(txn, cause.command, done)).unwrap_or(Actor::Operator(record.by.clone()));
     let list = AuditList::of(&actor);
     let number = numbers(txn, list).next_back().map_or(1, |last| last + 1);
     txn.put::<AuditTable>((list as u64, number), AuditRecord { actor: Some(actor.clone()), ..record });
-    if txn.has_feature_format() {
-        // Members and nodes must not be able to store long text.
-        let text = whole_text.filter(|_| list == AuditList::Administration);
-        super::audit_detail::store(txn, cause, actor.clone(), resource, values, text);
-    }
+    // Members and nodes must not be able to store long text.
+    let text = whole_text.filter(|_| list == AuditList::Administration);
+    super::audit_detail::store(txn, cause, actor.clone(), resource, values, text);
     if let Some(evicted) = txn.indexes.audit.excess(list, actor) {
         if let Some(id) = txn.tables.audit.get(&(list as u64, evicted)).map(|record| record.id) {
             txn.delete::<table::AuditDetails>(&id);
@@ -71,31 +66,4 @@ fn actor_of(txn: &Transaction, command: Option<&Command>, done: &Done) -> Option
 
 fn numbers(state: &State, list: AuditList) -> impl DoubleEndedIterator<Item = u64> + '_ {
     state.tables.audit.range((list as u64, 0)..=(list as u64, u64::MAX)).map(|((_, number), _)| *number)
-}
-
-/// Appends an entry using the pre-0.3.0 rules, under which all actors in a list share one quota.
-fn append_shared(txn: &mut Transaction, list: AuditList, record: AuditRecord) {
-    let first = numbers(txn, list).next();
-    let number = numbers(txn, list).next_back().map_or(1, |last| last + 1);
-    txn.put::<AuditTable>((list as u64, number), record);
-    if let Some(first) = first.filter(|first| number - first >= list.quota()) {
-        txn.delete::<AuditTable>(&(list as u64, first));
-    }
-}
-
-/// Returns the list that releases before 0.3.0 use for a command.
-fn shared_list(txn: &Transaction, command: Option<&Command>) -> AuditList {
-    let is_member_session = |session: &ConsoleSession| {
-        matches!(session.kind, ConsoleSessionKind::Member(_)) && session.nominal_role(txn) == Role::Member
-    };
-    let is_frequent = match command {
-        Some(Command::PutProviderUser(_) | Command::RegisterWithKey { .. } | Command::Logout { .. }) => true,
-        Some(Command::ApproveLogin { method, .. }) => *method == RegisterMethod::Oidc,
-        Some(Command::StartConsoleSession { session, .. }) => is_member_session(session),
-        Some(Command::EndConsoleSession { id }) => {
-            txn.before().console_session(id).is_some_and(|session| is_member_session(session))
-        }
-        _ => false,
-    };
-    if is_frequent { AuditList::Machines } else { AuditList::Administration }
 }

@@ -98,7 +98,6 @@ fn of_people(txn: &Transaction, command: &Command, done: &Done) -> Option<Values
 fn of_tailnet(txn: &Transaction, command: &Command) -> Option<Values> {
     let policy = || Values::of("subject", format!("version {}", txn.policy_version()));
     Some(match command {
-        Command::SetPolicy { .. } => policy(),
         Command::PutPolicy { restores, .. } => policy().with("version", restores.map(|it| it.to_string())),
         Command::EditDns { edit: DnsEdit::AddRecord(DnsRecord { data, public, .. }) } => {
             Values::of("type", data.kind().to_string())

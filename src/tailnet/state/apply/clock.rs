@@ -14,7 +14,7 @@ const KEPT: usize = 16;
 
 /// Starts the history, or adds a jump if this command is much later than the previous one.
 pub(super) fn record_jump(txn: &mut Transaction) {
-    if !txn.has_feature_format() || txn.tailnet().is_some() {
+    if txn.tailnet().is_some() {
         return;
     }
     let to = txn.now();

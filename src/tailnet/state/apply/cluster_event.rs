@@ -6,11 +6,9 @@ use super::transaction::Transaction;
 
 pub(super) fn record(txn: &mut Transaction, events: &[ClusterEvent]) -> Outcome {
     let mut events = events.to_vec();
-    if txn.has_feature_format() {
-        // An event may have waited in a journal while cluster time was corrected.
-        let future = events.iter_mut().filter(|event| event.time > txn.now() + CLOCK_TOLERANCE);
-        future.for_each(|event| event.time = txn.now());
-    }
+    // An event may have waited in a journal while cluster time was corrected.
+    let future = events.iter_mut().filter(|event| event.time > txn.now() + CLOCK_TOLERANCE);
+    future.for_each(|event| event.time = txn.now());
     let after = txn.cluster_history().with(&events);
     if let Some(since) = events.iter().map(|event| event.time).min() {
         super::alerts::publish_history(txn, &after, since);

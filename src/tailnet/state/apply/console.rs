@@ -29,10 +29,7 @@ pub(crate) fn start(txn: &mut Transaction, mut session: ConsoleSession, link: Op
         txn.delete::<ConsoleSessions>(&link.id);
     }
     session.created = txn.now();
-    if !txn.has_strict_access() {
-        txn.put::<ConsoleSessions>(session.id.clone(), session);
-        return Ok(Done::Nothing);
-    }
+
     // The issuer may have been revoked since the request was authenticated.
     let authority = txn.session_authority(&session, txn.now()).ok_or(Refused::CredentialRevoked)?;
     if authority.depth > MAX_DEPTH {

@@ -17,9 +17,9 @@ pub(super) const IDEMPOTENCY_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 const MAX_IDEMPOTENCY_KEYS: usize = 10_000;
 
 /// Applies a proposal, or returns the original outcome if it has already been applied.
-pub(super) fn apply_once<C>(
+pub(super) fn apply_once(
     txn: &mut Transaction,
-    proposal: &Proposal<C>,
+    proposal: &Proposal,
     run: impl FnOnce(&mut Transaction) -> Outcome,
 ) -> Outcome {
     let RequestId { incarnation, sequence, acknowledged } = proposal.request;
@@ -88,13 +88,17 @@ impl State {
 pub(super) fn fingerprint(command: &Command) -> SecretHash {
     let mut command = command.clone();
     match &mut command {
+        Command::Salted { request, .. } => return *request,
+        Command::Tailnet(edit) => {
+            return SecretHash::of(&String::from_utf8_lossy(&table::stored_value(&edit.without_random_values())));
+        }
         Command::ApproveLogin { policy_version, seed, v4_pools, .. } => {
             (*policy_version, *seed) = (0, 0);
             v4_pools.clear();
         }
         Command::EditPostureAttributes { edit } => edit.policy_version = 0,
         Command::SetTags { policy_version, .. } => *policy_version = 0,
-        // The creator is omitted while any member runs an older release, so a retry after an upgrade may add it.
+
         Command::CreatePreAuthKey { note, .. } => note.creator = None,
         Command::StartConsoleSession { session, .. } if session.issuer.is_some() => session.expires = Time::default(),
         Command::EditWebhooks { edit: WebhookEdit::Create { url, .. } } => url.sealed.clear(),

@@ -3,15 +3,14 @@
 //! A stored value takes precedence. Otherwise the replicas' files count, and the most cautious one wins.
 
 use super::transaction::Transaction;
-use crate::table::{ClockTable, FileSettingsTable, UserApproval};
-use crate::trash::{self, TrashEdit, TrashLimits};
+use crate::table::{FileSettingsTable, UserApproval};
+use crate::trash::{self, TrashLimits};
 use crate::*;
 use quorumscale_util::duration;
 
 pub(super) fn reconcile(txn: &mut Transaction) {
-    let is_upgrade = || txn.record_before::<ClockTable>(&()).is_some_and(|clock| clock.format < JOIN_RULES_FORMAT);
     let has_report = || txn.written_keys::<FileSettingsTable>().next().is_some();
-    if !(txn.has_join_rules() && (txn.touched().stored_settings || has_report() || is_upgrade())) {
+    if !(txn.touched().stored_settings || has_report() || crate::migrate::is_converting(txn)) {
         return;
     }
     match requires_approval(txn) {
@@ -41,17 +40,4 @@ fn highest<T: Copy + Ord>(state: &State, key: &str, default: T, parse: fn(&str) 
     let files = state.replicas().filter_map(|replica| state.file_settings(replica.id));
     let in_files = files.map(|file| file.get(key).and_then(|value| parse(&value.summary)).unwrap_or(default));
     state.setting_text(key).and_then(|text| parse(&text)).or(in_files.max()).unwrap_or(default)
-}
-
-impl State {
-    /// Returns the edits that put these settings into effect while a replica still runs 0.4.0.
-    pub fn edits_for_format_11(&self) -> Vec<FeatureEdit> {
-        let (approval, limits) = (requires_approval(self), trash_limits(self));
-        let edits = [
-            (approval != people::requires_approval(self))
-                .then_some(FeatureEdit::People(people::PeopleEdit::RequireApproval(approval))),
-            (limits != trash::limits(self)).then_some(FeatureEdit::Trash(TrashEdit::SetLimits(limits))),
-        ];
-        edits.into_iter().flatten().filter(|_| self.command_format() == FEATURE_FORMAT).collect()
-    }
 }

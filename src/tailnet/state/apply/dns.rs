@@ -79,7 +79,7 @@ pub(super) fn edit(txn: &mut Transaction, edit: &DnsEdit) -> Outcome {
     match edit {
         DnsEdit::AddRecord(record) => {
             add_record(txn, &mut dns, record)?;
-            if txn.has_strict_access() && record.data.target().is_some() {
+            if record.data.target().is_some() {
                 // The new record also extends any chain that ended at its name. Chains that are already too long, which
                 // older releases allowed, must not block unrelated records.
                 let was_valid = |alias: &&DnsRecord| txn.dns().canonical(&alias.name).is_some();
@@ -130,9 +130,6 @@ pub(super) fn remove_nameservers(txn: &mut Transaction, removed: &[Nameserver]) 
 /// Writes the rows that differ. The first edit after an upgrade also moves the records out of the single row in which
 /// older releases keep them.
 fn store(txn: &mut Transaction, mut dns: ManagedDns) {
-    if !txn.has_strict_access() {
-        return txn.put::<DnsTable>((), dns);
-    }
     let records = std::mem::take(&mut dns.records);
     txn.put::<DnsTable>((), dns);
     let stored = txn.dns().clone();
@@ -236,10 +233,8 @@ fn add_nameserver(state: &State, dns: &mut ManagedDns, server: &Nameserver) -> R
 fn set_domain(txn: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, DnsConflict> {
     txn.nodes().try_for_each(|node| names::validate(&node.given_name, domain.as_str()))?;
     let old = txn.settings().cloned().ok_or(DnsConflict::NotBootstrapped)?;
-    if txn.has_strict_access() {
-        txn.nodes().try_for_each(|node| check_moved_node(txn, node, domain))?;
-        txn.services().try_for_each(|service| check_moved_service(txn, &service.name, domain))?;
-    }
+    txn.nodes().try_for_each(|node| check_moved_node(txn, node, domain))?;
+    txn.services().try_for_each(|service| check_moved_service(txn, &service.name, domain))?;
     txn.put::<SettingsTable>((), Settings { base_domain: domain.to_string(), ..Settings::clone(&old) });
     let moved = |name: &DnsName| match name.within(&old.base_domain) {
         None => Ok(name.clone()),
@@ -252,10 +247,8 @@ fn set_domain(txn: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, Dns
             record.data.target().map_or(Ok(record.data.clone()), |target| moved(target).map(RecordData::Cname))?;
         add_record(txn, &mut dns, &DnsRecord { name: moved(&record.name)?, data, public: record.public })?;
     }
-    if txn.has_strict_access() {
-        // The move can join a chain in the old domain to one in the new domain.
-        dns.aliases().try_for_each(|alias| check_chain(&dns, &alias.name))?;
-    }
+    // The move can join a chain in the old domain to one in the new domain.
+    dns.aliases().try_for_each(|alias| check_chain(&dns, &alias.name))?;
     txn.dns().nameservers.iter().try_for_each(|server| add_nameserver(txn, &mut dns, server))?;
     Ok(dns)
 }
@@ -307,15 +300,14 @@ pub(crate) fn check_name(txn: &Transaction, name: &str, owner: Option<NodeId>) -
     if is_record_name(state, name) {
         return Err(NodeConflict::RecordHasName(name).into());
     }
-    if holder.is_some() || !state.has_strict_access() {
+    if holder.is_some() {
         return Ok(());
     }
     if names::is_reserved(name) {
         return Err(NodeConflict::ReservedName(name).into());
     }
     let owner = owner.and_then(|id| state.node(id)).map(|node| &node.owner);
-    let is_entitled = state.has_feature_format() && txn.rank == Rank::Admin
-        || owner.is_some_and(|owner| state.is_former_holder(name, owner));
+    let is_entitled = txn.rank == Rank::Admin || owner.is_some_and(|owner| state.is_former_holder(name, owner));
     if !is_entitled && owner.is_some_and(|owner| state.is_name_withheld(name, owner)) {
         return Err(NodeConflict::WithheldName(name).into());
     }
@@ -330,7 +322,8 @@ pub(crate) fn check_name(txn: &Transaction, name: &str, owner: Option<NodeId>) -
 pub(super) fn is_unavailable(state: &State, label: &str) -> bool {
     is_record_name(state, label)
         || state.service_by_label(label).is_some()
-        || state.has_strict_access() && (names::is_reserved(label) || claim_on_label(state, label).is_some())
+        || names::is_reserved(label)
+        || claim_on_label(state, label).is_some()
 }
 
 /// Returns true if CNAME records point to this label, and nothing else makes it [unavailable](is_unavailable).

@@ -10,7 +10,7 @@ const MAX_NAMES: usize = 10_000;
 
 pub(super) fn remember(txn: &mut Transaction, node: &Node) {
     let is_target = || super::dns::is_only_target(txn, &node.given_name);
-    if !txn.has_feature_format() || matches!(node.owner, Owner::User(_)) && !is_target() {
+    if matches!(node.owner, Owner::User(_)) && !is_target() {
         return txn.delete::<FormerNames>(&node.given_name);
     }
     let former =

@@ -9,7 +9,7 @@ use super::transaction::Transaction;
 /// Handles a replica's new `server_url`, before its report is stored.
 pub(super) fn follow(txn: &mut Transaction, replica: ReplicaId, new: &str) {
     let old = txn.replica_access(replica).map(|access| access.server_url.clone());
-    let Some(old) = old.filter(|old| old != new && txn.has_feature_format()) else { return };
+    let Some(old) = old.filter(|old| old != new) else { return };
     txn.delete::<FormerUrls>(&new.into());
     if is_https(new) && !is_https(&old) {
         // Other replicas make the same change later, when some nodes may have moved already.

@@ -61,7 +61,7 @@ fn accept(
     let invitation = invitation.ok_or(Refused::InvitationNotFound)?;
     if let Some(earlier) = &invitation.admission {
         let is_same_machine = earlier.applicant == admission.applicant && earlier.address == admission.address;
-        let may_retry = !txn.has_strict_access() || earlier.is_in_progress(txn, txn.now());
+        let may_retry = earlier.is_in_progress(txn, txn.now());
         return match is_same_machine && may_retry {
             true => Ok(Done::Nothing),
             false => Err(Refused::InvitationSpent { replica: earlier.replica, address: earlier.address.clone() }),

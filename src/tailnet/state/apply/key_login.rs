@@ -1,5 +1,4 @@
-//! Logins with an auth key (docs/contributing/protocol.md, "Auth keys"). Registrations from before format 8 are
-//! handled by [`register::with_key`].
+//! Logins with an auth key (docs/contributing/protocol.md, "Auth keys").
 
 use super::super::table::PreAuthKeys;
 use super::super::*;
@@ -21,7 +20,7 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
     let is_new_node_key = holder.is_none();
     let active = holder.filter(|node| !node.is_expired(txn.now()));
     let key = match (valid_key(txn, prefix, hash), &active) {
-        (Ok(key), Some(node)) if was_transferred(txn, node, &key) || is_foreign(txn, node, &key) => {
+        (Ok(key), Some(node)) if was_transferred(node, &key) || is_foreign(node, &key) => {
             return keep_node(txn, node, &machine);
         }
         (Ok(key), _) => key,
@@ -48,7 +47,7 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
         return Ok(Done::Node(id));
     };
     // A member's key cannot take over a tagged node or extend an expiry that an admin set.
-    if txn.has_strict_access() && key.is_self_service() && (node.expiry_set_by_admin || node.owner != key.owner) {
+    if key.is_self_service() && (node.expiry_set_by_admin || node.owner != key.owner) {
         return match active {
             Some(_) => keep_node(txn, &node, &machine),
             None => Err(NodeConflict::RenewalNeedsAdmin(&node.given_name).into()),
@@ -78,17 +77,15 @@ fn owned_tags(txn: &Transaction, registration: &Registration) -> Option<Owner> {
 
 /// Returns true if an admin gave the node to another user after it logged in with this key. A container presents its
 /// key on every start, which must neither fail nor undo the transfer.
-fn was_transferred(state: &State, node: &Node, key: &PreAuthKey) -> bool {
+fn was_transferred(node: &Node, key: &PreAuthKey) -> bool {
     let has_other_user = matches!(node.owner, Owner::User(_)) && node.owner != key.owner;
-    state.has_strict_access() && node.auth_key == Some(key.id) && has_other_user
+    node.auth_key == Some(key.id) && has_other_user
 }
 
 /// Returns true if a personal key has nothing to do with a tagged node. Its holder must not get the node's tags merely
 /// by being on its machine. The key that a node joined with before an admin tagged it keeps working.
-fn is_foreign(state: &State, node: &Node, key: &PreAuthKey) -> bool {
-    state.has_feature_format()
-        && matches!((&node.owner, &key.owner), (Owner::Tags(_), Owner::User(_)))
-        && node.auth_key != Some(key.id)
+fn is_foreign(node: &Node, key: &PreAuthKey) -> bool {
+    matches!((&node.owner, &key.owner), (Owner::Tags(_), Owner::User(_))) && node.auth_key != Some(key.id)
 }
 
 /// Repeats the login that consumed a key. The node gets the new node key, but the auth key's options are not applied
@@ -133,7 +130,7 @@ fn node_for_key(
     key: &PreAuthKey,
 ) -> Result<Option<Arc<Node>>, Refused> {
     let nodes: Vec<_> =
-        txn.nodes_of_machine(&registration.machine_key).filter(|node| !is_foreign(txn, node, key)).cloned().collect();
+        txn.nodes_of_machine(&registration.machine_key).filter(|node| !is_foreign(node, key)).cloned().collect();
     let tagged = register::tagged_node(&nodes, &registration.node_key);
     let is_current = |node: &Arc<Node>| node.node_key == registration.node_key;
     let of_user = |user: UserId| nodes.iter().find(|node| node.owner == Owner::User(user)).cloned();

@@ -54,14 +54,14 @@ pub(super) fn create_pre_auth_key(
         revoked: None,
         preapproved: kind.preapproved,
     };
-    if txn.has_strict_access() && key.is_self_service() {
+    if key.is_self_service() {
         super::self_service::make_room_for_key(txn, &key)?;
     }
     if key.note.disposable {
         super::disposable_keys::check_room(txn)?;
     }
-    // Replicas that run 0.2.0 don't count uses, and would diverge.
-    if txn.has_strict_access() && key.reusable {
+
+    if key.reusable {
         txn.put::<AuthKeyUses>(key.id, 0);
     }
     txn.put::<PreAuthKeys>(key.id, key.clone());

@@ -105,8 +105,7 @@ pub(super) fn approve(txn: &mut Transaction, id: &AuthId, approval: Approval) ->
 /// Returns the authority of the caller that approves a login. Only the admin socket and an identity provider's login have
 /// no role, and the method distinguishes those two.
 fn registrant(txn: &Transaction, method: RegisterMethod) -> Registrant {
-    let credential =
-        txn.caller.credential.as_ref().filter(|it| txn.has_join_rules() && !matches!(it, Credential::Verified(_)));
+    let credential = txn.caller.credential.as_ref().filter(|it| !matches!(it, Credential::Verified(_)));
     match (credential.map(Credential::is_admin), method) {
         (Some(true), _) | (None, RegisterMethod::Cli) => Registrant::Admin,
         (Some(false), _) | (None, RegisterMethod::Oidc) => Registrant::User,
@@ -143,9 +142,8 @@ fn node_for_login(txn: &Transaction, login: &PendingLogin, approval: &Approval) 
     let nodes: Vec<_> = txn.nodes_of_machine(&login.machine_key).cloned().collect();
     let of_user = nodes.iter().find(|node| node.owner == Owner::User(approval.user)).cloned();
     // The user owns the tags that the login requests, so a node with the same tags needs no permit.
-    let is_permitted = |node: &Arc<Node>| {
-        !txn.has_feature_format() || node.owner == *approval.owner || txn.may_take_over(node, &login.id, approval.user)
-    };
+    let is_permitted =
+        |node: &Arc<Node>| node.owner == *approval.owner || txn.may_take_over(node, &login.id, approval.user);
     let tagged = register::tagged_node(&nodes.into_iter().filter(is_permitted).collect::<Vec<_>>(), &login.node_key);
     match approval.owner {
         Owner::User(_) => of_user.or(tagged),

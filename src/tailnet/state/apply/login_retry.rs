@@ -15,8 +15,7 @@ const RETRY_WINDOW: Duration = Duration::from_secs(5 * 60);
 
 /// Allows retries of the login that has just given a node its node key, if that login consumed `key`.
 pub(super) fn allow(txn: &mut Transaction, id: NodeId, key: &PreAuthKey) {
-    // Replicas that run 0.2.0 refuse these retries, and would diverge.
-    if txn.has_strict_access() && !key.reusable {
+    if !key.reusable {
         let deadline = txn.now() + RETRY_WINDOW;
         txn.put::<LoginRetryDeadlines>(id, deadline);
     }

@@ -32,7 +32,7 @@ mod id_token;
 mod import;
 mod invitation;
 mod key_login;
-pub(super) mod key_owners;
+
 pub(super) mod keys;
 mod lock;
 mod lock_audit;
@@ -65,6 +65,7 @@ pub(super) mod webhooks;
 mod wireguard;
 
 use super::*;
+use crate::command::encoding::Form;
 use crate::refusal::NodeConflict;
 pub use invitation::INVITATION_KEPT;
 use joining::superseded::Attempt;
@@ -75,14 +76,14 @@ pub(crate) use transaction::{Transaction, Write};
 pub use webhooks::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
 
 /// See [`State::apply`].
-pub(super) fn apply(state: &mut State, index: u64, proposal: &AnyProposal) -> (Applied, HostedChanges) {
+pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> (Applied, HostedChanges) {
     assert!(index > state.index(), "command {index} applied after {}", state.index());
     let mut txn = Transaction::begin(state, index, proposal.time, proposal.format);
     let outcome = dedupe::apply_once(&mut txn, proposal, |txn| {
-        let Envelope { tailnet, command, .. } = &proposal.command;
+        let Envelope { tailnet, command, .. } = &proposal.envelope;
         let run = if tailnet.is_default() { run_request } else { tailnets::apply::run };
         let done = txn.attempt(|txn| run(txn, proposal))?;
-        Attempt::of(command).filter(|_| txn.has_join_rules()).inspect(|attempt| attempt.supersede_others(txn));
+        Attempt::of(command).inspect(|attempt| attempt.supersede_others(txn));
         Ok(done)
     });
     txn.finish(outcome)
@@ -90,10 +91,10 @@ pub(super) fn apply(state: &mut State, index: u64, proposal: &AnyProposal) -> (A
 
 impl State {
     /// Refuses a command without running it, because it panics. Its retries get the same refusal.
-    pub fn skip(&mut self, index: u64, proposal: &AnyProposal) -> Applied {
+    pub fn skip(&mut self, index: u64, proposal: &Proposal) -> Applied {
         // The step to a new format may be the part that panics.
         let mut txn = Transaction::begin(self, index, proposal.time, 0);
-        let (kind, tailnet) = (proposal.command.command.kind(), proposal.command.tailnet);
+        let (kind, tailnet) = (proposal.envelope.command.name(), proposal.envelope.tailnet);
         let by = proposal.origin.as_ref().map_or("the cluster", |origin| &origin.by);
         let event = audit::event(SKIPPED, format!("log entry {index}"), format!("{kind} by {by} in tailnet {tailnet}"));
         audit::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
@@ -120,7 +121,7 @@ const SKIPPED: &str = "cluster.skipped";
 pub(crate) struct Cause<'a> {
     /// `None` for a change that is not audited.
     pub origin: Option<&'a Origin>,
-    /// `None` for a feature's edit, whose effects follow only from the records that it wrote.
+    /// `None` for a [`Form::Edit`], whose effects follow only from the records that it wrote.
     pub command: Option<&'a Command>,
 }
 
@@ -144,8 +145,8 @@ impl Edited {
 }
 
 /// Runs a command in its own tailnet, unless its caller has lost the right to it or it is a retry.
-pub(crate) fn run_request(txn: &mut Transaction, proposal: &AnyProposal) -> Outcome {
-    let (Envelope { caller, command, .. }, origin) = (&proposal.command, proposal.origin.as_ref());
+pub(crate) fn run_request(txn: &mut Transaction, proposal: &Proposal) -> Outcome {
+    let (Envelope { caller, command, .. }, origin) = (&proposal.envelope, proposal.origin.as_ref());
     if caller.credential.as_ref().is_some_and(|credential| !credential.is_valid(txn, txn.now())) {
         return Err(Refused::CredentialRevoked);
     }
@@ -155,72 +156,54 @@ pub(crate) fn run_request(txn: &mut Transaction, proposal: &AnyProposal) -> Outc
     (txn.rank, txn.caller) = (transaction::Rank::of(origin, caller.credential.as_ref()), caller.clone());
     let run = |txn: &mut Transaction| {
         let member = caller.credential.as_ref().and_then(|credential| credential.member(txn));
-        if member.is_some_and(|member| !command.rules(txn).members.includes(member)) {
+        if member.is_some_and(|member| !command::rules::of(command, txn).members.includes(member)) {
             return Err(NodeConflict::NotOwnResource.into());
         }
-        match command {
-            AnyCommand::Core(command) => run_with_effects(txn, origin, command),
-            AnyCommand::Edit(edit) => {
-                let edited = edit.apply(txn)?;
-                add_effects(txn, Cause { origin: origin.filter(|_| edited.audit.is_some()), command: None }, edited)
-            }
-            AnyCommand::Internal(command) => run_internal(txn, proposal.time, command),
-        }
+        run_with_effects(txn, origin, proposal.time, command)
     };
-    match (&proposal.idempotency_key, command) {
-        (Some(key), AnyCommand::Core(command)) => {
-            dedupe::apply_with_idempotency_key(txn, key, dedupe::fingerprint(command), run)
-        }
-        (Some(key), AnyCommand::Edit(edit)) => dedupe::apply_with_idempotency_key(txn, key, edit.fingerprint(), run),
-        (None, _) | (_, AnyCommand::Internal(_)) => run(txn),
+    match proposal.idempotency_key.as_ref().filter(|_| !command.is_observation()) {
+        Some(key) => dedupe::apply_with_idempotency_key(txn, key, dedupe::fingerprint(command), run),
+        None => run(txn),
     }
 }
 
-fn run_internal(txn: &mut Transaction, time: Time, command: &InternalCommand) -> Outcome {
-    match command {
-        InternalCommand::MoveLogin { auth_id, to } => tailnets::apply::move_login(txn, auth_id, *to),
-        InternalCommand::RecordPublicAddresses(addresses) => posture::record_addresses(txn, addresses),
-        InternalCommand::CorrectClock { observer } => clock::correct(txn, time, *observer),
-        InternalCommand::SetWithdrawal { replica, withdrawal } => {
-            tailnets::apply::for_each(txn, &mut |txn| client_access::withdraw(txn, *replica, withdrawal));
-            client_access::withdraw(txn, *replica, withdrawal)
+/// Runs a command and the rules that follow its writes. `time` is the proposal's, which can be behind the state's.
+pub(crate) fn run_with_effects(
+    txn: &mut Transaction,
+    origin: Option<&Origin>,
+    time: Time,
+    command: &Command,
+) -> Outcome {
+    let edited = run(txn, time, command)?;
+    match command.form() {
+        Form::Bare => {
+            if txn.has_hosted() {
+                tailnets::apply::follow(txn, command);
+            }
+            add_effects(txn, Cause { origin, command: Some(command) }, edited)
         }
-        InternalCommand::ReportConditions { group, begun, ended } => alerts::report(txn, *group, begun, ended),
-        InternalCommand::ReportProviders(report) => provider::report(txn, report),
-        InternalCommand::PermitTakeover { node, permit } => login::permit_takeover(txn, *node, permit),
-        InternalCommand::FlagDuplicate { session } => session::flag_duplicate(txn, *session),
-        InternalCommand::RecordLoginUrl { node, is_former } => {
-            former_url::record_use(txn, *node, *is_former);
-            Ok(Done::Nothing)
+        Form::Edit => {
+            add_effects(txn, Cause { origin: origin.filter(|_| edited.audit.is_some()), command: None }, edited)
         }
+        Form::Observation => Ok(edited.done),
     }
-}
-
-pub(crate) fn run_with_effects(txn: &mut Transaction, origin: Option<&Origin>, command: &Command) -> Outcome {
-    let done = run(txn, command)?;
-    if txn.has_hosted() {
-        tailnets::apply::follow(txn, command);
-    }
-    add_effects(txn, Cause { origin, command: Some(command) }, Edited { done, ..Edited::UNAUDITED })
 }
 
 fn add_effects(txn: &mut Transaction, cause: Cause, Edited { done, audit: event }: Edited) -> Outcome {
     funnel::protect_ingresses(txn)?;
     // These rules follow the records that were written, so they cover every command.
-    if txn.has_feature_format() {
-        Features::reconcile(txn, cause, &done)?;
-        setting_rules::check(txn, cause.command)?;
-        if txn.touched().policy {
-            retired_tags::reconcile(txn);
-        }
-        if txn.has_hosted() {
-            tailnets::apply::check_claims(txn)?;
-        }
-        if txn.tailnet().is_none() {
-            sharing::deliver(txn)?;
-        }
+    Features::reconcile(txn, cause, &done)?;
+    setting_rules::check(txn, cause.command)?;
+    if txn.touched().policy {
+        retired_tags::reconcile(txn);
     }
-    if let Some(command) = cause.command.filter(|_| txn.has_strict_access()) {
+    if txn.has_hosted() {
+        tailnets::apply::check_claims(txn)?;
+    }
+    if txn.tailnet().is_none() {
+        sharing::deliver(txn)?;
+    }
+    if let Some(command) = cause.command {
         console::end_revoked(txn, command);
     }
     lock_nodes::reconcile(txn, cause.command, &done);
@@ -230,12 +213,12 @@ fn add_effects(txn: &mut Transaction, cause: Cause, Edited { done, audit: event 
     Ok(done)
 }
 
-fn run(txn: &mut Transaction, command: &Command) -> Outcome {
+fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, Refused> {
     let may_come_first = matches!(command, Command::Bootstrap { .. } | Command::ReplicaUp(_) | Command::Tick);
-    if txn.settings().is_none() && !may_come_first {
+    if txn.settings().is_none() && !may_come_first && command.is_bare() {
         return Err(Refused::NotBootstrapped);
     }
-    match command {
+    let outcome = match command {
         Command::Bootstrap { settings, keys } => cluster::bootstrap(txn, settings, keys),
         Command::WrapDataKey { wrapped_data_key } => cluster::wrap_data_key(txn, wrapped_data_key),
         Command::ReplicaUp(replica) => cluster::replica_up(txn, replica),
@@ -280,10 +263,7 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::UseApiKeys(ids) => keys::use_api_keys(txn, ids),
         Command::Note(_) => Ok(Done::Nothing),
 
-        Command::RegisterWithKey { prefix, hash, registration } if registration.applies_key => {
-            key_login::log_in(txn, prefix, hash, registration)
-        }
-        Command::RegisterWithKey { prefix, hash, registration } => register::with_key(txn, prefix, hash, registration),
+        Command::RegisterWithKey { prefix, hash, registration } => key_login::log_in(txn, prefix, hash, registration),
         Command::StartLogin(login) => login::start(txn, login),
         Command::StartBoundedLogin { login, per_source, in_all } => {
             login::start_bounded(txn, login, *per_source, *in_all)
@@ -329,7 +309,6 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::ReleaseAddresses { prefix } => fixed_addresses::release(txn, *prefix),
         Command::BackfillIps { seed } => nodes::backfill_ips(txn, *seed),
 
-        Command::SetPolicy { text, author, expected_version } => policy::set(txn, text, author, *expected_version),
         Command::PutPolicy { text, author, expected_version, restores } => {
             policy::put(txn, text, author, *expected_version, *restores)
         }
@@ -359,5 +338,42 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::EditWebhooks { edit } => webhooks::edit(txn, edit),
         Command::RecordEvents { events } => cluster_event::record(txn, events),
         Command::Tick => tick::tick(txn),
-    }
+
+        Command::Trash(edit) => return edit.apply(txn),
+        Command::Restoration(edit) => return edit.apply(txn),
+        Command::People(edit) => return edit.apply(txn),
+        Command::Tailnet(edit) => return edit.apply(txn),
+        Command::Share(edit) => return edit.apply(txn),
+        Command::Joining(edit) => return Ok(edit.apply(txn)),
+        Command::Outbox(edit) => return edit.apply(txn),
+        Command::Absence(edit) => return edit.apply(txn),
+        Command::Wake(edit) => return edit.apply(txn),
+        Command::FunnelDomain(edit) => return edit.apply(txn),
+        Command::Usage(report) => return Ok(report.apply(txn)),
+        Command::DelayWebhook { id, seconds } => return Ok(webhooks::delay(txn, *id, *seconds)),
+        Command::NodeNote { node, note } => {
+            let subject = audit::Subject { text: note.subject.clone(), ..audit::Subject::node(txn, *node) };
+            return Ok(Edited::audited(Done::Nothing, &note.action, subject, &note.detail));
+        }
+        Command::Salted { salt, edit, .. } => {
+            return Ok(Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? });
+        }
+
+        Command::MoveLogin { auth_id, to } => tailnets::apply::move_login(txn, auth_id, *to),
+        Command::RecordPublicAddresses(addresses) => posture::record_addresses(txn, addresses),
+        Command::CorrectClock { observer } => clock::correct(txn, time, *observer),
+        Command::SetWithdrawal { replica, withdrawal } => {
+            tailnets::apply::for_each(txn, &mut |txn| client_access::withdraw(txn, *replica, withdrawal));
+            client_access::withdraw(txn, *replica, withdrawal)
+        }
+        Command::ReportConditions { group, begun, ended } => alerts::report(txn, *group, begun, ended),
+        Command::ReportProviders(report) => provider::report(txn, report),
+        Command::PermitTakeover { node, permit } => login::permit_takeover(txn, *node, permit),
+        Command::FlagDuplicate { session } => session::flag_duplicate(txn, *session),
+        Command::RecordLoginUrl { node, is_former } => {
+            former_url::record_use(txn, *node, *is_former);
+            Ok(Done::Nothing)
+        }
+    };
+    Ok(Edited { done: outcome?, audit: None })
 }

@@ -36,10 +36,9 @@ pub(super) fn shorten_expiry(
 }
 
 pub(super) fn set_expiry_as_admin(txn: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
-    let is_strict = txn.has_strict_access();
     txn.edit_node(id, |node| {
-        node.expiry_switch = switch_after(node, expiry).filter(|_| is_strict);
-        node.expiry_set_by_admin = is_strict && expiry != Expiry::Never;
+        node.expiry_switch = switch_after(node, expiry);
+        node.expiry_set_by_admin = expiry != Expiry::Never;
     })?;
     set_expiry(txn, id, expiry)
 }
@@ -143,10 +142,10 @@ pub(super) fn set_tags(txn: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>, 
     if policy_version != txn.policy_version() {
         return Err(Refused::Stale);
     }
-    let (is_strict, now) = (txn.has_strict_access(), txn.now());
+    let now = txn.now();
     txn.edit_node(id, |node| {
         // As in Headscale, an expiry that an admin set on a tagged node survives a change of tags.
-        if matches!(node.owner, Owner::User(_)) && !(is_strict && node.is_expired(now)) {
+        if matches!(node.owner, Owner::User(_)) && !node.is_expired(now) {
             node.expiry = None;
             node.expiry_set_by_admin = false;
             node.expired = false;

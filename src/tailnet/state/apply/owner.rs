@@ -13,7 +13,7 @@ pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     if node.owner == owner {
         return Ok(Done::Node(id));
     }
-    let is_same_person = txn.has_join_rules() && !txn.merged.is_empty();
+    let is_same_person = !txn.merged.is_empty();
     if !is_same_person {
         super::users::check_enabled(txn, user)?;
     }
@@ -23,7 +23,7 @@ pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     }
     let expiry = node.expiry.or_else(|| first_expiry(txn, &node));
     super::login_retry::end(txn, id);
-    if txn.has_feature_format() && !is_same_person {
+    if !is_same_person {
         super::posture::clear(txn, id);
     }
     txn.edit_node(id, |node| (node.owner, node.expiry) = (owner, expiry))?;

@@ -9,13 +9,6 @@ const MAX_KEPT: usize = 100;
 /// The maximum total size of earlier policies, which are part of every snapshot.
 const MAX_KEPT_BYTES: usize = 16 << 20;
 
-/// Replaces the policy without keeping history, as the first release did.
-pub(super) fn set(txn: &mut Transaction, text: &str, author: &str, expected_version: Option<u64>) -> Outcome {
-    check_version(txn, expected_version)?;
-    let policy = next(txn, text, author, None);
-    replace(txn, policy)
-}
-
 /// Replaces the policy and adds the previous one to the history. Unchanged text does not create a new version.
 pub(crate) fn put(
     txn: &mut Transaction,

@@ -18,7 +18,7 @@ pub(super) fn edit(txn: &mut Transaction, edit: &PostureEdit) -> Outcome {
         if edit.by_node.is_some_and(|key| key != node.node_key) {
             return Err(Refused::NodeKeyUnknown);
         }
-        if edit.by_node.is_some() && txn.authorize_write(node, txn.now()).is_err() {
+        if edit.by_node.is_some() && txn.authorize(node, txn.now()).is_err() {
             return Err(Refused::CredentialRevoked);
         }
         let attributes = updated(txn, id, update, edit)?;

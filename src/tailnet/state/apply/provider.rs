@@ -18,18 +18,12 @@ pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
         let reason = "the provider gave no identity".into();
         return Err(Refused::InvalidUserName { name: String::new(), reason });
     }
-    if txn.has_join_rules() {
-        return people::identity::log_in(txn, new, &txn.caller.providers.clone());
-    }
-    Ok(Done::User(store(txn, new, Default::default())))
+    people::identity::log_in(txn, new, &txn.caller.providers.clone())
 }
 
 /// Stores a login's profile. `inherited` applies to a new user.
 pub(crate) fn store(txn: &mut Transaction, new: &ProviderUser, inherited: people::admission::Inherited) -> User {
-    let mut existing = txn.user_by_provider_id(&new.provider_id).cloned();
-    if existing.is_none() && !txn.has_join_rules() {
-        existing = people::directory::link(txn, new).and_then(|id| txn.user(id).cloned());
-    }
+    let existing = txn.user_by_provider_id(&new.provider_id).cloned();
     let id = match &existing {
         Some(user) => user.id,
         None => UserId(txn.update_counters(|c| {
@@ -91,7 +85,7 @@ fn choose_email(txn: &Transaction, new: &ProviderUser, existing: Option<&User>) 
     let Some(email) = &new.email else { return stored.into() };
     let has_same_address = |user: &User| user.provider_id != new.provider_id && user.holds_provider_address(email);
     let is_new = !email.eq_ignore_ascii_case(stored);
-    if is_new && txn.has_strict_access() && txn.users().any(|user| has_same_address(user)) {
+    if is_new && txn.users().any(|user| has_same_address(user)) {
         return String::new();
     }
     email.clone()
@@ -103,11 +97,7 @@ fn choose_name(txn: &Transaction, id: UserId, new: &ProviderUser, existing: Opti
     let is_free = |name: &String| users::validate(name).is_ok() && !refers_to_other_user(txn, id, name, false);
     let is_allowed =
         |name: &String| users::validate(name).is_ok() && !refers_to_other_user(txn, id, name, new.shares_name);
-    // A name that looks like an email address must follow the address. Since format 12, it has already been released.
-    let is_kept = |user: &&User| match txn.has_join_rules() {
-        true => !people::addresses::is_numbered(&user.name),
-        false => !user.name.contains('@') || new.email.as_ref() == Some(&user.name),
-    };
+    let is_kept = |user: &&User| !people::addresses::is_numbered(&user.name);
     if let Some(user) = existing.filter(is_kept).filter(|_| people::person(txn, id).keeps_name) {
         return user.name.clone();
     }

@@ -1,6 +1,6 @@
 //! Registers nodes with an auth key or an approved login.
 
-use super::super::table::{Nodes, PreAuthKeys};
+use super::super::table::Nodes;
 use super::super::*;
 use super::transaction::Transaction;
 use super::{login_retry, nodes, session};
@@ -13,59 +13,6 @@ use std::time::Duration;
 /// How long a newly registered ephemeral node has to send its first poll before it counts as inactive. Clients normally
 /// poll within seconds, but may have to wait for a reachable server.
 const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// Applies an auth key registration from before format 8. Newer ones are handled by
-/// [`log_in`](super::key_login::log_in).
-///
-/// A machine that registers again unchanged, such as a container that runs `up --authkey` on every start, is accepted
-/// even if the key is no longer valid, as long as the key exists. It gains no access and its expiry is not extended. A
-/// valid key renews the expiry if the registration has `renews` set.
-pub(super) fn with_key(txn: &mut Transaction, prefix: &str, hash: &SecretHash, registration: &Registration) -> Outcome {
-    let key = txn.pre_auth_key_by_prefix(prefix).filter(|key| key.hash.is(hash));
-    let key = key.cloned().ok_or(Refused::AuthKeyInvalid)?;
-    let existing = node_for_key(txn, &registration.machine_key, &registration.node_key, &key.owner)?;
-    check_node_key(txn, registration.node_key, registration.machine_key, existing.as_deref())?;
-    if existing.is_none() || !registration.renews {
-        check_request_tags(&registration.hostinfo, existing.as_deref())?;
-    }
-
-    let machine = JoiningMachine::from(registration);
-    let checked = check_key(txn, &key);
-    if let Some(node) = existing.as_ref().filter(|node| is_unchanged(txn, node, registration, &key)) {
-        // A tagged node has no expiry unless an admin set one.
-        let renews = registration.renews && matches!(node.owner, Owner::User(_));
-        if !renews || checked.is_err() {
-            let requested_expiry = registration.expiry.filter(|_| renews);
-            return refresh(txn, node.id, &machine, requested_expiry);
-        }
-    }
-    checked?;
-    if !key.reusable {
-        txn.put::<PreAuthKeys>(key.id, PreAuthKey { used: true, ..PreAuthKey::clone(&key) });
-    }
-    let options = RegistrationOptions {
-        // A tagged node keeps its tags regardless of the key.
-        owner: match &existing {
-            Some(node) if matches!(node.owner, Owner::Tags(_)) => node.owner.clone(),
-            _ => key.owner.clone(),
-        },
-        method: RegisterMethod::AuthKey,
-        registrant: Registrant::AuthKey,
-        auth_key: Some(key.id),
-        ephemeral: key.ephemeral || registration.ephemeral,
-    };
-    let id = match existing {
-        Some(node) => renew(txn, node.id, &machine, options)?,
-        None => create(
-            txn,
-            registration.machine_key,
-            &machine,
-            options,
-            AddressSeed { seed: registration.seed, v4_pools: &registration.v4_pools },
-        )?,
-    };
-    Ok(Done::Node(id))
-}
 
 /// The values that a registering client supplies.
 pub(super) struct JoiningMachine<'a> {
@@ -113,17 +60,13 @@ impl RegistrationOptions {
 
     /// Returns true if these options approve a node that is waiting for approval.
     pub fn approve(&self, state: &State, node: &Node) -> bool {
-        let key_may_approve = match state.has_strict_access() {
-            true => node.never_approved,
-            false => self.auth_key != node.auth_key,
-        };
-        node.awaits_approval && self.are_approved(state) && (self.auth_key.is_none() || key_may_approve)
+        node.awaits_approval && self.are_approved(state) && (self.auth_key.is_none() || node.never_approved)
     }
 
     /// Returns true if a machine needs approval when it joins with these options. A machine whose approval was revoked
     /// cannot bypass this by logging in as another owner.
     fn need_approval(&self, state: &State, machine: &MachineKey) -> bool {
-        if state.has_strict_access() && is_revoked(state, machine) {
+        if is_revoked(state, machine) {
             return self.registrant != Registrant::Admin;
         }
         state.requires_approval() && !self.are_approved(state)
@@ -156,11 +99,11 @@ pub(super) fn create(
     options: RegistrationOptions,
     address_seed: AddressSeed,
 ) -> Result<NodeId, Refused> {
-    if txn.has_strict_access() && options.are_self_service(txn) {
+    if options.are_self_service(txn) {
         super::self_service::check_node_limit(txn, &options.owner)?;
     }
     let awaits_approval = options.need_approval(txn, &machine_key);
-    let never_approved = awaits_approval && txn.has_strict_access() && !is_revoked(txn, &machine_key);
+    let never_approved = awaits_approval && !is_revoked(txn, &machine_key);
     let id = NodeId(txn.update_counters(|c| {
         c.nodes += 1;
         c.nodes
@@ -219,15 +162,15 @@ pub(super) fn renew(
     let expiry = expiry(txn, &options.owner, machine);
     let idle_since = (options.ephemeral && !txn.is_online(id)).then(|| first_poll_due(txn));
     let old = txn.node(id).cloned().ok_or(Refused::NodeNotFound)?;
-    let changes_owner = txn.has_strict_access() && old.owner != options.owner;
-    if changes_owner && txn.has_join_rules() && options.are_self_service(txn) {
+    let changes_owner = old.owner != options.owner;
+    if changes_owner && options.are_self_service(txn) {
         super::self_service::check_node_limit(txn, &options.owner)?;
     }
     let awaits_approval = match changes_owner {
         true => options.need_approval(txn, &old.machine_key),
         false => old.awaits_approval && !options.approve(txn, &old),
     };
-    let never_approved = awaits_approval && txn.has_strict_access() && !is_revoked(txn, &old.machine_key);
+    let never_approved = awaits_approval && !is_revoked(txn, &old.machine_key);
     login_retry::end(txn, id);
     if let Some(key) = options.auth_key.filter(|key| old.auth_key != Some(*key)) {
         super::keys::count_use(txn, key);
@@ -276,44 +219,10 @@ pub(super) fn check_node_key(
     }
 }
 
-/// Returns the machine's existing node that a registration for `owner` applies to.
-fn node_for_key(
-    txn: &Transaction,
-    machine: &MachineKey,
-    node_key: &NodeKey,
-    owner: &Owner,
-) -> Result<Option<Arc<Node>>, Refused> {
-    let nodes: Vec<_> = txn.nodes_of_machine(machine).cloned().collect();
-    let tagged = tagged_node(&nodes, node_key);
-    match owner {
-        Owner::User(_) => Ok(nodes.iter().find(|node| node.owner == *owner).cloned().or(tagged)),
-        Owner::Tags(_) if tagged.is_some() => Ok(tagged),
-        Owner::Tags(_) if nodes.len() > 1 => Err(Refused::AmbiguousOwnership),
-        Owner::Tags(_) => Ok(nodes.into_iter().next()),
-    }
-}
-
 /// Returns a machine's tagged node. If there are several, prefers the one with this node key, and then the oldest.
 pub(super) fn tagged_node(nodes: &[Arc<Node>], node_key: &NodeKey) -> Option<Arc<Node>> {
     let tagged = || nodes.iter().filter(|node| matches!(node.owner, Owner::Tags(_)));
     tagged().find(|node| node.node_key == *node_key).or_else(|| tagged().next()).cloned()
-}
-
-/// Rejects requested tags, unless the node already has them. With an auth key, only the key can grant tags.
-fn check_request_tags(hostinfo: &Hostinfo, existing: Option<&Node>) -> Result<(), Refused> {
-    let has = |tag: &String| match existing.map(|node| &node.owner) {
-        Some(Owner::Tags(tags)) => tags.iter().any(|own| own.as_str() == tag),
-        _ => false,
-    };
-    if hostinfo.request_tags.iter().all(has) {
-        return Ok(());
-    }
-    Err(Refused::TagsNotPermitted(format!("[{}]", hostinfo.request_tags.join(" "))))
-}
-
-fn is_unchanged(txn: &Transaction, node: &Node, registration: &Registration, key: &PreAuthKey) -> bool {
-    let converts = matches!((&node.owner, &key.owner), (Owner::User(_), Owner::Tags(_)));
-    node.node_key == registration.node_key && !node.is_expired(txn.now()) && !converts
 }
 
 /// Updates a node that registered again unchanged. `requested_expiry` replaces its expiry only if it is earlier.
@@ -375,7 +284,7 @@ pub(super) fn expiry(txn: &Transaction, owner: &Owner, machine: &JoiningMachine)
     let default = txn.settings().map(|settings| settings.node_expiry).filter(|expiry| !expiry.is_zero());
     let limit = machine.provider_expiry.filter(|time| *time > now).or(default.map(|expiry| now + expiry));
     match (machine.expiry.filter(|time| *time > now), limit) {
-        (Some(requested), Some(limit)) if txn.has_strict_access() => Some(requested.min(limit)),
+        (Some(requested), Some(limit)) => Some(requested.min(limit)),
         (requested, limit) => requested.or(limit),
     }
 }

@@ -13,7 +13,7 @@ const MAX_REJECTIONS: usize = 1000;
 
 /// Replaces a node's approved routes, and remembers the exit route that the list only implies.
 pub(super) fn replace_approved(txn: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>) -> Outcome {
-    match normalize(routes).difference(routes).find(|route| is_exit(route) && txn.has_feature_format()) {
+    match normalize(routes).difference(routes).find(|route| is_exit(route)) {
         Some(implied) => txn.put::<table::ImpliedRoutes>(id, *implied),
         None => txn.delete::<table::ImpliedRoutes>(&id),
     }
@@ -35,7 +35,7 @@ pub(super) fn decide(txn: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>
     let (node, routes) = (txn.node(id).cloned().ok_or(Refused::NodeNotFound)?, normalize(routes));
     node.check_advertised(&routes)?;
     if approve {
-        return set_approved(txn, id, &with_approved(txn, &node, &routes));
+        return set_approved(txn, id, &with_approved(&node, &routes));
     }
     txn.edit_node(id, |node| {
         node.approved_routes.retain(|route| !routes.contains(route));
@@ -69,14 +69,14 @@ pub(super) fn approve(
         return Err(Refused::Stale);
     }
     let mut added = &normalize(routes) - &node.rejected_routes;
-    added.retain(|route| !txn.has_feature_format() || !node.overlaps_rejected_route(route));
-    set_approved(txn, id, &with_approved(txn, node, &added))
+    added.retain(|route| !node.overlaps_rejected_route(route));
+    set_approved(txn, id, &with_approved(node, &added))
 }
 
 /// Returns a node's approved routes and `added`. Approvals outlast the advertisement until there are too many.
-fn with_approved(txn: &Transaction, node: &Node, added: &BTreeSet<IpNet>) -> BTreeSet<IpNet> {
+fn with_approved(node: &Node, added: &BTreeSet<IpNet>) -> BTreeSet<IpNet> {
     let all = &node.approved_routes | added;
-    if all.len() > MAX_ANNOUNCED && txn.has_join_rules() { &all & &normalize(&node.hostinfo.routable_ips) } else { all }
+    if all.len() > MAX_ANNOUNCED { &all & &normalize(&node.hostinfo.routable_ips) } else { all }
 }
 
 /// Records probe results. Failures in sessions that have since closed are ignored.

@@ -152,7 +152,7 @@ fn track_online_status(txn: &mut Transaction, node: NodeId) {
 fn remove_host(txn: &mut Transaction, node: NodeId) {
     txn.delete::<Advertisements>(&node);
     // Otherwise, a rejected node could get the policy's approval by losing its tag for a moment.
-    if txn.has_join_rules() && txn.node(node).is_some() {
+    if txn.node(node).is_some() {
         return revoke_approvals(txn, node);
     }
     for name in txn.services_deciding_on(node).cloned().collect::<Vec<_>>() {

@@ -27,9 +27,7 @@ pub(super) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
     if txn.tailnet().is_some() && edit.values.contains_key(setting_names::DNS_EXTRA_RECORDS) {
         txn.tables.configured_dns_names.clone().keys().for_each(|key| txn.delete::<table::ConfiguredDnsNames>(key));
     }
-    if let Some(Some(StoredValue::Json(records))) = edit.values.get(setting_names::DNS_EXTRA_RECORDS)
-        && txn.has_feature_format()
-    {
+    if let Some(Some(StoredValue::Json(records))) = edit.values.get(setting_names::DNS_EXTRA_RECORDS) {
         super::dns::reserve_names(txn, records);
     }
     txn.put::<SettingsVersion>((), edit.version + 1);

@@ -84,11 +84,9 @@ pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool, by: &str
 /// Checks that both ends of the session have access to the tailnet.
 fn check_access(txn: &Transaction, check: &SshCheck) -> Result<(), Refused> {
     let mut nodes = [check.source, check.destination].into_iter().filter_map(|id| txn.node(id));
-    match nodes.find(|node| txn.authorize_write(node, txn.now()).is_err()) {
-        Some(node) if txn.has_strict_access() => {
-            Err(NodeConflict::NoAccess { id: node.id, node: &node.given_name }.into())
-        }
-        _ => Ok(()),
+    match nodes.find(|node| txn.authorize(node, txn.now()).is_err()) {
+        Some(node) => Err(NodeConflict::NoAccess { id: node.id, node: &node.given_name }.into()),
+        None => Ok(()),
     }
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct Transaction<'a> {
     /// Indexed by stored key.
     written: BTreeMap<Vec<u8>, WrittenRecord>,
     touched: WriteSet,
-    /// Who proposed the command. Only the rules of format 11 and later may depend on it.
+    /// Who proposed the command.
     pub caller: Caller,
     pub rank: Rank,
     /// The users that this command has merged into others.
@@ -127,13 +127,10 @@ impl<'a> Transaction<'a> {
     }
 
     fn advance_clock(&mut self) {
-        let had_join_rules = self.has_join_rules();
+        let format = self.command_format();
         self.put::<ClockTable>((), self.clock);
         super::clock::record_jump(self);
-        if self.has_join_rules() && !had_join_rules {
-            people::issuance::bind_earlier_labels(self);
-            people::identity::schedule_links(self);
-        }
+        crate::migrate::convert(self, format);
     }
 
     /// Returns the cluster's time for this command.
@@ -245,7 +242,7 @@ impl<'a> Transaction<'a> {
 
     /// Returns an ID for a new record. A tailnet that 0.4.0 moved to a younger cluster can already have later ones.
     pub fn new_id(&self, is_taken: impl Fn(u64) -> bool) -> u64 {
-        (self.serial()..).find(|id| !(self.has_join_rules() && is_taken(*id))).unwrap_or_default()
+        (self.serial()..).find(|id| !is_taken(*id)).unwrap_or_default()
     }
 
     /// Updates the counters.
@@ -460,7 +457,7 @@ impl<'a> Transaction<'a> {
             disco_key: old.disco_key != new.disco_key,
             key: (old.node_key, old.expiry, old.expired) != (new.node_key, new.expiry, new.expired)
                 || super::lock_nodes::has_new_signature(self, id),
-            record: !same_record(self, old, new)
+            record: !same_record(old, new)
                 || (old.awaits_approval, before.is_authorized(old)) != (new.awaits_approval, self.is_authorized(new))
                 || (old.rejected, &old.rejected_routes) != (new.rejected, &new.rejected_routes)
                 || self.login_deadline_changed(new)
@@ -471,7 +468,7 @@ impl<'a> Transaction<'a> {
 }
 
 /// Returns true if the differences between two versions of a node don't require resending the whole record to peers.
-fn same_record(state: &State, old: &Node, new: &Node) -> bool {
+fn same_record(old: &Node, new: &Node) -> bool {
     let shown = |node: &Node| (node.ipv4, node.ipv6, node.cap_ver, node.machine_key, node.created);
     let (a, b) = (&old.hostinfo, &new.hostinfo);
     shown(old) == shown(new)
@@ -480,6 +477,5 @@ fn same_record(state: &State, old: &Node, new: &Node) -> bool {
         && old.given_name == new.given_name
         && (&a.hostname, &a.os, &a.ipn_version) == (&b.hostname, &b.os, &b.ipn_version)
         && (&a.routable_ips, &a.request_tags) == (&b.routable_ips, &b.request_tags)
-        // Older releases update the node's version when the hash of its services changes.
-        && (a.json == b.json || state.has_strict_access() && old.differs_only_in_services_hash(new))
+        && (a.json == b.json || old.differs_only_in_services_hash(new))
 }

@@ -59,10 +59,6 @@ pub(crate) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) ->
     user.access.disabled &= disabled;
     if disabled {
         console::end_all_of(txn, id);
-        // Before format 12, links from "console --owner NAME" were tied to the user only by that label.
-        let by_label = !txn.has_join_rules();
-        let matches_user = |owner: &str| by_label && !owner.is_empty() && (owner == user.name || owner == user.email);
-        console::keep_newest(txn, 0, |session| session.issuer == Some(Issuer::Socket) && matches_user(&session.owner));
     }
     put_access(txn, user.clone());
     Ok(Done::User(user))
@@ -73,9 +69,7 @@ pub(super) fn put_access(txn: &mut Transaction, user: User) {
     let id = user.id;
     // Their clients show a warning during a grace period.
     let grace = |state: &State| state.refresh_token(id).and_then(|token| token.grace);
-    let is_same = txn.has_join_rules()
-        && grace(txn) == grace(txn.before())
-        && txn.before().user(id).is_some_and(|before| **before == user);
+    let is_same = grace(txn) == grace(txn.before()) && txn.before().user(id).is_some_and(|before| **before == user);
     txn.put::<Users>(id, user);
     let nodes: Vec<_> = txn.nodes_of_user(id).take_while(|_| !is_same).map(|node| node.id).collect();
     nodes.into_iter().for_each(|node| txn.touch_node(node));
@@ -84,9 +78,7 @@ pub(super) fn put_access(txn: &mut Transaction, user: User) {
 /// Rejects the login if the user is disabled.
 pub(crate) fn check_enabled(state: &State, id: UserId) -> Result<(), Refused> {
     match state.user(id) {
-        Some(user) if state.has_strict_access() && user.is_disabled() => {
-            Err(UserConflict::Disabled { user: &user.name, id }.into())
-        }
+        Some(user) if user.is_disabled() => Err(UserConflict::Disabled { user: &user.name, id }.into()),
         _ => Ok(()),
     }
 }

@@ -95,9 +95,7 @@ fn capture_node(txn: &mut Transaction, id: NodeId, actor: Option<&str>) {
         for webhook in subscribers(txn, NodeKeyExpiringInOneDay) {
             let reported_until = txn.webhook_queue(webhook).expiry_reported_until;
             // A client can shorten its expiry any number of times.
-            let is_repeat = txn.has_feature_format()
-                && actor.is_none()
-                && old_expiry.is_some_and(|old| expiry < old && old <= reported_until);
+            let is_repeat = actor.is_none() && old_expiry.is_some_and(|old| expiry < old && old <= reported_until);
             if expiry <= reported_until && !is_repeat {
                 report_expiring_key(txn, webhook, &new);
             }

@@ -133,7 +133,6 @@ fn notify(txn: &mut Transaction, id: u64, kind: WebhookEventKind) {
 /// caused the new one. Such events also cannot fill more than half of a queue for one owner.
 pub(super) fn enqueue(txn: &mut Transaction, id: u64, event: WebhookEvent) {
     if let WebhookSubject::Node { owner, .. } = &event.subject
-        && txn.has_feature_format()
         && txn.rank == Rank::Other
     {
         let of_owner = txn.indexes.queued_node_events.get(&(id, owner.clone())).copied().unwrap_or(0);

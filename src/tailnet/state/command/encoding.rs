@@ -7,6 +7,59 @@ use serde::de::{DeserializeSeed, EnumAccess, Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use strum::VariantNames;
 
+/// How a command is stored, and what is added to its own effect.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Form {
+    /// Stored without a wrapper. Its audit entry is derived from the command, in `apply/audit.rs`.
+    Bare,
+    /// Stored in [`Wrapper::Edit`]. Its module returns the audit entry.
+    Edit,
+    /// Stored without a wrapper. It has no caller, audit entry or idempotency key, and no rules follow its writes.
+    Observation,
+}
+
+impl Command {
+    /// Returns true for the commands with which replicas record what they observe.
+    pub fn is_observation(&self) -> bool {
+        self.form() == Form::Observation
+    }
+
+    /// Returns true for the commands whose caller is stored only if they are audited.
+    pub fn is_bare(&self) -> bool {
+        self.form() == Form::Bare
+    }
+
+    pub(crate) fn form(&self) -> Form {
+        use Command::*;
+        match self {
+            Trash(_)
+            | Restoration(_)
+            | People(_)
+            | Tailnet(_)
+            | Share(_)
+            | Joining(_)
+            | Usage(_)
+            | Outbox(_)
+            | FunnelDomain(_)
+            | Wake(_)
+            | Absence(_)
+            | DelayWebhook { .. }
+            | NodeNote { .. }
+            | Salted { .. } => Form::Edit,
+            CorrectClock { .. }
+            | SetWithdrawal { .. }
+            | ReportConditions { .. }
+            | FlagDuplicate { .. }
+            | RecordLoginUrl { .. }
+            | PermitTakeover { .. }
+            | ReportProviders(_)
+            | RecordPublicAddresses(_)
+            | MoveLogin { .. } => Form::Observation,
+            _ => Form::Bare,
+        }
+    }
+}
+
 #[derive(Serialize, Deserialize, VariantNames)]
 enum Wrapper<Inner, Edit> {
     InTailnet { tailnet: TailnetId, operator: Option<OperatorAccess>, command: Hosted<Inner> },
@@ -29,24 +82,23 @@ enum Hosted<Inner> {
 #[serde(untagged)]
 enum Local<'a> {
     Core(&'a Command),
-    Internal(&'a InternalCommand),
-    Wrapped(Wrapper<&'a Command, &'a FeatureEdit>),
+    Observation(&'a Command),
+    Wrapped(Wrapper<&'a Command, &'a Command>),
     Nested(Box<Wrapper<Self, ()>>),
 }
 
 impl Serialize for Envelope {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Caller { credential, operator, owns_tags_at, providers, values } = self.caller.clone();
-        let local = match (&self.command, credential, owns_tags_at) {
-            (AnyCommand::Core(command), None, None) => Local::Core(command),
-            (AnyCommand::Core(command), Some(credential), _) => {
-                Local::Wrapped(Wrapper::AsCaller { credential, command })
-            }
-            (AnyCommand::Core(command), None, Some(policy_version)) => {
+        let command = &self.command;
+        let local = match (command.form(), credential, owns_tags_at) {
+            (Form::Bare, None, None) => Local::Core(command),
+            (Form::Bare, Some(credential), _) => Local::Wrapped(Wrapper::AsCaller { credential, command }),
+            (Form::Bare, None, Some(policy_version)) => {
                 Local::Wrapped(Wrapper::WithOwnedTags { policy_version, command })
             }
-            (AnyCommand::Edit(edit), credential, _) => Local::Wrapped(Wrapper::Edit { credential, edit }),
-            (AnyCommand::Internal(command), ..) => Local::Internal(command),
+            (Form::Edit, credential, _) => Local::Wrapped(Wrapper::Edit { credential, edit: command }),
+            (Form::Observation, ..) => Local::Observation(command),
         };
         let local = match providers.is_empty() {
             true => local,
@@ -59,7 +111,7 @@ impl Serialize for Envelope {
         let command = match local {
             _ if self.tailnet.is_default() => return local.serialize(serializer),
             Local::Core(_) => Hosted::Core(local),
-            Local::Internal(_) | Local::Wrapped(_) | Local::Nested(_) => Hosted::Feature(local),
+            Local::Observation(_) | Local::Wrapped(_) | Local::Nested(_) => Hosted::Feature(local),
         };
         Wrapper::<_, ()>::InTailnet { tailnet: self.tailnet, operator, command }.serialize(serializer)
     }
@@ -71,7 +123,7 @@ impl<'de> Deserialize<'de> for Envelope {
     }
 }
 
-/// Chooses a command's type by the name of its variant.
+/// Tells a wrapper from a command by the name of its variant.
 struct ByName;
 
 impl<'de> Visitor<'de> for ByName {
@@ -84,13 +136,11 @@ impl<'de> Visitor<'de> for ByName {
     fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<Envelope, A::Error> {
         let (name, content) = data.variant::<String>()?;
         let variant = EnumAccessDeserializer::new(Variant(&name, content));
-        if InternalCommand::NAMES.contains(&&*name) {
-            return InternalCommand::deserialize(variant).map(Into::into);
-        }
+
         if !Wrapper::<(), ()>::VARIANTS.contains(&&*name) {
             return Command::deserialize(variant).map(Into::into);
         }
-        Ok(match Wrapper::<Envelope, FeatureEdit>::deserialize(variant)? {
+        Ok(match Wrapper::<Envelope, Command>::deserialize(variant)? {
             Wrapper::InTailnet { tailnet, operator, command: Hosted::Core(inner) | Hosted::Feature(inner) } => {
                 if tailnet.is_default() || !inner.tailnet.is_default() {
                     return Err(Error::custom("a command must name exactly one hosted tailnet"));
@@ -127,7 +177,7 @@ impl<'de, Content: serde::de::VariantAccess<'de>> EnumAccess<'de> for Variant<'_
 }
 
 // These are not generic, so other crates don't compile the encoding again.
-impl AnyProposal {
+impl Proposal {
     pub fn decode(json: &[u8]) -> serde_json::Result<Self> {
         serde_json::from_slice(json)
     }

@@ -1,5 +1,5 @@
 //! Declares where each command applies, who may write it, what it costs, and whether it is still written when resources
-//! run out. `format` assigns its format, and `apply/audit.rs` its audit entry.
+//! run out.
 //!
 //! The matches have no wildcard arms, so a new command does not compile until it is classified.
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
@@ -117,24 +117,14 @@ impl Envelope {
     /// Returns the command's rules, given the state of the default tailnet.
     pub fn rules(&self, root: &State) -> Rules {
         match root.hosted(self.tailnet) {
-            Some(state) => self.command.rules(state),
-            None if self.tailnet.is_default() => self.command.rules(root),
+            Some(state) => of(&self.command, state),
+            None if self.tailnet.is_default() => of(&self.command, root),
             None => tailnet(Deferrable),
         }
     }
 }
 
-impl AnyCommand {
-    pub(crate) fn rules(&self, state: &State) -> Rules {
-        match self {
-            Self::Core(command) => of_core(command, state),
-            Self::Edit(edit) => of_edit(edit, state),
-            Self::Internal(command) => of_internal(command),
-        }
-    }
-}
-
-fn of_core(command: &Command, state: &State) -> Rules {
+pub(crate) fn of(command: &Command, state: &State) -> Rules {
     use Command::*;
     let of_machine = |key| if state.nodes_of_machine(key).next().is_some() { Upkeep } else { Deferrable };
     let owner_of = |node: Option<&std::sync::Arc<Node>>| Members::owner(node.map(|node| &node.owner));
@@ -230,7 +220,7 @@ fn of_core(command: &Command, state: &State) -> Rules {
         | EditWebhooks { edit: WebhookEdit::Delete { .. } }
         | EditFederatedIdentity { edit: FederationEdit::Delete, .. } => tailnet(Revocation).removing(true),
 
-        SetPolicy { text, .. } | PutPolicy { text, .. } => {
+        PutPolicy { text, .. } => {
             // Removing a rule or a member has to stay possible.
             let is_shorter = state.policy().is_some_and(|policy| text.len() < policy.text.len());
             Rules { is_large: text.len() > LARGE_POLICY && !is_shorter, ..tailnet(Revocation) }
@@ -251,26 +241,7 @@ fn of_core(command: &Command, state: &State) -> Rules {
         | EditLogStream { .. }
         | EditWebhooks { .. }
         | Tick => tailnet(Revocation),
-    }
-}
 
-fn of_internal(command: &InternalCommand) -> Rules {
-    use InternalCommand::*;
-    match command {
-        MoveLogin { .. } => cluster(Upkeep),
-        CorrectClock { .. } | SetWithdrawal { .. } => cluster(Revocation),
-        ReportConditions { .. }
-        | FlagDuplicate { .. }
-        | RecordLoginUrl { .. }
-        | PermitTakeover { .. }
-        | RecordPublicAddresses(_) => tailnet(Upkeep),
-        ReportProviders(_) => tailnet(Revocation),
-    }
-}
-
-fn of_edit(edit: &FeatureEdit, state: &State) -> Rules {
-    use FeatureEdit::*;
-    match edit {
         People(edit) | Salted { edit, .. } => of_people(edit, state),
         Tailnet(TailnetEdit::Create(_) | TailnetEdit::Import { .. }) => cluster(Deferrable),
         Wake(wake) => self_service(Deferrable, Members::owner(state.node(wake.node).map(|node| &node.owner))),
@@ -282,6 +253,15 @@ fn of_edit(edit: &FeatureEdit, state: &State) -> Rules {
         Absence(_) | Joining(_) | Outbox(_) | DelayWebhook { .. } | NodeNote { .. } => tailnet(Upkeep),
         Trash(TrashEdit::Purge(_) | TrashEdit::Empty | TrashEdit::SetLimits(_))
         | Share(ShareEdit::SetGuests { .. }) => tailnet(Revocation),
+
+        MoveLogin { .. } => cluster(Upkeep),
+        CorrectClock { .. } | SetWithdrawal { .. } => cluster(Revocation),
+        ReportConditions { .. }
+        | FlagDuplicate { .. }
+        | RecordLoginUrl { .. }
+        | PermitTakeover { .. }
+        | RecordPublicAddresses(_) => tailnet(Upkeep),
+        ReportProviders(_) => tailnet(Revocation),
     }
 }
 

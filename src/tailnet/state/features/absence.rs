@@ -51,7 +51,7 @@ pub fn may_delete(state: &State, node: &Node) -> bool {
 }
 
 impl AbsenceEdit {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
             Self::Alert { offline, online, unwatched, emails } => {
                 offline.iter().try_for_each(|node| alert(txn, *node, AlertKind::NodeOffline))?;

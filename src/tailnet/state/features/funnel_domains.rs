@@ -44,7 +44,7 @@ pub fn hosts<'s>(state: &'s State, domain: &str) -> &'s [DomainHost] {
 }
 
 impl SetFunnelDomain {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         let domain = self.domain.to_string();
         if self.nodes.is_empty() {
             hosts(txn, &domain).first().ok_or_else(|| Refused::Missing(format!("{domain} is not a Funnel domain")))?;

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub const FORMAT: u32 = 12;
 const MAX_WAITING: usize = 2000;
 /// Keeps room for invitations, because members and nodes can cause notices.
 const MAX_WAITING_NOTICES: usize = 1000;
@@ -131,7 +130,7 @@ pub fn finished(state: &State) -> impl Iterator<Item = &Email> {
 }
 
 impl OutboxEdit {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
             Self::Queue(messages) => queue(txn, messages)?,
             Self::Record { key, id, delivery } => {

@@ -169,17 +169,17 @@ pub fn prepare(state: &mut State, replica: ReplicaId, source: String, now: Time)
     let time = now.max(state.clock());
     let gap = Restoration { time, data_time: state.clock(), replica, has_served: false }.gap();
     let index = state.index() + ENTRIES_PER_ID * gap;
-    let edit = FeatureEdit::Restoration(RestorationEdit::Begin { replica, source });
+    let edit = Command::Restoration(RestorationEdit::Begin { replica, source });
     let proposal = Proposal {
-        format: FEATURE_FORMAT,
+        format: PREVIOUS_FORMAT,
         request: RequestId { incarnation: index, sequence: 1, acknowledged: 0 },
         deadline: time,
         time,
         idempotency_key: None,
         origin: Some(Origin::new(format!("replica {replica}"), "command line")),
-        command: edit.into(),
+        envelope: edit.into(),
     };
-    state.apply_any(index, proposal).outcome
+    state.apply(index, &proposal).outcome
 }
 
 /// Follows the logins of stranded clients, and the virtual IP.

@@ -232,9 +232,8 @@ fn assign_addresses(txn: &mut Transaction, node: NodeId) {
     // The other tailnet decides how many guests there are, so they must not use up a small range.
     let outside_v4 = settings
         .prefix_v4
-        .filter(|_| txn.has_join_rules())
         .and_then(|own| GUESTS_V4.into_iter().find(|range| !own.contains(range) && !range.contains(&own)));
-    let outside_v6 = settings.prefix_v6.filter(|own| txn.has_join_rules() && own.prefix_len() > 104).map(|_| GUESTS_V6);
+    let outside_v6 = settings.prefix_v6.filter(|own| own.prefix_len() > 104).map(|_| GUESTS_V6);
     let spread = Settings { allocation: Allocation::Random, ..Settings::clone(&settings) };
     let rules = |is_outside| if is_outside { &spread } else { &*settings };
     let addresses = GuestAddresses {

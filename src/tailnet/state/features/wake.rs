@@ -19,7 +19,7 @@ pub struct Wake {
 }
 
 impl Wake {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         txn.node(self.node).ok_or(Refused::NodeNotFound)?;
         self.address.inspect(|address| txn.put::<WakeAddresses>(self.node, *address));
         Ok(Edited::audited(Done::Nothing, "node.wake", Subject::node(txn, self.node), ""))

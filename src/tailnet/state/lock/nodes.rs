@@ -1,11 +1,11 @@
 //! The nodes' lock keys and signatures. They have their own tables, so that endpoint updates don't rewrite them.
 
-use crate::{Node, NodeId, STRICT_ACCESS_FORMAT, State};
+use crate::{Node, NodeId, State};
 use quorumscale_tka::{LockKey, NodeKeySignature};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The tailnet lock data in a client's registration. Use [`State::lock_credentials`] to create it.
+/// The tailnet lock data in a client's registration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockCredentials {
     /// The node's own lock key. Clients send it even while the lock is off.
@@ -17,23 +17,17 @@ pub struct LockCredentials {
 }
 
 impl LockCredentials {
+    /// Creates the credentials. A client without a lock key sends one of zeros.
+    pub fn new(key: Option<LockKey>, signature: Option<NodeKeySignature>) -> Self {
+        Self { key: key.filter(|key| !key.is_zero()), signature }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.key.is_none() && self.signature.is_none()
     }
 }
 
 impl State {
-    /// Returns the credentials to include in a command. They are empty until all replicas can store them, so that
-    /// registration keeps working during an upgrade.
-    pub fn lock_credentials(&self, key: Option<LockKey>, signature: Option<NodeKeySignature>) -> LockCredentials {
-        let is_upgraded =
-            self.has_strict_access() && self.replicas().all(|replica| replica.command_format >= STRICT_ACCESS_FORMAT);
-        match is_upgraded || self.lock_log().is_some() {
-            true => LockCredentials { key: key.filter(|key| !key.is_zero()), signature },
-            false => LockCredentials::default(),
-        }
-    }
-
     /// Returns true if [`LockEdit::Present`](super::LockEdit::Present) would change anything.
     pub fn has_new_lock_credentials(&self, node: &Node, credentials: &LockCredentials) -> bool {
         credentials.key.is_some_and(|key| self.lock_key(node.id) != Some(key))

@@ -60,8 +60,7 @@ pub(crate) enum Parent {
 pub(crate) enum OnDelete {
     /// The row has the same key, and is deleted with it.
     Cascade,
-    /// Like `Cascade`, but earlier releases sometimes kept the row, so their logs must too.
-    CascadeSince(u32),
+
     /// The feature updates the row, because that has further effects.
     Handled,
     /// The reference stays as history, or until the row expires. IDs are never reused.
@@ -220,9 +219,7 @@ impl<T: Table> Of<T> {
     /// The feature has its own way to follow a merge.
     pub fn on_merge(follow: impl Fn(&mut Transaction, UserId, UserId) + Send + Sync + 'static) -> Vec<Link> {
         vec![Link::Merge(Box::new(move |txn, (from, into)| {
-            if txn.has_join_rules() {
-                follow(txn, from, into);
-            }
+            follow(txn, from, into);
         }))]
     }
 

@@ -1,7 +1,7 @@
 //! Declares for each table whether it counts toward the quota, what an import does with it, which of its fields are
 //! audited, and what it refers to. `declaration` defines the terms, and `lifecycle` carries them out.
 //!
-//! These decide the outcome of commands, so a change to a released declaration needs a new format.
+//! These decide the outcome of commands, so a change to an existing declaration needs `State::has_current_rules`.
 
 use super::declaration::{Export::*, Of, OnDelete::*, OnMerge::*, OnNewOwner::*, OnTrash::*, Parent, Quota::*};
 use super::*;
@@ -115,9 +115,9 @@ declare! {
         names_user(Handled, |it| it.owner.user_mut()),
         names_user(Stays, |it| it.note.creator.as_mut()),
     ];
-    AuthKeyUses: Counted, Portable, unaudited(), [part_of(Parent::AuthKey, CascadeSince(12))];
+    AuthKeyUses: Counted, Portable, unaudited(), [part_of(Parent::AuthKey, Cascade)];
     AuthKeyCreators: Counted, Portable, audited(|id| Target::AuthKey(AuthKeyId(*id)), fields::creator), [
-        part_of(Parent::AuthKey, CascadeSince(12)),
+        part_of(Parent::AuthKey, Cascade),
         names_user(Stays, |user| Some(user)),
     ];
     ApiKeys: Counted, Portable, audited(|id| Target::ApiKey(*id), |_, it| fields::api_key(it)), [
@@ -161,7 +161,7 @@ declare! {
     PublicAddresses: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Kept)];
     ClientUpdateTable: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Kept)];
     AcmeChallengeTable: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Kept)];
-    ForwardingReportTable: Counted, Portable, unaudited(), [of_node(CascadeSince(12), Lost, Kept)];
+    ForwardingReportTable: Counted, Portable, unaudited(), [of_node(Cascade, Lost, Kept)];
     FormerNames: Exempt, Portable, unaudited(), [names_user(Stays, |it| it.owner.user_mut())];
     Primaries: Counted, Adjusted, unaudited(), [refers(Parent::Node, Handled, |_, node| vec![*node])];
     Sessions: Counted, Adjusted, unaudited(), [refers(Parent::Node, Handled, |id, _| vec![id.node])];

@@ -33,8 +33,7 @@ pub(crate) fn cascade(txn: &mut Transaction, parent: u8, key: &dyn Fn() -> Vec<u
     people::issuance::forget(txn, parent, key);
     for (_, part) in parts_of(parent) {
         match part.on_delete {
-            OnDelete::CascadeSince(format) if txn.command_format() < format => {}
-            OnDelete::Cascade | OnDelete::CascadeSince(_) => (part.delete)(txn, &key()),
+            OnDelete::Cascade => (part.delete)(txn, &key()),
             OnDelete::Handled | OnDelete::Stays => {}
         }
     }
@@ -42,7 +41,7 @@ pub(crate) fn cascade(txn: &mut Transaction, parent: u8, key: &dyn Fn() -> Vec<u
 
 /// Returns the rows to keep in the trash for a record that this command has deleted.
 pub(crate) fn save(txn: &Transaction, parent: Parent, id: u64) -> SavedParts {
-    let kept = parts_of(parent as u8).filter(|(_, part)| part.on_trash == OnTrash::Restored && txn.has_join_rules());
+    let kept = parts_of(parent as u8).filter(|(_, part)| part.on_trash == OnTrash::Restored);
     kept.filter_map(|(number, part)| Some((number, (part.save)(txn, &id.bytes())?))).collect()
 }
 

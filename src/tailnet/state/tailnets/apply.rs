@@ -3,7 +3,7 @@
 use super::directory::stored_key;
 use super::{Claim, SettingScope, TailnetId};
 use crate::apply::{self, Transaction, Write};
-use crate::command::rules::Reach;
+use crate::command::rules::{self, Reach};
 use crate::refusal::{Limit, TailnetConflict};
 use crate::table::declaration::Quota;
 use crate::table::{self, Logins};
@@ -24,36 +24,34 @@ const SMALL_REMOVAL: i64 = 8 << 10;
 const STORAGE_RESERVE: u64 = 16 << 20;
 
 /// Rejects a command that the caller may not write in a hosted tailnet.
-fn check(command: &AnyCommand, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
-    match command.core() {
-        _ if command.rules(state).reach != Reach::Tailnet => {
-            Err(TailnetConflict::ClusterCommand(command.name()).into())
+fn check(command: &Command, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
+    match command {
+        _ if rules::of(command, state).reach != Reach::Tailnet => {
+            Err(TailnetConflict::ClusterCommand(previous_release::name_in_refusal(state, command)).into())
         }
         _ if is_request && !is_operator && !state.is_active() => Err(TailnetConflict::Inactive.into()),
-        Some(Command::Import { .. }) if !is_operator => Err(TailnetConflict::ImportNeedsOperator.into()),
-        Some(Command::EditSettings { edit }) => {
-            edit.values.keys().try_for_each(|key| SettingScope::check(key, is_operator))
-        }
+        Command::Import { .. } if !is_operator => Err(TailnetConflict::ImportNeedsOperator.into()),
+        Command::EditSettings { edit } => edit.values.keys().try_for_each(|key| SettingScope::check(key, is_operator)),
         _ => Ok(()),
     }
 }
 
 /// Applies a command whose envelope names a hosted tailnet.
-pub(crate) fn run(root: &mut Transaction, proposal: &AnyProposal) -> Outcome {
-    let Envelope { tailnet: id, caller: Caller { ref operator, .. }, ref command } = proposal.command;
+pub(crate) fn run(root: &mut Transaction, proposal: &Proposal) -> Outcome {
+    let Envelope { tailnet: id, caller: Caller { ref operator, .. }, ref command } = proposal.envelope;
     let credential = operator.as_ref().and_then(|operator| operator.credential.as_ref());
     if credential.is_some_and(|credential| !credential.is_valid(root, root.now())) {
         return Err(Refused::CredentialRevoked);
     }
-    let is_request = proposal.origin.is_some()
-        || matches!(command.core(), Some(Command::StartLogin(_) | Command::StartBoundedLogin { .. }));
+    let is_request =
+        proposal.origin.is_some() || matches!(command, Command::StartLogin(_) | Command::StartBoundedLogin { .. });
     let before = root.hosted(id).cloned().ok_or_else(|| missing(id))?;
     check(command, &before, operator.is_some(), is_request)?;
     let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| apply::run_request(txn, proposal))?;
     if state.base_domain() != before.base_domain() {
         SettingScope::check(setting_names::DNS_BASE_DOMAIN, operator.is_some())?;
     }
-    let is_exempt = root.has_join_rules() && may_exceed_storage(root, command, &before, &state, &writes.0);
+    let is_exempt = may_exceed_storage(root, command, &before, &state, &writes.0);
     check_quotas(root, &before, &state, if is_request && !is_exempt { &writes.0 } else { &[] })?;
     commit(root, id, Some(state), writes)?;
     sharing::deliver(root)?;
@@ -61,13 +59,11 @@ pub(crate) fn run(root: &mut Transaction, proposal: &AnyProposal) -> Outcome {
 }
 
 /// Returns true for the commands that can take access away, if they add little.
-fn may_exceed_storage(root: &State, command: &AnyCommand, before: &State, after: &State, writes: &[Write]) -> bool {
+fn may_exceed_storage(root: &State, command: &Command, before: &State, after: &State, writes: &[Write]) -> bool {
     let size = |state: &State| state.policy().map_or(0, |policy| policy.text.len());
     let quota = u64::from(after.tailnet().map_or(0, |tailnet| tailnet.quotas.storage_mib)) << 20;
-    match (command.core(), command.rules(before).removal) {
-        (Some(Command::SetPolicy { .. } | Command::PutPolicy { .. }), _) => {
-            size(after) <= size(before) + SMALL_POLICY_EDIT
-        }
+    match (command, rules::of(command, before).removal) {
+        (Command::PutPolicy { .. }, _) => size(after) <= size(before) + SMALL_POLICY_EDIT,
         (_, Removal::Possible) => {
             writes.iter().filter(|write| is_counted(write)).map(Write::growth).sum::<i64>() <= SMALL_REMOVAL
                 && root.counted_bytes(after.tailnet_id()) < quota + STORAGE_RESERVE
@@ -87,10 +83,9 @@ fn check_quotas(root: &State, before: &State, after: &State, writes: &[Write]) -
     if after.node_count() > before.node_count().max(quotas.nodes as usize) {
         return Err(Limit::TailnetNodes { name, limit: quotas.nodes }.into());
     }
-    let was_counted =
-        |write: &Write| !root.has_join_rules() && write.key[0] == <table::PolicyHistory as table::Table>::NUMBER;
-    let own = || writes.iter().filter(|write| is_counted(write) || was_counted(write));
-    let used = if root.has_join_rules() { root.counted_bytes(tailnet.id) } else { root.stored_bytes(tailnet.id) };
+
+    let own = || writes.iter().filter(|write| is_counted(write));
+    let used = root.counted_bytes(tailnet.id);
     let growth: i64 = own().map(Write::growth).sum();
     let is_addition = growth > SMALL_EDIT || growth > 0 && own().any(|write| write.before.is_none());
     if is_addition && used.saturating_add_signed(growth) > u64::from(quotas.storage_mib) << 20 {
@@ -182,7 +177,7 @@ pub(crate) fn for_each(root: &mut Transaction, change: Change) {
 
 /// Repeats a command about replicas or time in the hosted tailnets that it affects.
 pub(crate) fn follow(root: &mut Transaction, command: &Command) {
-    let mut repeat = |txn: &mut Transaction| apply::run_with_effects(txn, None, command);
+    let mut repeat = |txn: &mut Transaction| apply::run_with_effects(txn, None, txn.now(), command);
     match command {
         Command::ReplicaUp(_) | Command::ReplicaRemoved(_) | Command::SetStanding { .. } => for_each(root, &mut repeat),
         Command::CloseSessionsOf { replica, .. } => {
@@ -226,7 +221,7 @@ fn check_server_names(root: &Transaction) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Applies [`InternalCommand::MoveLogin`].
+/// Applies [`Command::MoveLogin`].
 pub(crate) fn move_login(root: &mut Transaction, id: &AuthId, to: TailnetId) -> Outcome {
     let from = root.claimant(&Claim::Request(id.clone())).ok_or(Refused::LoginNotFound)?;
     let mut moved = None;
@@ -251,7 +246,7 @@ pub(crate) fn move_login(root: &mut Transaction, id: &AuthId, to: TailnetId) -> 
     })
 }
 
-/// Returns the refusal that [`InternalCommand::MoveLogin`] would get.
+/// Returns the refusal that [`Command::MoveLogin`] would get.
 pub fn check_move(root: &State, id: &AuthId, to: TailnetId, now: Time) -> Result<(), Refused> {
     move_login(&mut Transaction::begin(&mut root.clone(), root.index() + 1, now, root.command_format()), id, to)
         .map(drop)

@@ -243,8 +243,7 @@ fn import(
     check_room(root)?;
     let (copy_replicas, replica) = (replica_copier(root), root.replicas().next().map_or(ReplicaId(0), |it| it.id));
     let tailnet = Tailnet { name, deletion: None, sealed_key: sealed_key.into(), ..tailnet };
-    let exported = if root.has_join_rules() { super::export::detached(&exported, root.index()) } else { Ok(exported) };
-    let exported = exported
+    let exported = super::export::detached(&exported, root.index())
         .and_then(|state| super::export::rebased(&state, root.index()))
         .map_err(|e| Refused::ImportInvalid(e.to_string()))?;
     let others = State::clone(root);
@@ -257,9 +256,7 @@ fn import(
         copy_replicas(txn);
         apply::session::close_where(txn, |_| true);
         existing.iter().for_each(|replaced| keep_from(replaced, txn));
-        if others.has_join_rules() {
-            sharing::match_other_sides(txn, &others, existing.as_deref());
-        }
+        sharing::match_other_sides(txn, &others, existing.as_deref());
         txn.touch_all_nodes();
         restoration::begin(txn, replica, "an export")?;
         existing.iter().for_each(|replaced| restoration::strand(txn, replaced));
@@ -304,7 +301,7 @@ fn keep_from(replaced: &State, txn: &mut Transaction) {
 pub(super) fn purge(root: &mut Transaction, id: TailnetId) {
     let events = root.hosted(id).map(|state| sharing::end_all(state)).unwrap_or_default();
     root.share_events.extend(events);
-    if let Some(state) = root.hosted(id).filter(|_| root.has_join_rules()).cloned() {
+    if let Some(state) = root.hosted(id).cloned() {
         crate::joining::stale_maps::inherit(root, &state);
         super::usage::forget(root, id);
     }

@@ -253,10 +253,9 @@ impl State {
                 && [self.tailnet_name(), self.base_domain()].iter().any(|name| name.eq_ignore_ascii_case(text))
     }
 
-    /// Returns the URL with which clients log in to this tailnet. Earlier releases only serve `server_url` itself.
+    /// Returns the URL with which clients log in to this tailnet.
     pub fn login_server(&self, server_url: &str) -> String {
-        let is_served = self.replicas().all(|replica| replica.command_format >= crate::JOIN_RULES_FORMAT);
-        let path = self.tailnet().filter(|_| is_served).map(|tailnet| format!("{LOGIN_PREFIX}{}", tailnet.name));
+        let path = self.tailnet().map(|tailnet| format!("{LOGIN_PREFIX}{}", tailnet.name));
         format!("{}{}", server_url.trim_end_matches('/'), path.unwrap_or_default())
     }
 

@@ -1,21 +1,15 @@
-//! Logins cannot undo an admin's decision. The tests also check that each rule is inactive until the last replica is
-//! upgraded, because older replicas apply the same log.
+//! Logins cannot undo an admin's decision.
 
 use super::*;
 
 const HOUR: Duration = Duration::from_secs(3600);
 const ALICE: Owner = Owner::User(UserId(1));
 
-/// Runs a scenario under both the old and the new rules, with device approval and `node.expiry: 1h`.
-fn before_and_after_upgrade<T>(scenario: impl Fn(&mut World) -> T) -> [T; 2] {
-    [9, STRICT_ACCESS_FORMAT].map(|format| {
-        let mut world = World { format, ..World::blank() };
-        world.ok(Command::Bootstrap { settings: Settings { node_expiry: HOUR, ..settings() }, keys: server_keys() });
-        world.ok(Command::ReplicaUp(Replica { device_approval: true, ..replica(1, 1) }));
-        world.ok(create_user("alice"));
-        world.ok(create_user("bob"));
-        scenario(&mut world)
-    })
+/// Runs a scenario with device approval and `node.expiry: 1h`.
+fn with_approval<T>(scenario: impl Fn(&mut World) -> T) -> T {
+    let mut world = World::with(Settings { node_expiry: HOUR, ..settings() });
+    world.ok(Command::ReplicaUp(Replica { device_approval: true, ..replica(1, 1) }));
+    scenario(&mut world)
 }
 
 pub(super) fn key(prefix: &str, owner: Owner, preapproved: bool, creator: Option<UserId>) -> Command {
@@ -55,7 +49,7 @@ fn approve_login(world: &mut World, login: PendingLogin, owner: Owner, provider_
 
 #[test]
 fn clients_can_only_shorten_expiry() {
-    let hours = before_and_after_upgrade(|world| {
+    let hours = with_approval(|world| {
         let (now, far) = (world.now, Some(world.now + HOUR * 87_600));
         world.ok(key("key", ALICE, true, None));
         world.register("key", Registration { expiry: far, ..registration(1) });
@@ -66,12 +60,12 @@ fn clients_can_only_shorten_expiry() {
         world.register("key", Registration { expiry: Some(now + HOUR / 2), ..registration(5) });
         world.state.nodes().map(|node| node.expiry.unwrap().since(now).as_secs_f32() / 3600.0).collect::<Vec<_>>()
     });
-    assert_eq!(hours, [[87_600.0, 87_600.0, 87_600.0, 87_600.0, 0.5], [1.0, 1.0, 1.0, 8.0, 0.5]]);
+    assert_eq!(hours, [1.0, 1.0, 1.0, 8.0, 0.5]);
 }
 
 #[test]
 fn only_an_admin_restores_a_revoked_approval() {
-    let waits = before_and_after_upgrade(|world| {
+    let waits = with_approval(|world| {
         world.ok(key("first", ALICE, true, None));
         world.ok(key("other", ALICE, false, None));
         world.ok(key("bob", Owner::User(UserId(2)), true, None));
@@ -83,12 +77,12 @@ fn only_an_admin_restores_a_revoked_approval() {
         world.register("bob", again(5));
         (world.get(id).awaits_approval, world.get(as_bob).awaits_approval)
     });
-    assert_eq!(waits, [(false, false), (true, true)]);
+    assert_eq!(waits, (true, true));
 }
 
 #[test]
 fn preapproved_key_gives_the_first_approval() {
-    let waits = before_and_after_upgrade(|world| {
+    let waits = with_approval(|world| {
         world.ok(key("plain", ALICE, false, None));
         world.ok(key("preapproved", ALICE, true, None));
         let id = world.register("plain", registration(1));
@@ -97,12 +91,12 @@ fn preapproved_key_gives_the_first_approval() {
         world.register("preapproved", again(3));
         (before, world.get(id).awaits_approval)
     });
-    assert_eq!(waits, [(true, false); 2]);
+    assert_eq!(waits, (true, false));
 }
 
 #[test]
 fn new_owner_needs_new_approval_and_routes() {
-    let outcomes = before_and_after_upgrade(|world| {
+    let outcomes = with_approval(|world| {
         let routes = BTreeSet::from(["10.0.0.0/8".parse().unwrap()]);
         let standing =
             |world: &World| (world.get(NodeId(1)).awaits_approval, world.get(NodeId(1)).approved_routes.len());
@@ -118,24 +112,24 @@ fn new_owner_needs_new_approval_and_routes() {
         approve_login(world, login(world.now, 1, "1"), ALICE, None).unwrap();
         [same_owner, preapproved, standing(world)]
     });
-    assert_eq!(outcomes, [[(false, 1); 3], [(false, 1), (false, 0), (true, 0)]]);
+    assert_eq!(outcomes, [(false, 1), (false, 0), (true, 0)]);
 }
 
 #[test]
 fn tagging_does_not_revive_an_expired_node() {
-    let access = before_and_after_upgrade(|world| {
+    let access = with_approval(|world| {
         world.ok(key("key", ALICE, true, None));
         let id = world.register("key", registration(1));
         world.wait(3601);
         world.ok(Command::SetTags { id, tags: tags(&["tag:server"]), policy_version: 0 });
         world.state.node_access(world.get(id), world.now)
     });
-    assert_eq!(access, [NodeAccess::Granted, NodeAccess::Expired]);
+    assert_eq!(access, NodeAccess::Expired);
 }
 
 #[test]
 fn member_key_keeps_admin_expiry() {
-    let outcomes = before_and_after_upgrade(|world| {
+    let outcomes = with_approval(|world| {
         world.ok(key("own", ALICE, false, Some(UserId(1))));
         let (id, end) = (world.register("own", registration(1)), world.now + HOUR / 4);
         world.ok(Command::SetNodeExpiry { id, expiry: Expiry::At(end) });
@@ -146,7 +140,7 @@ fn member_key_keeps_admin_expiry() {
         world.register("own", again(3));
         (is_kept, is_refused)
     });
-    assert_eq!(outcomes, [(false, false), (true, true)]);
+    assert_eq!(outcomes, (true, true));
 }
 
 #[test]
@@ -175,20 +169,8 @@ fn disabled_user_cannot_log_in_or_route() {
 fn member_keys_and_nodes_are_bounded() {
     let mut world = World::new();
     let (state, now) = (&mut world.state, &mut world.now);
-    let mut sequence = 1000;
-    let mut apply = |state: &mut State, time: Time, command| {
-        sequence += 1;
-        let request = RequestId { incarnation: 2, sequence, acknowledged: sequence - 1 };
-        let proposal = Proposal {
-            format: COMMAND_FORMAT,
-            request,
-            deadline: time,
-            time,
-            idempotency_key: None,
-            origin: None,
-            command,
-        };
-        state.apply(state.index() + 1, &proposal).outcome
+    let apply = |state: &mut State, time, command: Command| {
+        state.apply(state.index() + 1, &Proposal::after(state, time, command)).outcome
     };
     let own = |n: usize| key(&format!("own-{n}"), ALICE, false, Some(UserId(1)));
     assert_eq!((0..60).filter(|n| apply(state, *now, own(*n)).is_ok()).count(), 50);

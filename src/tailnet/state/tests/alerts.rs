@@ -19,7 +19,7 @@ fn observe(world: &mut World, seconds_ago: u64, kind: ClusterEventKind) {
 }
 
 fn report(world: &mut World, begun: std::ops::Range<usize>, ended: std::ops::Range<usize>) {
-    world.feature(InternalCommand::ReportConditions {
+    world.feature(Command::ReportConditions {
         group: ConditionGroup { kind: AlertKind::LoginNeedsApproval, replica: None },
         begun: begun.map(|n| (n.to_string(), AlertData::new())).collect(),
         ended: ended.map(|n| n.to_string()).collect(),
@@ -30,7 +30,7 @@ fn report(world: &mut World, begun: std::ops::Range<usize>, ended: std::ops::Ran
 fn alerts_are_opt_in_and_sent_once_for_each_change() {
     let (mut world, replica) = (World::new(), ReplicaId(2));
     let commands = [subscribe(&["categoryTailnetManagement"]), subscribe(&["categoryClusterHealth", "userCreated"])];
-    assert_eq!(commands.each_ref().map(Command::format), [10, 11]);
+
     commands.into_iter().for_each(|command| drop(world.ok(command)));
     observe(&mut world, 50, ClusterEventKind::ReplicaDown(replica));
     observe(&mut world, 51, ClusterEventKind::ReplicaDown(replica));

@@ -73,18 +73,6 @@ fn ceiling_evicts_from_busiest_actors() {
 }
 
 #[test]
-fn quota_is_shared_before_upgrade() {
-    let mut world = World { format: 9, ..World::blank() };
-    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-    apply(&mut world, by("carol"), note(0));
-    (0..10_000).for_each(|number| apply(&mut world, by("dave"), note(number)));
-    assert_eq!((count(&world.state, "carol"), count(&world.state, "dave")), (0, 10_000));
-    world.format = STRICT_ACCESS_FORMAT;
-    apply(&mut world, by("dave"), note(0));
-    assert_eq!(count(&world.state, "dave"), 10_001, "the upgrade should not evict entries");
-}
-
-#[test]
 fn skips_anonymous_and_no_op_commands() {
     let mut world = World::new();
     world.ok(create_user("carol"));

@@ -12,7 +12,7 @@ fn world() -> World {
 
 fn set_back(world: &mut World, seconds: u64) {
     world.now = world.now - Duration::from_secs(seconds);
-    world.feature(InternalCommand::CorrectClock { observer: ReplicaId(1) });
+    world.feature(Command::CorrectClock { observer: ReplicaId(1) });
     assert_eq!(world.state.clock(), world.now);
 }
 
@@ -95,13 +95,7 @@ fn clock_that_falls_behind_revives_nothing() {
 
 #[test]
 fn time_that_an_earlier_release_left_in_the_future_is_explained() {
-    let mut world = World::blank();
-    let real = world.now;
-    world.format = 10;
-    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-    world.wait(DAY);
-    world.tick();
-    world.format = COMMAND_FORMAT;
+    let (real, mut world) = (World::blank().now, World::from_fixture("10-clock-a-day-ahead"));
     world.tick();
     assert!(world.state.explains_clock_lead(real));
 }

@@ -51,27 +51,6 @@ fn with_replicas() -> World {
     world
 }
 
-/// Returns the state that 0.2.0 builds from these commands. The auth key `key` is available to them.
-fn before_upgrade(commands: impl IntoIterator<Item = Command>) -> World {
-    let key = Command::CreatePreAuthKey {
-        prefix: "key".into(),
-        hash: SecretHash::of("key"),
-        owner: Owner::User(UserId(1)),
-        reusable: true,
-        ephemeral: false,
-        expiration: None,
-        note: Default::default(),
-        preapproved: false,
-    };
-    let mut world = World::blank();
-    let setup = [Command::Bootstrap { settings: settings(), keys: server_keys() }, create_user("alice"), key];
-    for command in setup.into_iter().chain(commands) {
-        let proposal = Proposal { format: 9, ..world.proposal(command) };
-        world.apply(&proposal).unwrap();
-    }
-    world
-}
-
 fn host(n: u8, hostname: &str) -> Registration {
     Registration { hostinfo: hostinfo(hostname), ..registration(n) }
 }
@@ -88,9 +67,9 @@ fn written_rows(world: &mut World, command: Command) -> Vec<&'static str> {
 #[test]
 fn records_migrate_to_one_row_each() {
     let server = Nameserver { domain: None, address: "192.0.2.53".into(), use_with_exit_node: false };
-    let mut world = before_upgrade([add("a"), alias("b", "a"), edit(DnsEdit::AddNameserver(server.clone()))]);
-    assert!(world.rows.keys().all(|key| Row::kind(key) != "dns_records"), "0.2.0 cannot read that table");
-    world.state = State::load(world.rows.clone()).unwrap();
+    let mut world = World::from_fixture("9-dns-records-in-one-row");
+    assert!(world.rows.keys().all(|key| Row::kind(key) != "dns_records"));
+    world.tick();
     let before = world.state.dns().clone();
 
     assert_eq!(written_rows(&mut world, add("c")), ["dns", "dns_records", "dns_records", "dns_records"]);
@@ -127,7 +106,7 @@ proptest! {
 
 #[test]
 fn old_long_chain_blocks_nothing_else() {
-    let mut world = before_upgrade((0..=ManagedDns::MAX_CHAIN).map(link));
+    let mut world = World::from_fixture("9-long-cname-chain");
     world.ok(alias("www", "web"));
 }
 
@@ -221,9 +200,8 @@ fn domain_change_gives_no_node_a_used_name() {
 #[test]
 fn existing_names_stay_without_certificates() {
     let names = ["wpad", "grafana", "mail", "web"];
-    let joins = (1..).zip(names).map(|(n, name)| with_key("key", host(n, name)));
-    let records = [alias("www", "web"), add("_acme-challenge.mail.tailnet.internal")];
-    let mut world = before_upgrade(records.into_iter().chain(joins));
+    // A CNAME record points to web, and there is a record for mail's ACME challenge.
+    let mut world = World::from_fixture("9-reserved-node-names");
     world.ok(Command::ReplicaUp(replica(1, 1)));
     world.ok(configure(1, &["grafana"], &[]));
     for (id, name) in (1..).map(NodeId).zip(names) {

@@ -262,8 +262,7 @@ fn import_drops_pending_logins() {
 }
 
 #[test]
-fn newer_content_raises_import_format() {
-    assert_eq!(import(content()).format(), 5);
+fn oauth_client_is_imported_and_adopted() {
     let hash = format!("$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHQ${}", "A".repeat(43));
     let client = OauthClient {
         id: "0123456789ab".into(),
@@ -274,7 +273,7 @@ fn newer_content_raises_import_format() {
         note: KeyNote::default(),
     };
     let command = import(Import { oauth_clients: vec![client.clone()], ..content() });
-    assert_eq!(command.format(), 7);
+    assert_eq!(prefix_of(&command), "2");
     let mut world = empty();
     world.ok(command);
     assert_eq!(world.state.oauth_client("0123456789ab").map(|client| &**client), Some(&client));
@@ -284,22 +283,18 @@ fn newer_content_raises_import_format() {
 }
 
 #[test]
-fn extended_tags_need_format_8() {
+fn extended_tags_get_the_prefix_that_the_previous_release_expects() {
     let of = |tag: &str| Owner::Tags(super::tags(&[tag]));
     let with = |tag: &str| {
         let mut import = content();
         import.pre_auth_keys[0].owner = of(tag);
         import
     };
-    assert_eq!(import(with("tag:web-1")).format(), 5);
+    assert_eq!(prefix_of(&import(with("tag:web-1"))), "");
     for tag in ["tag:location:sgp1", "tag:Web", "tag:web_1"] {
         let command = import(with(tag));
-        assert_eq!(command.format(), 8, "{tag}");
+        assert_eq!(prefix_of(&command), "3", "{tag}");
         empty().ok(command);
-        let set = Command::SetTags { id: NodeId(1), tags: super::tags(&["tag:a", tag]), policy_version: 0 };
-        let route =
-            Command::ApproveRoutes { id: NodeId(1), owner: of(tag), routes: BTreeSet::new(), policy_version: 0 };
-        assert_eq!((set.format(), route.format()), (8, 8), "{tag}");
     }
 }
 
@@ -315,4 +310,9 @@ fn rejects_wrong_format_prefix() {
     assert!(open(&new.replacen("2:", "", 1)).is_err(), "content of a newer format should require its prefix");
     assert!(open(&old.replacen('"', "\"2:", 1)).is_err());
     assert!(open(&new.replacen("2:", "3:", 1)).is_err());
+}
+
+fn prefix_of(command: &Command) -> String {
+    let json = serde_json::to_value(command).unwrap();
+    json["Import"]["content"].as_str().unwrap().split_once(':').map_or("", |(prefix, _)| prefix).into()
 }

@@ -221,18 +221,3 @@ fn key_is_consumed_only_on_change() {
     assert!(!is_used(&world, "alices"));
     assert_eq!(world.changes, []);
 }
-
-/// The results must match the previous release, which other replicas may still be running.
-#[test]
-fn keeps_rules_from_before_format_8() {
-    let (mut world, id) = machine(&ALICE, LoggedOut);
-    let old = |node_key: u8| Registration { node_key: NodeKey([node_key; 32]), applies_key: false, ..registration(1) };
-    assert_eq!((with_key("x", old(1)).format(), with_key("x", registration(1)).format()), (7, 8));
-    assert_eq!(world.register("db by bob", old(2)), id);
-    world.key("web", web(), false, false);
-    assert_eq!(world.register("web", old(3)), id);
-    assert_eq!(world.get(id).owner, db());
-    assert!(world.state.pre_auth_key_by_prefix("web").expect("the key").used);
-    world.ok(Command::DeletePreAuthKey { id: AuthKeyId(1) });
-    assert_eq!(world.refused(with_key("first", old(3))), Refused::AuthKeyInvalid);
-}

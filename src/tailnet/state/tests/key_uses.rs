@@ -24,11 +24,7 @@ fn counts_each_node_once() {
 
 #[test]
 fn keys_from_before_the_upgrade_have_no_count() {
-    let mut world = World { format: STRICT_ACCESS_FORMAT - 1, ..World::blank() };
-    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-    world.ok(create_user("alice"));
-    world.node(1);
-    world.format = COMMAND_FORMAT;
+    let mut world = World::from_fixture("9-used-auth-key");
     world.node(2);
     assert_eq!((uses(&world, "alice"), world.state.auth_key_node_count(AuthKeyId(1))), (None, 2));
     assert!(keys_in(&world.state, "auth_key_uses").is_empty());

@@ -31,7 +31,7 @@ fn revoked_key_is_rejected_then_deleted() {
 }
 
 #[test]
-fn note_needs_format_and_valid_creator() {
+fn note_needs_valid_creator() {
     let key = |note: KeyNote| Command::CreatePreAuthKey {
         prefix: "ci".into(),
         hash: SecretHash::of("ci"),
@@ -43,7 +43,7 @@ fn note_needs_format_and_valid_creator() {
         preapproved: false,
     };
     let by = |user: u64| KeyNote { creator: Some(UserId(user)), ..KeyNote::default() };
-    assert_eq!((key(KeyNote::default()).format(), key(by(1)).format()), (1, 7));
+
     let mut world = World::new();
     assert_eq!(world.refused(key(by(9))), Refused::UserNotFound);
     world.ok(key(by(1)));
@@ -86,7 +86,7 @@ fn disposable_keys_are_deleted() {
             note: KeyNote { disposable, ..KeyNote::default() },
             preapproved: false,
         };
-        assert_eq!(command.format() == 10, disposable);
+
         world.ok(command);
     }
     let exists =

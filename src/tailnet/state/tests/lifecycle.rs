@@ -14,9 +14,9 @@ use serde_json::json;
 const ACME: TailnetId = TailnetId(TailnetId::HOSTED.start);
 
 fn write(world: &mut World, tailnet: TailnetId, command: impl Into<Envelope>) -> Outcome {
-    let proposal = world.proposal(Command::Tick).with_command(Envelope { tailnet, ..command.into() }).0;
+    let proposal = world.proposal(Envelope { tailnet, ..command.into() });
     world.wait(1);
-    world.state.apply_any(world.state.index() + 1, proposal).outcome
+    world.state.apply(world.state.index() + 1, &proposal).outcome
 }
 
 fn acme(world: &World) -> &State {
@@ -35,7 +35,7 @@ fn host(world: &mut World) {
         seed,
         client,
     };
-    write(world, TailnetId::DEFAULT, FeatureEdit::Tailnet(TailnetEdit::Create(new.into()))).unwrap();
+    write(world, TailnetId::DEFAULT, Command::Tailnet(TailnetEdit::Create(new.into()))).unwrap();
     let directory = Directory {
         token: Some(SecretHash::of("t")),
         issuer: String::new(),
@@ -43,7 +43,7 @@ fn host(world: &mut World) {
         creator: None,
         is_confined: false,
     };
-    write(world, ACME, FeatureEdit::People(PeopleEdit::Directory(DirectoryEdit::Connect("a.test".into(), directory))))
+    write(world, ACME, Command::People(PeopleEdit::Directory(DirectoryEdit::Connect("a.test".into(), directory))))
         .unwrap();
 }
 
@@ -56,7 +56,7 @@ fn provision(world: &mut World, name: &str, replaces: Option<(u64, u64)>, member
         }
     });
     let edit = PeopleEdit::Directory(DirectoryEdit::Provision { token: SecretHash::of("t"), change });
-    let Ok(Done::Changes(ids)) = write(world, ACME, FeatureEdit::People(edit)) else { panic!("{name} was refused") };
+    let Ok(Done::Changes(ids)) = write(world, ACME, Command::People(edit)) else { panic!("{name} was refused") };
     ids[0].parse().unwrap()
 }
 
@@ -69,7 +69,7 @@ fn share(world: &mut World, node: NodeId) {
         sharer: None,
         ports: Vec::new(),
     };
-    world.edit(FeatureEdit::Share(ShareEdit::Invite(vec![terms]))).unwrap();
+    world.edit(Command::Share(ShareEdit::Invite(vec![terms]))).unwrap();
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn moved_tailnet_keeps_its_records_and_never_reuses_an_id() {
         name: None,
         replace: false,
     };
-    write(&mut young, TailnetId::DEFAULT, FeatureEdit::Tailnet(import)).unwrap();
+    write(&mut young, TailnetId::DEFAULT, Command::Tailnet(import)).unwrap();
     let portable =
         |world| acme(world).rows().filter(|row| portable_tables().contains(table_of(&row.key))).collect::<Vec<_>>();
     assert_eq!(portable(&old), portable(&young));
@@ -102,7 +102,7 @@ fn restored_user_rejoins_only_groups_that_the_directory_has_not_written_since() 
     write(&mut world, ACME, Command::DeleteUser { id }).unwrap();
     let version = directory::groups(acme(&world), "a.test").last().unwrap().version;
     provision(&mut world, "ops", Some((ops, version)), Some(&[]));
-    write(&mut world, ACME, FeatureEdit::Trash(TrashEdit::Restore(vec!["carol".into()]))).unwrap();
+    write(&mut world, ACME, Command::Trash(TrashEdit::Restore(vec!["carol".into()]))).unwrap();
     assert_eq!(directory::user(acme(&world), id).unwrap().id, carol);
     assert_eq!(acme(&world).user(id).unwrap().access.groups, ["group:dev@a.test".to_owned()].into());
 }
@@ -141,10 +141,10 @@ fn merged_user_keeps_received_shares() {
     write(
         &mut world,
         ACME,
-        FeatureEdit::Share(ShareEdit::Accept(ReceivedShare { share: 1, user: from, node, name: "n".into() })),
+        Command::Share(ShareEdit::Accept(ReceivedShare { share: 1, user: from, node, name: "n".into() })),
     )
     .unwrap();
-    write(&mut world, ACME, FeatureEdit::People(PeopleEdit::Merge { from, into })).unwrap();
+    write(&mut world, ACME, Command::People(PeopleEdit::Merge { from, into })).unwrap();
     assert!(acme(&world).has_received(1, into));
     assert_eq!(world.state.share(1).unwrap().recipients, [(into, "b".to_owned())]);
 }
@@ -154,8 +154,8 @@ fn deleted_node_of_a_merged_user_can_be_restored() {
     let mut world = World::new();
     let id = world.node(1);
     world.ok(Command::DeleteNode { id });
-    world.edit(FeatureEdit::People(PeopleEdit::Merge { from: UserId(1), into: UserId(2) })).unwrap();
-    world.edit(FeatureEdit::Trash(TrashEdit::Restore(vec!["host-1".into()]))).unwrap();
+    world.edit(Command::People(PeopleEdit::Merge { from: UserId(1), into: UserId(2) })).unwrap();
+    world.edit(Command::Trash(TrashEdit::Restore(vec!["host-1".into()]))).unwrap();
     assert_eq!(world.get(id).owner, Owner::User(UserId(2)));
 }
 

@@ -60,7 +60,7 @@ fn approval_checks_login_user_and_policy() {
     assert_eq!(world.refused(approve(&login, 9, alice())), Refused::UserNotFound);
     assert_eq!(world.refused(approve(&login, 9, server())), Refused::UserNotFound);
     assert_eq!(world.refused(approve(&login, 1, Owner::Tags(BTreeSet::new()))), Refused::NoTags);
-    world.ok(Command::SetPolicy { text: "{}".into(), author: String::new(), expected_version: None });
+    world.ok(Command::PutPolicy { text: "{}".into(), author: String::new(), expected_version: None, restores: None });
     assert_eq!(world.refused(approve(&login, 1, alice())), Refused::Stale);
     assert_eq!(world.state.node_count(), 0);
     world.wait(900);

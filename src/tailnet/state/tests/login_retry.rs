@@ -166,23 +166,6 @@ fn login_with_same_node_key_allows_no_retry() {
     }
 }
 
-/// Replicas that run 0.2.0 apply the same log, and have no table for the deadlines.
-#[test]
-fn retries_start_after_the_upgrade() {
-    let mut world = World { format: 9, ..World::blank() };
-    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-    world.ok(create_user("alice"));
-    let mut world = registered(world);
-    assert!(keys_in(&world.state, "login_retry_deadlines").is_empty());
-    assert_eq!(world.refused(with_key("once", restarted(9))), Refused::AuthKeyUsed);
-
-    world.format = STRICT_ACCESS_FORMAT;
-    assert_eq!(world.refused(with_key("once", restarted(9))), Refused::AuthKeyUsed);
-    world.key("second", Owner::User(ALICE), false, false);
-    world.register("second", restarted(8));
-    assert_eq!(world.register("second", restarted(9)), NODE);
-}
-
 #[test]
 fn retry_survives_a_restart() {
     let mut world = registered(World::new());

@@ -30,6 +30,7 @@ mod owner;
 mod people;
 mod policy;
 mod posture;
+mod previous_release;
 mod properties;
 mod provider;
 mod register;
@@ -58,7 +59,7 @@ struct World {
     pub rows: BTreeMap<Vec<u8>, Vec<u8>>,
     pub now: Time,
     pub changes: Vec<Change>,
-    /// The command format used for proposals. An older format simulates a cluster that has not been upgraded yet.
+    /// The format of proposals. [`PREVIOUS_FORMAT`] simulates a cluster that is mixed or holds its format.
     pub format: u32,
     sequence: u64,
     /// Whether all rows are compared with the state after each command.
@@ -80,6 +81,17 @@ impl World {
         }
     }
 
+    /// Returns a world with records that an earlier release wrote, from `tests/fixtures/records`.
+    pub fn from_fixture(name: &str) -> Self {
+        let path = quorumscale_testing::project_root().join(format!("tests/fixtures/records/{name}.json"));
+        let stored: BTreeMap<String, String> = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+        let rows: BTreeMap<_, _> =
+            stored.into_iter().map(|(key, value)| (hex::decode(key).unwrap(), value.into_bytes())).collect();
+        let state = State::load(rows.clone()).unwrap();
+        assert!(state.needs_migration());
+        Self { now: state.clock(), sequence: state.index(), state, rows, ..Self::blank() }
+    }
+
     /// Returns a world with Headscale's example prefixes and the users alice (1) and bob (2).
     pub fn new() -> Self {
         Self::with(settings())
@@ -98,7 +110,7 @@ impl World {
         self.now = self.now + Duration::from_secs(seconds);
     }
 
-    pub fn proposal(&mut self, command: Command) -> Proposal {
+    pub fn proposal(&mut self, envelope: impl Into<Envelope>) -> Proposal {
         self.sequence += 1;
         Proposal {
             format: self.format,
@@ -107,7 +119,7 @@ impl World {
             time: self.now,
             idempotency_key: None,
             origin: None,
-            command,
+            envelope: envelope.into(),
         }
     }
 
@@ -118,35 +130,28 @@ impl World {
     }
 
     /// Applies a command like the leader, whose deadlines allow for cluster time being ahead.
-    pub fn feature(&mut self, command: InternalCommand) {
-        let mut proposal = self.proposal(Command::Tick).with_command(command).0.into_any();
+    pub fn feature(&mut self, command: Command) {
+        let mut proposal = self.proposal(command);
         proposal.deadline = proposal.deadline.max(self.state.clock());
-        assert_eq!(self.apply_any(proposal), Ok(Done::Nothing));
+        assert_eq!(self.apply(&proposal), Ok(Done::Nothing));
     }
 
     /// Applies a feature's own command as an admin.
-    pub fn edit(&mut self, edit: FeatureEdit) -> Outcome {
+    pub fn edit(&mut self, edit: Command) -> Outcome {
         let origin = Some(Origin { actor: Some(Actor::Operator("root".into())), ..Origin::new("root", "socket") });
-        let proposal = Proposal { origin, ..self.proposal(Command::Tick) };
-        let proposal = proposal.with_command(edit).0.into_any();
-        self.apply_any(proposal)
+        let proposal = Proposal { origin, ..self.proposal(edit) };
+        self.apply(&proposal)
     }
 
-    pub fn run_as(&mut self, caller: Caller, command: impl Into<AnyCommand>) -> Outcome {
-        let proposal = self.proposal(Command::Tick).with_command(Envelope { caller, ..Envelope::from(command) }).0;
-        self.apply_any(proposal)
+    pub fn run_as(&mut self, caller: Caller, command: Command) -> Outcome {
+        let proposal = self.proposal(Envelope { caller, ..Envelope::from(command) });
+        self.apply(&proposal)
     }
 
     /// Lets a user's login take over a tagged node.
     pub fn permit(&mut self, node: NodeId, login: &PendingLogin, user: u64) {
         let permit = TakeoverPermit::new(&self.state, self.get(node), &login.id, UserId(user));
-        self.feature(InternalCommand::PermitTakeover { node, permit });
-    }
-
-    fn apply_any(&mut self, proposal: AnyProposal) -> Outcome {
-        let before = self.state.clone();
-        let applied = self.state.apply_any(self.state.index() + 1, proposal);
-        self.store(&before, applied)
+        self.feature(Command::PermitTakeover { node, permit });
     }
 
     fn store(&mut self, before: &State, applied: Applied) -> Outcome {
@@ -179,9 +184,7 @@ impl World {
     /// Asserts that the stored rows match the state exactly, and refer to no missing record.
     fn check_rows(&self) {
         quorumscale_state::testing::assert_stored(&self.state, &self.rows);
-        if self.format == COMMAND_FORMAT {
-            assert_eq!(self.state.dangling_references(), [""; 0]);
-        }
+        assert_eq!(self.state.dangling_references(), [""; 0]);
     }
 
     pub fn run(&mut self, command: Command) -> Outcome {
@@ -410,7 +413,12 @@ fn clock_is_monotonic() {
 #[test]
 fn policy_rejects_stale_version() {
     let mut world = World::new();
-    let set = |expected_version| Command::SetPolicy { text: "{}".into(), author: "socket".into(), expected_version };
+    let set = |expected_version| Command::PutPolicy {
+        text: "{}".into(),
+        author: "socket".into(),
+        expected_version,
+        restores: None,
+    };
     assert_eq!(world.ok(set(Some(0))), Done::PolicyVersion(1));
     assert_eq!(world.changes, [Change::PolicyChanged]);
     assert_eq!(world.refused(set(Some(0))), Refused::Stale);

@@ -54,15 +54,10 @@ fn login_discards_the_earlier_expiry() {
 }
 
 #[test]
-fn earlier_formats_store_no_switch() {
-    let mut world = World::blank();
-    world.format = STRICT_ACCESS_FORMAT - 1;
-    world.ok(Command::Bootstrap { settings: Settings { node_expiry: DAY, ..settings() }, keys: server_keys() });
-    world.ok(create_user("alice"));
-    let id = world.node(1);
-    world.ok(disable(id));
+fn expiry_that_an_earlier_format_disabled_can_be_enabled() {
+    let (mut world, id) = (World::from_fixture("9-disabled-expiry"), NodeId(1));
     assert_eq!(world.get(id).expiry_switch, None);
-    world.format = COMMAND_FORMAT;
+
     world.wait(60);
     world.ok(Command::EnableNodeExpiry { id });
     assert_eq!(world.get(id).expiry, Some(world.now + DAY));

@@ -154,11 +154,10 @@ fn client_can_request_ephemeral_node() {
     let mut world = World::new();
     world.key("lasting", Owner::User(UserId(1)), true, false);
     let by_key = Registration { ephemeral: true, ..registration(1) };
-    let before = Registration { renews: false, applies_key: false, ..by_key.clone() };
-    assert_eq!(with_key("lasting", before).format(), 7);
+
     let by_login = PendingLogin { ephemeral: true, ..login(world.now, 2, "a") };
     let (auth_id, user) = (by_login.id.clone(), UserId(1));
-    assert_eq!(Command::StartLogin(by_login.clone()).format(), 7);
+
     world.ok(Command::StartLogin(by_login));
     let approval = Command::ApproveLogin {
         auth_id,

@@ -25,22 +25,17 @@ fn changes_only_the_owner() {
 }
 
 #[test]
-fn attributes_are_cleared_only_after_the_upgrade() {
-    for (format, remaining) in [(FEATURE_FORMAT - 1, 1), (FEATURE_FORMAT, 0)] {
-        let mut world = World { format, ..World::blank() };
-        world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-        world.ok(create_user("alice"));
-        world.ok(create_user("bob"));
-        let id = world.node(1);
-        let setting = Some(PostureSetting { value: PostureValue::Number(1), expiry: None });
-        let mut edit = PostureEdit::default();
-        edit.nodes.entry(id).or_default().insert("custom:oncall".parse().unwrap(), setting);
-        world.ok(Command::EditPostureAttributes { edit });
-        world.ok(Command::SetNodeOwner { id, user: UserId(1) });
-        assert_eq!(world.state.posture_attributes(id).count(), 1, "the owner has not changed");
-        world.ok(give_to_bob(id));
-        assert_eq!(world.state.posture_attributes(id).count(), remaining, "format {format}");
-    }
+fn attributes_are_cleared() {
+    let mut world = World::new();
+    let id = world.node(1);
+    let setting = Some(PostureSetting { value: PostureValue::Number(1), expiry: None });
+    let mut edit = PostureEdit::default();
+    edit.nodes.entry(id).or_default().insert("custom:oncall".parse().unwrap(), setting);
+    world.ok(Command::EditPostureAttributes { edit });
+    world.ok(Command::SetNodeOwner { id, user: UserId(1) });
+    assert_eq!(world.state.posture_attributes(id).count(), 1, "the owner has not changed");
+    world.ok(give_to_bob(id));
+    assert_eq!(world.state.posture_attributes(id).count(), 0);
 }
 
 #[test]

@@ -12,7 +12,7 @@ struct Draw {
     b: u8,
     seconds: u64,
     repeat: bool,
-    /// Selects a [`InternalCommand`] that follows the command.
+    /// Selects a [`Command`] that follows the command.
     feature: u8,
 }
 
@@ -54,8 +54,8 @@ fn named(n: u8, routes_of: u8) -> Hostinfo {
 }
 
 fn random_registration(a: u8, b: u8) -> Registration {
-    let (renews, ephemeral) = (b.is_multiple_of(2), a.is_multiple_of(4));
-    Registration { node_key: NodeKey([b; 32]), hostinfo: named(b, a), renews, ephemeral, ..registration(a) }
+    let ephemeral = a.is_multiple_of(4);
+    Registration { node_key: NodeKey([b; 32]), hostinfo: named(b, a), ephemeral, ..registration(a) }
 }
 
 fn command(world: &World, draw: &Draw) -> Command {
@@ -159,7 +159,7 @@ fn command(world: &World, draw: &Draw) -> Command {
             let author = secret.clone();
             Command::PutPolicy { text: secret, author, expected_version: None, restores: None }
         }
-        27 => Command::SetPolicy { text: secret, author: String::new(), expected_version: None },
+        27 => Command::PutPolicy { text: secret, author: String::new(), expected_version: None, restores: None },
         33..=35 => with_key(&format!("first-{}", a % 4), random_registration(b, a ^ b)),
         28..=30 => Command::Report(vec![
             ClientReport::Open { session, update: node_update.clone() },
@@ -202,7 +202,7 @@ fn command(world: &World, draw: &Draw) -> Command {
     }
 }
 
-fn feature_command(world: &mut World, draw: &Draw) -> Option<InternalCommand> {
+fn feature_command(world: &mut World, draw: &Draw) -> Option<Command> {
     let (replica, node) = (ReplicaId(draw.a.into()), NodeId(draw.a.into()));
     Some(match draw.feature {
         0 => {
@@ -210,19 +210,19 @@ fn feature_command(world: &mut World, draw: &Draw) -> Option<InternalCommand> {
             world.wait(3600 << draw.b);
             world.ok(Command::Tick);
             world.now = real_time;
-            InternalCommand::CorrectClock { observer: replica }
+            Command::CorrectClock { observer: replica }
         }
         1 => {
             let withdrawal =
                 Withdrawal { client_port: (draw.b < 2).then(String::new), relay: (draw.b < 4).then(String::new) };
-            InternalCommand::SetWithdrawal { replica, withdrawal }
+            Command::SetWithdrawal { replica, withdrawal }
         }
-        2 => InternalCommand::FlagDuplicate { session: world.state.sessions().next()? },
-        3 => InternalCommand::RecordLoginUrl { node, is_former: draw.b < 3 },
+        2 => Command::FlagDuplicate { session: world.state.sessions().next()? },
+        3 => Command::RecordLoginUrl { node, is_former: draw.b < 3 },
         4 => {
             let auth_id = login(world.now, draw.b, &draw.b.to_string()).id;
             let permit = TakeoverPermit::new(&world.state, world.state.node(node)?, &auth_id, UserId(1));
-            InternalCommand::PermitTakeover { node, permit }
+            Command::PermitTakeover { node, permit }
         }
         _ => return None,
     })

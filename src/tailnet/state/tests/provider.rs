@@ -61,8 +61,7 @@ fn provider_user_can_share_local_name() {
     let mut world = World::new();
     let local = world.state.user_by_name("alice").expect("alice").clone();
     let sharing = |user: ProviderUser| ProviderUser { shares_name: true, ..user };
-    assert_eq!(Command::PutProviderUser(sharing(profile("1", None, None))).format(), 8);
-    assert_eq!(Command::PutProviderUser(profile("1", None, None)).format(), 4);
+
     // A user who first logged in before names could be shared gets their preferred name at the next login.
     let before = world.put_user(profile("1", Some("alice"), Some("alice@example.com")));
     assert_eq!(before.name, "alice@example.com");
@@ -128,18 +127,4 @@ fn address_has_one_provider_user() {
     world.put_user(profile("1", Some("boss"), Some("boss@example.com")));
     assert_eq!(world.put_user(profile("2", Some("eve"), Some("BOSS@example.com"))).email, "");
     assert_eq!(world.put_user(profile("1", Some("boss"), Some("Boss@example.com"))).email, "Boss@example.com");
-}
-
-#[test]
-fn new_token_fields_need_format_10() {
-    let format = |token| {
-        Command::SetUserAccess { user: UserId(1), access: UserAccess::default(), token: Some(token), used_token: None }
-            .format()
-    };
-    let [issuer, subject, sealed] = ["https://id.example.com", "1", "c2VhbGVk"].map(String::from);
-    let token = RefreshToken { issuer, subject, sealed, refreshed: Time(1), client_id: None, grace: None };
-    let grace = GracePeriod { started: Time(2), deadline: Time(3), last_refused: Time(2), mass_refusal: false };
-    assert_eq!(format(RefreshToken { grace: Some(grace), ..token.clone() }), 10);
-    assert_eq!(format(RefreshToken { client_id: Some("quorumscale".into()), ..token.clone() }), 10);
-    assert_eq!(format(token), 9);
 }

@@ -140,22 +140,6 @@ fn only_valid_key_renews_expiry() {
     assert_eq!(world.get(tagged).expiry, Some(chosen), "a tagged node should keep the expiry that an admin set");
 }
 
-/// Every release must get the same result from the same log entry.
-#[test]
-fn keeps_rules_from_before_format_7() {
-    let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
-    let old = Registration { renews: false, applies_key: false, ..registration(1) };
-    assert_eq!(with_key("alice", old.clone()).format(), 1);
-    assert_eq!(with_key("alice", Registration { renews: true, ..old.clone() }).format(), 7);
-    let id = world.node(1);
-    let expiry = world.get(id).expiry;
-    world.wait(500);
-    world.register("alice", old.clone());
-    assert_eq!(world.get(id).expiry, expiry);
-    let hostinfo = Hostinfo { request_tags: vec!["tag:a".into()], ..hostinfo("h") };
-    assert!(matches!(world.refused(with_key("alice", Registration { hostinfo, ..old })), Refused::TagsNotPermitted(_)));
-}
-
 #[test]
 fn key_rotation_preserves_node() {
     let mut world = World::new();

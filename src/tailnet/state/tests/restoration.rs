@@ -8,9 +8,7 @@ fn next_node(prefix: &str, v4_pools: Vec<ipnet::Ipv4Net>, delay: Option<u64>) ->
     world.key("key", Owner::User(UserId(1)), true, false);
     if let Some(seconds) = delay {
         world.wait(seconds);
-        world
-            .edit(FeatureEdit::Restoration(RestorationEdit::Begin { replica: ReplicaId(1), source: "a".into() }))
-            .unwrap();
+        world.edit(Command::Restoration(RestorationEdit::Begin { replica: ReplicaId(1), source: "a".into() })).unwrap();
     }
     let id = world.register("key", Registration { v4_pools, ..registration(1) });
     world.get(id).clone()
@@ -40,11 +38,11 @@ fn next_addresses(prefix: &str, v4_pools: &[ipnet::Ipv4Net], deleted: &[u64], is
     };
     (1..=40).for_each(|n| _ = join(&mut world, n));
     deleted.iter().for_each(|&id| _ = world.ok(Command::DeleteNode { id: NodeId(id) }));
-    world.edit(FeatureEdit::Trash(quorumscale_state::trash::TrashEdit::Empty)).unwrap();
+    world.edit(Command::Trash(quorumscale_state::trash::TrashEdit::Empty)).unwrap();
     world.wait(1);
     if is_restored {
         let begin = RestorationEdit::Begin { replica: ReplicaId(1), source: "a".into() };
-        world.edit(FeatureEdit::Restoration(begin)).unwrap();
+        world.edit(Command::Restoration(begin)).unwrap();
     }
     (41..=46).flat_map(|n| join(&mut world, n)).collect()
 }

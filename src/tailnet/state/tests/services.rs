@@ -359,7 +359,7 @@ fn automatic_approval_checks_its_inputs() {
     world.ok(advertise(id, false));
     for change in [
         Command::SetTags { id, tags: tags(&["tag:other"]), policy_version: 0 },
-        Command::SetPolicy { text: "{}".into(), author: String::new(), expected_version: None },
+        Command::PutPolicy { text: "{}".into(), author: String::new(), expected_version: None, restores: None },
         put_with(WEB, None, &[], ServiceSpec::default()),
     ] {
         let approval = world.auto_approval(id);
@@ -425,17 +425,6 @@ fn drain_notifies_only_about_the_service() {
 
     world.report_hostinfo(node, r#"{"Hostname":"host-1","OS":"linux","ServicesHash":"other"}"#);
     assert_eq!(world.change_of(node), Some(record()));
-}
-
-#[test]
-fn mixed_cluster_keeps_old_records() {
-    let mut world = World { format: 9, ..World::blank() };
-    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-    let node = world.tagged_node(1);
-    world.open(node, 1);
-    world.report_hostinfo(node, r#"{"Hostname":"host-1","ServicesHash":"h"}"#);
-    assert_eq!(world.get(node).version, world.state.index());
-    assert!(world.rows.keys().all(|key| key[0] < 61), "no service table should have a row");
 }
 
 #[test]
@@ -508,9 +497,8 @@ fn audits_changes_by_admins() {
 /// Runs every sequence of four steps, and then restores the node and the service.
 #[test]
 fn decisions_follow_both_parties_through_the_trash() {
-    let restore = |target: &str| {
-        AnyCommand::from(FeatureEdit::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![target.into()])))
-    };
+    let restore =
+        |target: &str| Command::from(Command::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![target.into()])));
     for decision in [HostDecision::Approve, HostDecision::Reject] {
         for order in 0..6u32.pow(4) {
             let mut world = World::with_web();

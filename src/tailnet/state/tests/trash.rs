@@ -4,7 +4,7 @@ use quorumscale_state::people::access::AccessEdit;
 use quorumscale_state::trash::{self, TrashEdit, TrashLimits};
 
 fn restore(world: &mut World, target: &str) -> Outcome {
-    world.edit(FeatureEdit::Trash(TrashEdit::Restore(vec![target.into()])))
+    world.edit(Command::Trash(TrashEdit::Restore(vec![target.into()])))
 }
 
 fn targets(world: &World) -> Vec<String> {
@@ -13,7 +13,7 @@ fn targets(world: &World) -> Vec<String> {
 
 fn limit(world: &mut World, seconds: u64, max_bytes: u64) {
     let limits = TrashLimits { retention: Duration::from_secs(seconds), max_bytes };
-    world.edit(FeatureEdit::Trash(TrashEdit::SetLimits(limits))).unwrap();
+    world.edit(Command::Trash(TrashEdit::SetLimits(limits))).unwrap();
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn addresses_in_the_trash_are_used_last() {
     let mut world = World::with(Settings { prefix_v4: "100.64.0.0/29".parse().ok(), ..settings() });
     let nodes = [1, 2, 3, 4, 5, 6].map(|n| world.node(n));
     nodes[..2].iter().for_each(|&id| _ = world.ok(Command::DeleteNode { id }));
-    world.edit(FeatureEdit::Trash(TrashEdit::Purge(vec!["node:2".into()]))).unwrap();
+    world.edit(Command::Trash(TrashEdit::Purge(vec!["node:2".into()]))).unwrap();
     assert_eq!([7, 8].map(|n| world.node(n)).map(|id| world.get(id).ipv4.unwrap().octets()[3]), [2, 1]);
     assert!(restore(&mut world, "node:1").unwrap_err().to_string().contains("100.64.0.1 belongs to node 8"));
 }
@@ -102,7 +102,7 @@ fn restored_user_keeps_their_end_date() {
     for (seconds_in_trash, has_ended) in [(50, false), (100, true)] {
         let (mut world, user) = (World::new(), UserId(1));
         let end = Some(world.now + Duration::from_secs(100));
-        world.edit(FeatureEdit::People(PeopleEdit::Access(AccessEdit::SetEndDate { user, end }))).unwrap();
+        world.edit(Command::People(PeopleEdit::Access(AccessEdit::SetEndDate { user, end }))).unwrap();
         world.ok(Command::DeleteUser { id: user });
         world.wait(seconds_in_trash);
         restore(&mut world, "alice").unwrap();
@@ -118,7 +118,7 @@ fn merged_user_skips_the_trash() {
     let mut world = World::new();
     let id = world.node(1);
     world.ok(Command::DeleteNode { id });
-    world.edit(FeatureEdit::People(PeopleEdit::Merge { from: UserId(1), into: UserId(2) })).unwrap();
+    world.edit(Command::People(PeopleEdit::Merge { from: UserId(1), into: UserId(2) })).unwrap();
     assert_eq!(targets(&world), ["node:1"]);
     restore(&mut world, "node:1").unwrap();
     assert_eq!(world.get(id).owner, Owner::User(UserId(2)));
@@ -147,7 +147,7 @@ fn clock_correction_applies_to_deleted_nodes() {
     let nodes @ [.., newcomer] = [innocent, revoked, world.register("new", registration(3))];
     nodes.iter().for_each(|&id| _ = world.ok(Command::DeleteNode { id }));
     world.now = world.now - Duration::from_secs(YEAR);
-    world.feature(InternalCommand::CorrectClock { observer: ReplicaId(1) });
+    world.feature(Command::CorrectClock { observer: ReplicaId(1) });
     nodes.iter().for_each(|id| _ = restore(&mut world, &format!("node:{id}")).unwrap());
     assert_eq!(nodes.map(|id| world.get(id).is_expired(world.now)), [false, true, false]);
     assert_eq!(world.get(newcomer).expiry, Some(world.now + node_expiry));

@@ -131,7 +131,7 @@ fn requested_delay_extends_the_backoff() {
     world.ok(create_user("carol"));
     world.ok(attempt(1, 0, 1, Some("too many requests")));
     for (id, seconds, expected) in [(1, 1, 2), (1, 120, 120), (9, 300, 120)] {
-        assert_eq!(world.edit(FeatureEdit::DelayWebhook { id, seconds }), Ok(Done::Nothing));
+        assert_eq!(world.edit(Command::DelayWebhook { id, seconds }), Ok(Done::Nothing));
         assert_eq!(world.state.webhook_queue(1).retry_at.unwrap().since(world.now).as_secs(), expected);
     }
     assert_eq!(world.state.webhook_queue(9).retry_at, None);

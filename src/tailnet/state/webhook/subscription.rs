@@ -7,9 +7,6 @@ use serde::{Deserialize, Serialize};
 const TAILNET_MANAGEMENT: &str = "categoryTailnetManagement";
 const DEVICE_MISCONFIGURATIONS: &str = "categoryDeviceMisconfigurations";
 
-/// Release 0.3.0 accepts these names, although it never sends the events.
-const USER_APPROVAL: [&str; 2] = ["userNeedsApproval", "userApproved"];
-
 /// The name of an event or a category of events. Categories are not expanded, because Terraform compares the names
 /// with the ones that it sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,11 +28,6 @@ impl WebhookSubscription {
         &self.0
     }
 
-    /// Returns true if this server never sends the event. Since 0.4.0, it sends all of them.
-    pub fn is_inactive(&self) -> bool {
-        false
-    }
-
     /// Returns true if this is the name of the event or of its category.
     pub fn covers(&self, kind: WebhookEventKind) -> bool {
         use WebhookEventKind::{ExitNodeIpForwardingNotEnabled, SubnetIpForwardingNotEnabled};
@@ -46,14 +38,6 @@ impl WebhookSubscription {
         self.0 == kind.name()
             || self.0 == category
             || (self.0 == APPROVALS && kind == WebhookEventKind::NodeNeedsApproval)
-    }
-
-    /// Returns the first command format that has this name.
-    pub(crate) fn format(&self) -> u32 {
-        if [AlertKind::NodeOffline, AlertKind::NodeOnline].iter().any(|kind| kind.name() == self.0) {
-            return 12;
-        }
-        if alert_names().any(|name| name == self.0 && !USER_APPROVAL.contains(&name)) { 11 } else { 10 }
     }
 }
 

@@ -202,7 +202,7 @@ async fn funnel_domain_stays_with_its_chosen_node() {
     let set = async |name: &str| {
         let edit =
             quorumscale_state::funnel_domains::SetFunnelDomain { domain: name.parse().unwrap(), nodes: vec![id] };
-        root.cluster.submit(Default::default(), quorumscale_state::FeatureEdit::FunnelDomain(edit)).await
+        root.cluster.submit(Default::default(), quorumscale_state::Command::FunnelDomain(edit)).await
     };
     root.ok("POST", "/tailnets", tailnet("lab")).await;
     assert!(set("app.lab.example.org").await.is_err());

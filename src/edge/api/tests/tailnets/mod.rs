@@ -361,7 +361,7 @@ async fn audit_entries_name_the_kind_of_author() {
     assert_eq!(author(), AuditAuthor::Session);
 
     let node = acme.world.join("laptop", Owner::User(alice)).await;
-    let edit = quorumscale_state::FeatureEdit::NodeNote { node, note: entry };
+    let edit = quorumscale_state::Command::NodeNote { node, note: entry };
     acme.world
         .cluster
         .acting_as(AuditAuthor::Provider)

@@ -220,12 +220,7 @@ async fn import_ends_shares_that_only_one_side_has() {
         }
         let (content, sealed_key) = (PackedTailnet::of(&exported), exported.tailnet().unwrap().sealed_key.clone());
         let import = TailnetEdit::Import { content, sealed_key, name: None, replace: true };
-        pair.host
-            .root
-            .cluster
-            .submit(Default::default(), quorumscale_state::FeatureEdit::Tailnet(import))
-            .await
-            .unwrap();
+        pair.host.root.cluster.submit(Default::default(), quorumscale_state::Command::Tailnet(import)).await.unwrap();
         let recipients = pair.prod.world.cluster.view().shares().flat_map(|it| &it.recipients).count();
         let received = pair.lab.world.cluster.view().received_shares().count();
         assert_eq!(

@@ -1,7 +1,7 @@
 //! Records whether a node connects through a former `server_url`.
 
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{InternalCommand, Node};
+use quorumscale_state::{Command, Node};
 
 /// Marks a request that arrived without TLS, on a listener that is kept for a former URL.
 #[derive(Clone, Copy)]
@@ -15,7 +15,7 @@ pub async fn record(cluster: &Cluster, server_url: &str, node: &Node, host: &str
     let is_former = uses_former(view.former_urls(), server_url, host, via).unwrap_or(known == Some(node.node_key));
     if known != is_former.then_some(node.node_key)
         && let Err(error) =
-            cluster.submit(Default::default(), InternalCommand::RecordLoginUrl { node: node.id, is_former }).await
+            cluster.submit(Default::default(), Command::RecordLoginUrl { node: node.id, is_former }).await
     {
         tracing::debug!(node = %node.id, %error, "cannot record which URL a node uses");
     }

@@ -3,7 +3,7 @@
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_operations::public_address::GetPublicAddress;
 use quorumscale_policy::CompiledPolicies;
-use quorumscale_state::{InternalCommand, NodeId, State};
+use quorumscale_state::{Command, NodeId, State};
 use quorumscale_util::boxed;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -41,9 +41,7 @@ impl PublicAddresses {
         self.connected().entry(node).and_modify(|known| *known = (address, known.1 + 1)).or_insert((address, 1));
         let (connected, view) = (Connected(self.clone(), node), self.cluster.view());
         if self.is_tested(&view) && view.public_address(node) != Some(address) {
-            self.cluster
-                .submit(Default::default(), InternalCommand::RecordPublicAddresses(vec![(node, address)]))
-                .await?;
+            self.cluster.submit(Default::default(), Command::RecordPublicAddresses(vec![(node, address)])).await?;
         }
         Ok(connected)
     }
@@ -53,7 +51,7 @@ impl PublicAddresses {
         let mut all: Vec<_> = self.connected().iter().map(|(node, (address, _))| (*node, *address)).collect();
         all.retain(|(node, address)| view.public_address(*node) != Some(*address));
         for batch in all.chunks(BATCH) {
-            self.cluster.submit(Default::default(), InternalCommand::RecordPublicAddresses(batch.into())).await?;
+            self.cluster.submit(Default::default(), Command::RecordPublicAddresses(batch.into())).await?;
         }
         Ok(())
     }

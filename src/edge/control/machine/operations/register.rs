@@ -12,7 +12,7 @@ use crate::machine::registration_order::RegistrationOrder;
 use crate::machine::tka::LockRegistrar;
 use crate::machine::{ClientMachine, home_relay};
 use ipnet::Ipv4Net;
-use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError, first_use};
+use quorumscale_cluster::{Cluster, RequestContext, WriteError, first_use};
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::joining::{JoiningEdit, superseded};
@@ -20,9 +20,8 @@ use quorumscale_state::joining::{JoiningEdit, superseded};
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
 use quorumscale_state::{
-    AdoptedKey, AuthId, Caller, Command, Done, FEATURE_FORMAT, FeatureEdit, LoginDecision, MAX_LOGINS,
-    MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin, Owner, PendingLogin, Refused, Registration, State, Tag, Time,
-    login_source,
+    AdoptedKey, AuthId, Caller, Command, Done, LoginDecision, MAX_LOGINS, MAX_LOGINS_PER_SOURCE, Node, NodeAccess,
+    Origin, Owner, PendingLogin, Refused, Registration, State, Tag, Time, login_source,
 };
 use quorumscale_tailcfg::{AuthKeyText, NodeKey, RegisterRequest, RegisterResponse};
 use quorumscale_util::live::Live;
@@ -152,7 +151,7 @@ impl Registrar {
     async fn supersede_logins(&self, peer: &ClientMachine) {
         if self.cluster.has_pending_login(&peer.machine_key) {
             let (cluster, edit) = (self.cluster.clone(), JoiningEdit::SupersedeLogins(peer.machine_key));
-            let write = async move { cluster.submit(Default::default(), FeatureEdit::Joining(edit)).await };
+            let write = async move { cluster.submit(Default::default(), Command::Joining(edit)).await };
             _ = self.order.run(peer.machine_key, write).await;
         }
     }
@@ -349,7 +348,6 @@ impl Registrar {
         }
     }
 
-    /// Writes the registration. Falls back to the previous release's rules while the cluster runs mixed versions.
     async fn write_registration(
         &self,
         peer: &ClientMachine,
@@ -357,27 +355,20 @@ impl Registrar {
         registration: Registration,
     ) -> Result<Done, WriteError> {
         let owned_at = self.policy_granting_tags(key, &registration.hostinfo.request_tags);
-        let write = async |registration: Registration| {
-            let actor = format!("pre-auth key {}", key.prefix);
-            let command = Command::RegisterWithKey { prefix: key.prefix.clone(), hash: key.hash, registration };
-            let Some(policy_version) = owned_at else {
-                return self.write(peer, origin(peer, actor), command).await;
-            };
-            let caller = Caller { owns_tags_at: Some(policy_version), ..Caller::default() };
-            let (cluster, context) = (self.cluster.acting_as(caller), origin(peer, actor));
-            self.order.run(peer.machine_key, async move { cluster.submit(context, command).await }).await
+
+        let actor = format!("pre-auth key {}", key.prefix);
+        let command = Command::RegisterWithKey { prefix: key.prefix.clone(), hash: key.hash, registration };
+        let Some(policy_version) = owned_at else {
+            return self.write(peer, origin(peer, actor), command).await;
         };
-        match write(registration.clone()).await {
-            Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {
-                write(Registration { applies_key: false, ..registration }).await
-            }
-            written => written,
-        }
+        let caller = Caller { owns_tags_at: Some(policy_version), ..Caller::default() };
+        let (cluster, context) = (self.cluster.acting_as(caller), origin(peer, actor));
+        self.order.run(peer.machine_key, async move { cluster.submit(context, command).await }).await
     }
 
     /// Returns the policy's version if a node requests tags with a personal key, and the key's user owns all of them.
     fn policy_granting_tags(&self, key: &AuthKey, requested: &[String]) -> Option<u64> {
-        let view = (!requested.is_empty() && self.cluster.supports(FEATURE_FORMAT)).then(|| self.cluster.view())?;
+        let view = (!requested.is_empty()).then(|| self.cluster.view())?;
         let Owner::User(user) = view.pre_auth_key_by_prefix(&key.prefix)?.owner else { return None };
         let policy = self.policies.in_force(&view);
         let owns = |tag: &String| tag.parse().is_ok_and(|tag| policy.may_own(&view, user, &tag));

@@ -6,7 +6,7 @@ use quorumscale_cluster::Cluster;
 use quorumscale_limits::FailureLimiter;
 use quorumscale_netmap::{ClientActivity, MAP_CACHING};
 use quorumscale_state::joining::{JoiningEdit, stale_maps};
-use quorumscale_state::{FeatureEdit, NodeId};
+use quorumscale_state::{Command, NodeId};
 use quorumscale_tailcfg::{NodeKey, RegisterResponse};
 use quorumscale_util::boxed;
 use std::time::Duration;
@@ -52,7 +52,7 @@ pub async fn admit(
 /// Records that a node's client is receiving a current map. If the write fails, its next request repeats it.
 pub async fn confirm(cluster: &Cluster, node: NodeId) {
     if stale_maps::of_node(&cluster.view(), node).is_some() {
-        _ = Box::pin(cluster.submit(Default::default(), FeatureEdit::Joining(JoiningEdit::ConfirmMap(node)))).await;
+        _ = Box::pin(cluster.submit(Default::default(), Command::Joining(JoiningEdit::ConfirmMap(node)))).await;
     }
 }
 

@@ -47,7 +47,7 @@ impl LockRegistrar {
         request: &RegisterRequest,
     ) -> Result<LockCredentials, RegisterError> {
         let signature = self.verify(peer, request).await?;
-        Ok(self.cluster.view().lock_credentials(request.nl_key.map(lock_key), signature))
+        Ok(LockCredentials::new(request.nl_key.map(lock_key), signature))
     }
 
     async fn verify(
@@ -110,7 +110,7 @@ impl LockRegistrar {
     pub fn remember_key(&self, peer: &ClientMachine, node_key: NodeKey, nl_key: Option<NlKey>) {
         let (view, machine_key) = (self.cluster.view(), peer.machine_key);
         let Some(node) = view.node_by_key(&node_key).filter(|node| node.machine_key == machine_key) else { return };
-        let credentials = view.lock_credentials(nl_key.map(lock_key), None);
+        let credentials = LockCredentials::new(nl_key.map(lock_key), None);
         if !view.has_new_lock_credentials(node, &credentials) || spend(&self.attempts, machine_key).is_err() {
             return;
         }

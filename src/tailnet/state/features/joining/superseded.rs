@@ -42,11 +42,11 @@ pub(crate) struct Attempt {
 }
 
 impl Attempt {
-    pub fn of(command: &AnyCommand) -> Option<Self> {
-        if let AnyCommand::Edit(FeatureEdit::Joining(super::JoiningEdit::SupersedeLogins(machine))) = command {
-            return Some(Self { machine: *machine, login: None });
-        }
-        match command.core()? {
+    pub fn of(command: &Command) -> Option<Self> {
+        match command {
+            Command::Joining(super::JoiningEdit::SupersedeLogins(machine)) => {
+                Some(Self { machine: *machine, login: None })
+            }
             Command::StartLogin(login) | Command::StartBoundedLogin { login, .. } => {
                 Some(Self { machine: login.machine_key, login: Some(login.id.clone()) })
             }

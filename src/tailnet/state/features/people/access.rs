@@ -81,7 +81,7 @@ pub fn request(state: &State, id: u64) -> Result<(User, AccessRequest), Refused>
 }
 
 impl AccessEdit {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match *self {
             Self::Request { user, ref group, ref reason, duration } => {
                 let (group, reason, status) = (group.clone(), audit::sanitize(reason), RequestStatus::Pending);
@@ -98,7 +98,7 @@ impl AccessEdit {
 fn approve(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, Refused> {
     let (user, request) = request(txn, id)?;
     // The requester can give their own credentials any label.
-    if by == Some(user.id) || txn.has_join_rules() && issuance::Issuance::by_caller(txn).0.people.contains(&user.id) {
+    if by == Some(user.id) || issuance::Issuance::by_caller(txn).0.people.contains(&user.id) {
         return Err(UserConflict::OwnRequest.into());
     }
     if request.status != RequestStatus::Pending {

@@ -120,7 +120,7 @@ pub fn totp_step(time: Time) -> u64 {
 }
 
 impl AccountEdit {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
             Self::Create { invite, methods, session } => {
                 let user = invites::consume(txn, invite)?;
@@ -131,7 +131,7 @@ impl AccountEdit {
             Self::SignIn { user, proof, session } => {
                 let method = consume(txn, *user, proof)?;
                 console::start(txn, session.clone(), None)?;
-                if proof.enrolls() && txn.has_join_rules() {
+                if proof.enrolls() {
                     end_other_sessions(txn, *user, &session.id);
                     let detail = format!("set up an authenticator app, and signed in with session {}", session.id);
                     return audited("account.update", &find(txn, *user)?, detail);

@@ -212,7 +212,7 @@ pub(crate) fn holders<'s>(state: &'s State, address: &str) -> impl Iterator<Item
 
 /// Prevents an admin from giving a user someone else's address.
 pub(crate) fn check_free(state: &State, user: Option<&User>, address: &str) -> Result<(), Refused> {
-    let is_new = state.has_join_rules() && user.is_none_or(|user| !user.has_label(address));
+    let is_new = user.is_none_or(|user| !user.has_label(address));
     match holders(state, address).next().filter(|_| is_new) {
         Some(owner) => Err(UserConflict::AddressOwned { address, user: &owner.name, id: owner.id }.into()),
         None => Ok(()),
@@ -227,7 +227,7 @@ pub fn has_provisioned_name(state: &State, user: &User) -> bool {
 /// Returns true if a connected directory has assigned the user's address. Only the directory changes it then.
 pub(super) fn has_provisioned_address(state: &State, user: &User) -> bool {
     let is_connected = |domain: &String| state.tables.directories.get(domain).is_some_and(|it| it.token.is_some());
-    let record = directory::user(state, user.id).filter(|it| state.has_join_rules() && is_connected(&it.domain));
+    let record = directory::user(state, user.id).filter(|it| is_connected(&it.domain));
     !user.email.is_empty() && record.is_some_and(|it| it.content.profile.email.eq_ignore_ascii_case(&user.email))
 }
 

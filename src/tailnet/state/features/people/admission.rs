@@ -72,8 +72,6 @@ impl Inherited {
 pub(super) fn set_suspended(txn: &mut Transaction, id: UserId, suspended: bool) -> Result<(), Refused> {
     let before = find(txn, id)?;
     crate::apply::users::set_disabled(txn, id, suspended)?;
-    if txn.has_join_rules() {
-        txn.put::<Users>(id, User { suspended, ..before });
-    }
+    txn.put::<Users>(id, User { suspended, ..before });
     Ok(())
 }

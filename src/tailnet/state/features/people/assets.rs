@@ -65,7 +65,7 @@ pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issua
         add(AssetId::AuthKey(key.id), name, &[owner, key.note.creator, creators::of_auth_key(state, key)]);
     }
     for key in state.api_keys().filter(|key| is_valid(key.expiration)) {
-        let has_owner = state.has_join_rules() && !key.owner.is_empty();
+        let has_owner = !key.owner.is_empty();
         let name = if has_owner { format!("{} for {}", key.prefix, key.owner) } else { key.prefix.clone() };
         add(AssetId::ApiKey(key.id), &name, &[key.user, state.key_owner(key)]);
     }
@@ -88,7 +88,7 @@ pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issua
     for invitation in state.invitations().filter(|it| it.admission.is_none() && is_valid(Some(it.expires))) {
         add(AssetId::ReplicaInvitation(invitation.id.clone()), &invitation.id, &[]);
     }
-    for share in state.shares().filter(|_| state.has_join_rules()) {
+    for share in state.shares() {
         add(AssetId::Share(share.id), shared_node(state, share), &[share.terms.sharer]);
     }
     all
@@ -97,7 +97,7 @@ pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issua
 /// Returns the open links that a user could read in a list while they had an admin's rights.
 pub(super) fn readable(state: &State, user: &User, person: &Person) -> Vec<Asset> {
     let is_admin = user.access.role == Role::Admin && !user.is_disabled();
-    let could_read = |created| state.has_join_rules() && (is_admin || Some(created) < person.admin_until);
+    let could_read = |created| is_admin || Some(created) < person.admin_until;
     let invites = invites::valid(state, state.clock()).filter(|it| it.user != user.id && could_read(it.created));
     let shares = state.shares().filter(|share| share.is_open(state.clock()) && could_read(share.created));
     let invites = invites.map(|it| Asset { id: AssetId::Invitation(it.id.clone()), name: invitee(state, it).into() });
@@ -112,17 +112,6 @@ fn invitee<'s>(state: &'s State, invite: &invites::Invite) -> &'s str {
 
 fn shared_node<'s>(state: &'s State, share: &sharing::Share) -> &'s str {
     state.node(share.terms.node).map_or("", |node| &node.given_name)
-}
-
-/// Returns true if a user created a webhook. Before format 12, only a name was stored. A provider's user can take
-/// a local user's name, but needs the admin role to create one.
-fn has_created(state: &State, user: &User, webhook: &Webhook) -> bool {
-    if state.has_join_rules() {
-        return issuance::of(state, &AssetId::Webhook(webhook.id)).is_some_and(|it| it.person == Some(user.id));
-    }
-    let has_local_namesake =
-        || state.user_by_name(&user.name).is_some_and(|other| other.id != user.id && other.provider_id.is_empty());
-    webhook.creator == user.name && (user.access.role == Role::Admin || !has_local_namesake())
 }
 
 /// Edits a record that is known to exist.
@@ -224,4 +213,8 @@ pub(super) fn move_webhooks(txn: &mut Transaction, before: &User, name: &str) {
     for id in &ids {
         edit!(txn.webhooks[id] as Webhooks, |webhook| webhook.creator = name.into());
     }
+}
+
+fn has_created(state: &State, user: &User, webhook: &Webhook) -> bool {
+    issuance::of(state, &AssetId::Webhook(webhook.id)).is_some_and(|it| it.person == Some(user.id))
 }

@@ -27,9 +27,7 @@ pub(super) fn expire(txn: &mut Transaction, id: UserId) -> Result<Option<String>
     let user = find(txn, id)?;
     let passed = PassedEnd { time, is_only_cause: !user.is_disabled() };
     edit_person(txn, id, |person| (person.end, person.passed_end) = (None, Some(passed)));
-    if txn.has_join_rules() {
-        edit_person(txn, id, |person| person.needs_approval = false);
-    }
+    edit_person(txn, id, |person| person.needs_approval = false);
     directory::keep_disabled(txn, id);
     users::set_disabled(txn, id, true)?;
     Ok(Some(user.name))

@@ -39,7 +39,7 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
     let inherited =
         txn.user_by_provider_id(id).map_or_else(|| Inherited::from(txn, &is_same), |_| Inherited::default());
     let mut profile = login.clone();
-    // A command without providers was settled before it was written, as in releases before 0.5.0.
+    // Releases before 0.5.0 settled the addresses before they logged the command, which then has no providers.
     if !providers.is_empty() {
         for user in Addresses::for_login(txn, providers, id).settle(&mut profile) {
             txn.put::<Users>(user.id, user);

@@ -67,7 +67,7 @@ pub const GONE: &str =
     "this invitation has expired, or was used or revoked: sign in if you accepted it, or ask an admin for a new one";
 
 impl InviteEdit {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
             Self::Create { inviter, invites } => {
                 revoke_where(txn, |state, invite| !invite.is_valid(state, state.clock()));
@@ -136,7 +136,7 @@ fn find_or_create_user(txn: &mut Transaction, new: &NewInvite) -> Result<User, R
     if !user.provider_id.is_empty() && !is_addressed && !new.resets {
         return Err(UserConflict::ProviderUser { user: &user.name, email: &user.email }.into());
     }
-    if txn.has_join_rules() && !is_addressed && !new.resets && !new.email.is_empty() && !user.email.is_empty() {
+    if !is_addressed && !new.resets && !new.email.is_empty() && !user.email.is_empty() {
         return Err(UserConflict::OtherAddress { user: &user.name, email: &user.email }.into());
     }
     Ok(user)
@@ -156,7 +156,7 @@ fn update_user(txn: &mut Transaction, id: UserId, new: &NewInvite) -> Result<(),
     if !user.provider_id.is_empty() && user != before {
         return Err(UserConflict::ManagedByProvider(&user.name).into());
     }
-    if txn.has_join_rules() && !user.has_label(&before.email) && renaming::is_in_policy(txn, &before, &before.email) {
+    if !user.has_label(&before.email) && renaming::is_in_policy(txn, &before, &before.email) {
         return Err(UserConflict::AddressInPolicy { email: &before.email, name: &renaming::token(&user.name) }.into());
     }
     txn.put::<Users>(id, user);

@@ -103,10 +103,10 @@ pub fn person_behind(state: &State, credential: &Issuer) -> Option<UserId> {
         Issuer::ApiKey(id) => state.api_key(*id).and_then(|key| key.user.or_else(|| state.key_owner(key))),
         Issuer::Session(id) => {
             let session = state.console_session(id)?;
-            state.session_authority(session, state.clock())?.user.or_else(|| match state.has_join_rules() {
-                true => of(state, &AssetId::Session(id.clone()))?.person,
-                false => Some(state.user_by_name(&session.owner)?.id),
-            })
+            state
+                .session_authority(session, state.clock())?
+                .user
+                .or_else(|| of(state, &AssetId::Session(id.clone()))?.person)
         }
     }
 }
@@ -153,7 +153,7 @@ impl Issuance {
         match &txn.caller.credential {
             Some(Credential::ApiKey(id, _)) => Self::by(txn, &Issuer::ApiKey(*id)),
             Some(Credential::Session(id, _)) => Self::by(txn, &Issuer::Session(id.clone())),
-            Some(Credential::Token(token, _)) if txn.has_join_rules() => {
+            Some(Credential::Token(token, _)) => {
                 let id = token.client.clone();
                 let (creator, id) = match txn.oauth_client(&id) {
                     Some(client) => (client.note.creator, AssetId::OauthClient(id)),
@@ -161,7 +161,7 @@ impl Issuance {
                 };
                 (Self::below(txn, id).with_person(creator), None)
             }
-            Some(Credential::Token(..) | Credential::Verified(_)) | None => Default::default(),
+            Some(Credential::Verified(_)) | None => Default::default(),
         }
     }
 
@@ -175,13 +175,13 @@ impl Issuance {
     }
 }
 
-fn named<'s>(state: &'s State, label: &str) -> Option<&'s User> {
+pub(crate) fn named<'s>(state: &'s State, label: &str) -> Option<&'s User> {
     let users = || state.users().filter(|user| user.has_label(label)).min_by_key(|user| !user.provider_id.is_empty());
     state.user_by_name(label).or_else(users).map(AsRef::as_ref)
 }
 
 /// Returns true if a label is a user's verified address, or a name that an admin gave them.
-fn is_assigned(state: &State, user: &User, label: &str) -> bool {
+pub(crate) fn is_assigned(state: &State, user: &User, label: &str) -> bool {
     let was_provisioned =
         || directory::user(state, user.id).is_some() || person(state, user.id).former_record.is_some();
     user.has_label(label) && (user.provider_id.is_empty() && !was_provisioned() || label.contains('@'))
@@ -322,7 +322,7 @@ fn revoke_known(txn: &mut Transaction, before: &User, person: &Person) -> Result
 type Resolver<'a> = &'a dyn Fn(&State, &str, Time) -> Option<UserId>;
 
 /// Assigns the credentials that have no person yet, with everything that was created with them.
-fn bind_labels(txn: &mut Transaction, resolve: Resolver) {
+pub(crate) fn bind_labels(txn: &mut Transaction, resolve: Resolver) {
     let keys = txn.api_keys().map(|it| (AssetId::ApiKey(it.id), &it.owner, it.created, txn.key_owner(it)));
     let sessions = txn.console_sessions().filter(|it| it.issuer.is_some());
     let sessions = sessions.map(|it| (AssetId::Session(it.id.clone()), &it.owner, it.created, None));
@@ -344,13 +344,6 @@ fn bind_labels(txn: &mut Transaction, resolve: Resolver) {
             txn.put::<Issuances>(key.clone(), Issuance { person, ..Issuance::clone(child).with_person(Some(user)) });
         }
     }
-}
-
-/// Resolves the labels that formats before 12 looked up at each use.
-pub(crate) fn bind_earlier_labels(txn: &mut Transaction) {
-    bind_labels(txn, &|state, label, created| {
-        named(state, label).filter(|user| user.created <= created || is_assigned(state, user, label)).map(|it| it.id)
-    });
 }
 
 /// Deletes the issuance of a deleted row.

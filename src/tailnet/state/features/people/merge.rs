@@ -12,9 +12,7 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
     if from == into {
         return Err(UserConflict::SelfMerge(&source.name).into());
     }
-    let is_former = |user: &User| {
-        txn.has_join_rules() && (txn.provider_removal(user).is_some() || person(txn, user.id).moves_to.is_some())
-    };
+    let is_former = |user: &User| txn.provider_removal(user).is_some() || person(txn, user.id).moves_to.is_some();
     let login = match (source.provider_id.is_empty(), target.provider_id.is_empty()) {
         (true, _) => &target,
         (false, true) => &source,
@@ -31,13 +29,11 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
         match admission::of(txn, id) {
             Err(Exclusion::AwaitingApproval) if id == from => {}
             // This is how a deactivation reaches a login that could not be linked.
-            Err(Exclusion::Directory) if txn.has_join_rules() => {}
+            Err(Exclusion::Directory) => {}
             _ => users::check_enabled(txn, id)?,
         }
     }
-    if txn.has_join_rules() {
-        check_policy(txn, [&source, &target], &profile(txn, &source, &target, login))?;
-    }
+    check_policy(txn, [&source, &target], &profile(txn, &source, &target, login))?;
     combine(txn, &source, &target, login)?;
     audited("user.merge", &find(txn, into)?, format!("with {} (ID {from})", source.name))
 }
@@ -51,7 +47,7 @@ pub(super) fn obstacle(state: &State, source: &User, target: &User) -> Option<Re
         "have a built-in account: reset one of them first"
     } else {
         let mut others = state.nodes_of_user(source.id).flat_map(|node| state.nodes_of_machine(&node.machine_key));
-        let other = others.find(|other| other.owner == Owner::User(target.id) && state.has_join_rules())?;
+        let other = others.find(|other| other.owner == Owner::User(target.id))?;
         return Some(NodeConflict::SameMachine { user: &target.name, id: other.id, node: &other.given_name }.into());
     };
     Some(UserConflict::Unmergeable { first: &source.name, second: &target.name, problem }.into())
@@ -76,7 +72,7 @@ fn check_policy(state: &State, users: [&User; 2], merged: &User) -> Result<(), R
 /// Returns the merged user. `login` is the one whose identity and role remain.
 fn profile(state: &State, source: &User, target: &User, login: &User) -> User {
     let mut user = User { id: target.id, name: target.name.clone(), created: target.created, ..login.clone() };
-    if user.email.is_empty() && (user.provider_id.is_empty() || state.has_join_rules()) {
+    if user.email.is_empty() {
         user.email = if login == source { &target.email } else { &source.email }.clone();
     }
     let is_named = |user: &User| renaming::breaks_policy(state, user);
@@ -88,7 +84,7 @@ fn profile(state: &State, source: &User, target: &User, login: &User) -> User {
     }
     let is_better =
         addresses::is_numbered(&target.name) || provisioned.is_some() && is_named(source) && !is_named(target);
-    if state.has_join_rules() && is_better && !addresses::is_numbered(&source.name) {
+    if is_better && !addresses::is_numbered(&source.name) {
         user.name = source.name.clone();
     }
     user
@@ -101,7 +97,7 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
     let (other, has) = (if login == source { target } else { source }, |it| exclusions.contains(&Some(it)));
     let needs_approval = person(txn, into).needs_approval && directory::user(txn, from).is_none();
     txn.merged.push(from);
-    if txn.has_join_rules() && merged.access.role < source.access.role {
+    if merged.access.role < source.access.role {
         issuance::demote(txn, source)?;
     }
     for asset in assets::owned(txn, source) {
@@ -117,8 +113,8 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
     table::lifecycle::merge(txn, from, into);
     let (moved, moves_to) = (person(txn, from), person(txn, login.id).moves_to);
     users::delete(txn, from)?;
-    let is_assigned = other.provider_id.is_empty() && !login.provider_id.is_empty() && merged.name == other.name;
-    let keeps_name = is_assigned && (login == source || txn.has_join_rules());
+    let keeps_name = other.provider_id.is_empty() && !login.provider_id.is_empty() && merged.name == other.name;
+
     txn.put::<Users>(into, User { suspended: false, ..merged });
     edit_person(txn, into, |person| {
         person.requests.extend(moved.requests.into_iter().filter(|request| request.end().is_some()));
@@ -128,9 +124,7 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
         person.keeps_name |= keeps_name;
         (person.needs_approval, person.moves_to, person.withheld_address) = (needs_approval, moves_to, None);
     });
-    if txn.has_join_rules() {
-        admission::set_suspended(txn, into, needs_approval || has(Exclusion::Admin) || has(Exclusion::Directory))?;
-    }
+    admission::set_suspended(txn, into, needs_approval || has(Exclusion::Admin) || has(Exclusion::Directory))?;
     if has(Exclusion::Admin) {
         directory::keep_disabled(txn, into);
     }

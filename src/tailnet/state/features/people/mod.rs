@@ -32,7 +32,7 @@ use crate::table::{Accounts, People, UserApproval, Users};
 use crate::*;
 use serde::{Deserialize, Serialize};
 
-/// The properties of a user that the released [`User`] type has no fields for.
+/// The properties of a user that maps and policies do not need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
     /// Oldest first.
@@ -72,7 +72,7 @@ pub enum PeopleEdit {
         into: UserId,
     },
     Offboard(offboarding::Offboarding),
-    /// Stores `users.approval`.
+    /// Stores `users.approval`. Only logs of format 11 contain this.
     RequireApproval(bool),
     MoveProvider(moving::ProviderMove),
     /// Renames a user in the policy too.
@@ -86,20 +86,6 @@ pub enum PeopleEdit {
 }
 
 impl PeopleEdit {
-    pub(crate) fn format(&self) -> u32 {
-        match self {
-            Self::Invite(_)
-            | Self::Account(_)
-            | Self::Access(_)
-            | Self::Directory(_)
-            | Self::CountAttempt(_)
-            | Self::Merge { .. }
-            | Self::Offboard(_)
-            | Self::RequireApproval(_) => 11,
-            Self::MoveProvider(_) | Self::Rename { .. } | Self::RevokeChain(_) => 12,
-        }
-    }
-
     pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
             Self::Invite(edit) => return edit.apply(txn),
@@ -187,7 +173,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
     creators::record(txn, command, done);
     // This changes no record if the user is already disabled, but the admin's decision must outlast the first cause.
     if let Some(Command::SetUserDisabled { user, disabled }) = command {
-        if *disabled && txn.has_join_rules() {
+        if *disabled {
             edit_person(txn, *user, |person| person.needs_approval = false);
         }
         directory::keep_disabled(txn, *user);
@@ -209,9 +195,7 @@ fn follow_user(txn: &mut Transaction, user: &User) {
     if has_lost_admin_role(txn, id) {
         invites::revoke_from(txn, id);
     }
-    if txn.has_join_rules()
-        && txn.record_before::<Users>(&id).is_some_and(|it| !it.email.eq_ignore_ascii_case(&user.email))
-    {
+    if txn.record_before::<Users>(&id).is_some_and(|it| !it.email.eq_ignore_ascii_case(&user.email)) {
         invites::revoke_emailed(txn, id);
     }
     if user.is_disabled() {

@@ -85,7 +85,7 @@ impl ProviderMove {
         directory::deleted::all(state).filter_map(follow).collect()
     }
 
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         let plan: Vec<_> = self.plan(txn)?.into_iter().map(|(user, step)| (user.id, step)).collect();
         let count = plan.iter().filter(|(_, step)| !matches!(step, Step::Skip(_))).count();
         for (id, step) in plan {

@@ -45,7 +45,7 @@ pub fn lock_keys(state: &State, user: UserId) -> BTreeSet<String> {
 }
 
 impl Offboarding {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         let user = find(txn, self.user)?;
         let (mut assets, mut tagged) = (assets(txn, &user), tagged_nodes(txn, user.id));
         let lock_keys = lock_keys(txn, user.id);
@@ -90,7 +90,7 @@ impl Offboarding {
         let mut results = Vec::new();
         for id in ids {
             let asset = take(assets, id, user)?;
-            if txn.has_join_rules() && self.ends_with_node(txn.before(), &asset.id) {
+            if self.ends_with_node(txn.before(), &asset.id) {
                 results.push(format!(
                     "{id} cannot outlast its node or that node's owner: run \"quorumscale shares create\" again"
                 ));

@@ -9,9 +9,6 @@ use crate::table::{Nodes, TrashItems};
 
 /// Replaces the contents of the items for which `change` returns new ones.
 fn rewrite(txn: &mut Transaction, change: &mut dyn FnMut(&Deleted) -> Option<Deleted>) {
-    if !txn.has_join_rules() {
-        return;
-    }
     for (key, item) in &txn.tables.trash.clone() {
         if let Some(content) = change(&item.content) {
             txn.put::<TrashItems>(*key, TrashItem { content, ..TrashItem::clone(item) });
@@ -25,7 +22,7 @@ pub(super) fn about_deleted_hosts(state: &State, service: &ServiceName) -> Vec<(
         Deleted::Node(it) => Some((it.node.id, it.approvals.iter().find(|(name, _)| name == service)?.1)),
         _ => None,
     };
-    items(state).filter(|_| state.has_join_rules()).filter_map(decision).collect()
+    items(state).filter_map(decision).collect()
 }
 
 /// Follows a service's rename, or its deletion if there is no new name.
@@ -68,7 +65,7 @@ pub(super) fn restore(txn: &mut Transaction, name: &ServiceName, id: NodeId, app
     let Some(node) = txn.node(id).filter(|_| txn.service(name).is_some()) else { return };
     let applies = match approval {
         HostApproval::Auto => false,
-        HostApproval::Rejected if txn.has_join_rules() => true,
+        HostApproval::Rejected => true,
         _ => node.can_host_services() && service_hosts::has_room_for(txn, name, id),
     };
     if applies {

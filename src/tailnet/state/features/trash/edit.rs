@@ -177,7 +177,7 @@ fn restore_user(
             && (other.created >= deleted || other.provider_id.is_empty() == is_local)
     };
     let collides = |other: &&Arc<User>| {
-        txn.has_join_rules() && took_address(other)
+        took_address(other)
             || other.name == user.name && other.provider_id.is_empty() == is_local
             || !is_local && (other.provider_id == user.provider_id || other.holds_provider_address(&user.email))
     };

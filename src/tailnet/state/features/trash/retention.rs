@@ -71,8 +71,7 @@ fn copy_user(txn: &Transaction, user: &User) -> Deleted {
     let person = person.map(|person| Person { requests: Vec::new(), ..Person::clone(&person) });
     let person = person.filter(|person| *person != Person::default());
     let parts = lifecycle::save(txn, Parent::User, user.id.0);
-    let memberships =
-        if txn.has_join_rules() { people::directory::memberships(txn.before(), user.id) } else { Vec::new() };
+    let memberships = people::directory::memberships(txn.before(), user.id);
     Deleted::User(Box::new(DeletedUser { user: user.clone(), person, parts, memberships }))
 }
 

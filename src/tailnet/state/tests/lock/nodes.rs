@@ -73,7 +73,7 @@ fn waiting_login_keeps_signature() {
     let rotated = signer(2).rotate(&signature(1, 2), NEW_KEY);
     let login =
         PendingLogin { node_key: NEW_KEY, lock: credentials(2, Some(rotated.clone())), ..login(world.now, 2, "1") };
-    assert_eq!(Command::StartLogin(login.clone()).format(), 10);
+
     world.ok(Command::StartLogin(login.clone()));
     assert_eq!(world.state.node_signature(NodeId(2)), Some(&signature(1, 2)));
     world.state = State::load(world.rows.clone()).unwrap();
@@ -91,19 +91,10 @@ fn waiting_login_keeps_signature() {
 }
 
 #[test]
-fn lock_key_is_stored_after_upgrade() {
-    let mut world = World { format: 9, ..World::blank() };
-    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-    world.ok(create_user("alice"));
+fn lock_key_is_stored_later() {
+    let mut world = World::new();
     let (id, key) = (world.node(1), Some(signer(1).key()));
-    let registration_in =
-        |world: &World| Registration { lock: world.state.lock_credentials(key, None), ..registration(1) };
-    assert_eq!(with_key("alice", registration_in(&world)).format(), 8);
-
-    world.format = 10;
-    world.tick();
-    assert_eq!(with_key("alice", registration_in(&world)).format(), 10);
-    let Registration { node_key, machine_key, lock, .. } = registration_in(&world);
+    let (Registration { node_key, machine_key, .. }, lock) = (registration(1), LockCredentials::new(key, None));
     let present = |machine_key| edit(LockEdit::Present { node_key, machine_key, credentials: lock.clone() });
     assert_eq!(world.refused(present(MachineKey([2; 32]))), Refused::MachineMismatch);
     assert!(world.state.has_new_lock_credentials(world.get(id), &lock));
@@ -188,7 +179,7 @@ fn webhooks_report_signature_changes() {
 fn cleanup_spares_a_signing_node() {
     let mut world = locked();
     for (node, key) in [(4, 1), (5, 2)] {
-        let lock = world.state.lock_credentials(Some(signer(key).key()), None);
+        let lock = LockCredentials::new(Some(signer(key).key()), None);
         world.ok(with_key("alice", Registration { lock, ..registration(node) }));
     }
     assert_eq!(

@@ -207,7 +207,7 @@ impl Company {
             resets: false,
         }];
         let invite = PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites });
-        world.run_as(through(Some(derived)), FeatureEdit::People(invite)).unwrap();
+        world.run_as(through(Some(derived)), Command::People(invite)).unwrap();
         let client = Held::Client(oauth_client(world, derived));
         self.people[who].held.extend([Held::Key(own), Held::Key(derived), Held::Invitation(id), client]);
     }
@@ -236,7 +236,7 @@ impl Company {
         (self.random, self.machines, self.world.now) = (lost.random, lost.machines, lost.world.now);
         self.world.state = State::load(self.world.rows.clone()).unwrap();
         let begin = RestorationEdit::Begin { replica: ReplicaId(1), source: "a backup".into() };
-        self.world.edit(FeatureEdit::Restoration(begin)).unwrap();
+        self.world.edit(Command::Restoration(begin)).unwrap();
         // A restored cluster's log also starts after the lost entries.
         while self.world.state.index() < lost.world.state.index() {
             self.world.tick();

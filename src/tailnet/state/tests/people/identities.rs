@@ -121,14 +121,9 @@ fn key_for_a_future_user_becomes_theirs_with_its_descendants() {
 
 #[test]
 fn upgrade_does_not_bind_a_key_to_a_later_namesake() {
-    let mut world = World::blank();
-    world.format = 11;
-    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-    let ann = log_in(&mut world, "1", "ann", "ann@example.com").id;
-    let keys = ["ann", "terraform"].map(|label| api_key(&mut world, None, label));
-    world.wait(1);
-    let namesake = log_in(&mut world, "2", "terraform", "eve@example.com").id;
-    world.format = 12;
+    // The keys are labeled "ann" and "terraform". Ann logged in before they were created, and a user "terraform" afterward.
+    let mut world = World::from_fixture("11-labeled-api-keys");
+    let (ann, namesake, keys) = (UserId(1), UserId(2), [1, 2].map(ApiKeyId));
     for user in [ann, namesake] {
         world.ok(Command::SetUserDisabled { user, disabled: true });
     }
@@ -207,16 +202,8 @@ fn end_date_outlasts_a_recreated_record() {
 
 #[test]
 fn upgrade_applies_earlier_deactivations_to_their_logins() {
-    let mut world = World::blank();
-    world.format = 11;
-    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
-    connect(&mut world, "example.com", MAIN);
-    for name in (0..25).map(|number| format!("person{number}")) {
-        let record = Record { name: &name, external_id: &name, is_inactive: true, ..Record::default() };
-        put_record(&mut world, Caller::default(), "example.com", record).unwrap();
-        assert!(!log_in_as(&mut world, Caller::default(), format!("{MAIN}/{name}"), &name, None).is_disabled());
-    }
-    world.format = 12;
+    let mut world = World::from_fixture("11-deactivations-without-logins");
+    assert_eq!(world.state.users().filter(|user| !user.is_disabled()).count(), 25);
     (0..2).for_each(|_| advance(&mut world, 1));
     assert_eq!(world.state.users().map(|user| user.is_disabled()).collect::<Vec<_>>(), [true; 25]);
 }
@@ -264,8 +251,7 @@ fn relabeled_key_cannot_approve_its_creators_request() {
         duration: Duration::from_secs(60),
     };
     edit(&mut world, PeopleEdit::Access(request)).unwrap();
-    let approve =
-        FeatureEdit::People(PeopleEdit::Access(AccessEdit::Approve { id: world.state.index(), by: Some(ALICE) }));
+    let approve = Command::People(PeopleEdit::Access(AccessEdit::Approve { id: world.state.index(), by: Some(ALICE) }));
     assert!(world.run_as(through(Some(relabeled)), approve.clone()).is_err());
     world.run_as(through(Some(other)), approve).unwrap();
 }
@@ -282,7 +268,7 @@ fn share_that_ends_with_its_owner_is_not_reported_as_transferred() {
         sharer: Some(ALICE),
         ports: vec![],
     };
-    world.edit(FeatureEdit::Share(ShareEdit::Invite(vec![terms]))).unwrap();
+    world.edit(Command::Share(ShareEdit::Invite(vec![terms]))).unwrap();
     let transfer = Some((BOB, ["node:1".into(), "share:1".into()].into()));
     let results = format!(
         "{:?}",

@@ -15,8 +15,8 @@ fn create_keys_as_bob(world: &mut World, owners: Vec<Owner>) {
         let create =
             Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration: None, note, preapproved };
         let command = Envelope { caller: Credential::ApiKey(ApiKeyId(1), role).into(), ..create.into() };
-        let proposal = world.proposal(Command::Tick).with_command(command).0.into_any();
-        let applied = world.state.apply_any(world.state.index() + 1, proposal);
+        let proposal = world.proposal(command);
+        let applied = world.state.apply(world.state.index() + 1, &proposal);
         applied.outcome.unwrap();
     }
     world.rows = world.state.rows().map(|row| (row.key, row.value.unwrap())).collect();
@@ -154,7 +154,7 @@ fn notices_stay_in_order_until_their_recipient_leaves() {
         (fail(), "cba"),
         (OutboxEdit::RetryNow, "cba"),
     ] {
-        world.edit(FeatureEdit::Outbox(step)).unwrap();
+        world.edit(Command::Outbox(step)).unwrap();
         assert_eq!(String::from_iter(outbox::waiting(&world.state).map(|email| &*email.message.id)), order);
     }
     assert!(notice("a").is_current(&world.state, world.state.clock()));

@@ -20,7 +20,7 @@ const HOUR: u64 = 60 * 60;
 const YEAR: u64 = 365 * 24 * HOUR;
 
 fn edit(world: &mut World, edit: PeopleEdit) -> Outcome {
-    world.edit(FeatureEdit::People(edit))
+    world.edit(Command::People(edit))
 }
 
 #[track_caller]
@@ -70,7 +70,7 @@ fn advance(world: &mut World, seconds: u64) {
 
 fn set_back(world: &mut World, seconds: u64) {
     world.now = world.now - Duration::from_secs(seconds);
-    world.feature(InternalCommand::CorrectClock { observer: ReplicaId(1) });
+    world.feature(Command::CorrectClock { observer: ReplicaId(1) });
 }
 
 const MAIN: &str = "https://id.example.com";
@@ -108,7 +108,7 @@ fn connect(world: &mut World, domain: &str, issuer: &str) {
 
 fn provision(world: &mut World, caller: Caller, domain: &str, change: Provision) -> Outcome {
     let edit = DirectoryEdit::Provision { token: SecretHash::of(domain), change: change.into() };
-    world.run_as(caller, FeatureEdit::People(PeopleEdit::Directory(edit)))
+    world.run_as(caller, Command::People(PeopleEdit::Directory(edit)))
 }
 
 /// What a SCIM client sends about a user.
@@ -165,5 +165,5 @@ fn offboard(world: &mut World, user: UserId, revoke: &[&str]) -> Outcome {
 }
 
 fn restore(world: &mut World, user: UserId) -> Outcome {
-    world.edit(FeatureEdit::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![format!("user:{user}")])))
+    world.edit(Command::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![format!("user:{user}")])))
 }

@@ -2,11 +2,10 @@
 
 pub mod deleted;
 mod group_edits;
-mod logins;
+
 mod profile;
 mod user_edits;
 
-pub(crate) use logins::link;
 pub(crate) use user_edits::{Memberships, memberships, restore};
 pub(super) use user_edits::{detach, forget, keep_disabled};
 
@@ -153,21 +152,15 @@ pub(super) fn groups_of(state: &State, id: UserId) -> impl Iterator<Item = Strin
 }
 
 impl DirectoryEdit {
-    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         match self {
             Self::Connect(domain, directory) => {
                 txn.put::<Directories>(domain.clone(), directory.clone());
                 if txn.tables.directories.len() > MAX_DIRECTORIES {
                     return Err(Limit::Directories(MAX_DIRECTORIES).into());
                 }
-                if txn.has_join_rules() {
-                    issuance::store(
-                        txn,
-                        &assets::AssetId::ScimToken(domain.clone()),
-                        issuance::Issuance::by_caller(txn).0,
-                    );
-                    identity::link_all(txn, domain)?;
-                }
+                issuance::store(txn, &assets::AssetId::ScimToken(domain.clone()), issuance::Issuance::by_caller(txn).0);
+                identity::link_all(txn, domain)?;
                 Ok(Edited::audited(Done::Nothing, "scim.connect", domain, &directory.issuer))
             }
             Self::Disconnect(domain) => {

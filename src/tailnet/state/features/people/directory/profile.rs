@@ -42,9 +42,6 @@ pub(super) fn claim(
 
 /// Skips the values that are taken, because a conflict must not block a deactivation.
 pub(super) fn copy(txn: &mut Transaction, before: &User, old: Option<&DirectoryUser>, new: &DirectoryUser) {
-    if !txn.has_join_rules() {
-        return copy_as_in_format_11(txn, before.clone(), old, new);
-    }
     let (mut user, profile) = (before.clone(), &new.content.profile);
     let is_free = |label: &str| before.has_label(label) || txn.users().all(|other| !other.has_label(label));
     let is_usable = |name: &&String| is_free(name) && validate(name).is_ok();
@@ -93,20 +90,4 @@ pub(super) fn pass_on(txn: &mut Transaction, domain: &str, from: UserId, address
 fn display_name(user: &User, record: &DirectoryUser) -> String {
     let name = &record.content.profile.display_name;
     if name.is_empty() && user.name != record.name { &record.name } else { name }.clone()
-}
-
-fn copy_as_in_format_11(txn: &mut Transaction, mut user: User, old: Option<&DirectoryUser>, new: &DirectoryUser) {
-    // After the first login, the provider's claims determine the profile.
-    if !user.provider_id.is_empty() {
-        return;
-    }
-    let (id, profile) = (user.id, &new.content.profile);
-    let is_free = |label: &str| txn.users().all(|other| other.id == id || !other.has_label(label));
-    let follows_name = old.is_some_and(|old| old.name == user.name);
-    if follows_name && is_free(&new.name) && validate(&new.name).is_ok() {
-        user.name = new.name.clone();
-    }
-    user.email = if is_free(&profile.email) { profile.email.clone() } else { String::new() };
-    user.display_name = display_name(&user, new);
-    txn.put::<Users>(id, user);
 }

@@ -20,10 +20,8 @@ pub(super) fn put(
     let (known, old) = found.unzip();
     record.content.has_stale_id =
         old.as_ref().is_some_and(|it| it.content.has_stale_id && it.external_id == record.external_id);
-    if let Some((user, old)) = known
-        .and_then(|id| txn.user(id))
-        .zip(old.as_ref())
-        .filter(|(it, _)| it.provider_id.is_empty() && txn.has_join_rules())
+    if let Some((user, old)) =
+        known.and_then(|id| txn.user(id)).zip(old.as_ref()).filter(|(it, _)| it.provider_id.is_empty())
     {
         let has_changed =
             !old.content.profile.email.is_empty() && !old.content.profile.email.eq_ignore_ascii_case(&profile.email);
@@ -33,8 +31,8 @@ pub(super) fn put(
     let is_same = |user: &User, other: Option<&_>| {
         is_same_person(&record, user, other) || identity::has_subject(txn, &record, user)
     };
-    let inherited = (known.is_none() && txn.has_join_rules()).then(|| admission::Inherited::from(txn, &is_same));
-    let may_copy = !txn.has_join_rules() || profile::claim(txn, known, &record, old.as_ref())?;
+    let inherited = known.is_none().then(|| admission::Inherited::from(txn, &is_same));
+    let may_copy = profile::claim(txn, known, &record, old.as_ref())?;
     let id = known.map_or_else(|| add(txn, &record), Ok)?;
     if let Some(inherited) = inherited {
         edit_person(txn, id, |person| person.end = inherited.end);
@@ -84,9 +82,7 @@ fn recognize(
     if current.is_none() && txn.tables.directory_users.len() >= MAX_USERS {
         return Err(Limit::DirectoryUsers(MAX_USERS).into());
     }
-    if !txn.has_join_rules() {
-        return Ok(current.or_else(|| logins::earlier_login(txn, record)));
-    }
+
     if current.is_none() {
         identity::free_login(txn, record)?;
     }
@@ -129,16 +125,13 @@ fn add(txn: &mut Transaction, record: &DirectoryUser) -> Result<UserId, Refused>
 
 pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Result<Edited, Refused> {
     let (id, record) = users(txn, domain).find(|(_, user)| user.id == resource).ok_or(Refused::Stale)?;
-    if txn.has_join_rules() {
-        // A login whose merge was left to an admin must not outlast its record.
-        let login =
-            identity::Logins::of(txn, domain).find(txn, record).filter(|it| identity::has_subject(txn, record, it));
-        if let Some(login) = login.map(|login| login.id) {
-            set_disabled(txn, login, true)?;
-        }
+    // A login whose merge was left to an admin must not outlast its record.
+    let login = identity::Logins::of(txn, domain).find(txn, record).filter(|it| identity::has_subject(txn, record, it));
+    if let Some(login) = login.map(|login| login.id) {
+        set_disabled(txn, login, true)?;
     }
     let user = find(txn, id)?;
-    if txn.has_join_rules() && admission::of(txn, id) == Err(admission::Exclusion::Admin) {
+    if admission::of(txn, id) == Err(admission::Exclusion::Admin) {
         txn.nodes_of_user(id)
             .map(|node| node.id)
             .collect::<Vec<_>>()
@@ -150,9 +143,7 @@ pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Resu
         return audited("scim.delete", &user, "the user remains, because an admin has disabled them");
     }
     delete_with_nodes(txn, id)?;
-    if txn.has_join_rules() {
-        profile::pass_on(txn, domain, id, &user.email);
-    }
+    profile::pass_on(txn, domain, id, &user.email);
     // A deleted user cannot be offboarded, so this is the only list of what they have left behind.
     let assets = assets::owned(txn, &user).into_iter().map(|asset| asset.id);
     let remaining: Vec<_> = assets.filter(|id| !matches!(id, AssetId::ApiKey(_))).map(|id| id.to_string()).collect();
@@ -183,7 +174,7 @@ pub(in crate::features::people) fn detach(txn: &mut Transaction, id: UserId) -> 
 
 /// Keeps what identifies a user's record, which is about to be deleted.
 pub(super) fn remember(txn: &mut Transaction, id: UserId) {
-    let Some(record) = user(txn, id).filter(|_| txn.has_join_rules()).cloned() else { return };
+    let Some(record) = user(txn, id).cloned() else { return };
     edit_person(txn, id, |person| person.former_record = Some(Resource { attributes: String::new(), ..record }));
 }
 

@@ -1,0 +1,67 @@
+//! Keeps the log entries of releases before the previous one from being replicated.
+//!
+//! This release doesn't have their rules, so a replica that applied such an entry would differ from one that applied it
+//! under those rules. Only a replica without peers converts them. The others get the result in a snapshot.
+
+use super::disk::Disk;
+use super::snapshot::Snapshots;
+use super::{StateMachine, StoreError, log, read_error};
+use crate::raft::types::Entry;
+use openraft::EntryPayload;
+use quorumscale_state::{PREVIOUS_FORMAT, State};
+use std::io;
+use std::path::Path;
+
+/// The reason why a replica without data refuses a leader's entries or snapshot.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the leader sent data in a format that this release cannot replicate: upgrade the cluster's other replicas first, \
+     or run their release on this one"
+)]
+pub struct OldLeader;
+
+/// Prepares a store for Raft. Returns true if its records were replaced, so that the state machine must be opened again.
+pub(super) fn run(disk: &Disk, snapshots: &Snapshots, machine: &StateMachine, path: &Path) -> Result<bool, StoreError> {
+    let unread = |error: io::Error| read_error(path, &error);
+    let (state, applied) = machine.contents();
+    let first_format = log::entries(disk, 0).find_map(|entry| entry.map(|it| format_of(&it)).transpose());
+    let has_old_entries = first_format.transpose().map_err(unread)?.is_some_and(|format| format < PREVIOUS_FORMAT);
+    if state.command_format() >= PREVIOUS_FORMAT {
+        // Even a cluster that the previous release created began in format 1.
+        if let Some(last) = applied.last.filter(|_| has_old_entries) {
+            snapshots.write(&state, &applied).and_then(|_| log::purge(disk, last)).map_err(unread)?;
+        }
+        return Ok(false);
+    }
+    if !state.needs_migration() && !has_old_entries {
+        return Ok(false);
+    }
+    let format = state.command_format();
+    let (state, applied) = machine.replay(log::entries(disk, applied.next_index())).map_err(unread)?;
+    let Some(last) = applied.last else { return Ok(false) };
+    if applied.membership.membership().nodes().nth(1).is_some() {
+        return Err(StoreError::TooOld { path: path.into(), format, term: last.leader_id.term, index: last.index });
+    }
+    tracing::info!("converting the data from format {format} to format {PREVIOUS_FORMAT}");
+    // If the purge is interrupted, the next start repeats it.
+    machine.reset(&state, &applied).and_then(|()| log::purge(disk, last)).map_err(unread)?;
+    Ok(true)
+}
+
+/// Refuses the entries that a leader sends to a replica without data, if they begin in an old format.
+pub fn check_entries(state: &State, entries: &[Entry]) -> Result<(), OldLeader> {
+    let is_old = |format| format < PREVIOUS_FORMAT;
+    if is_old(state.command_format()) && entries.iter().find_map(format_of).is_some_and(is_old) {
+        return Err(OldLeader);
+    }
+    Ok(())
+}
+
+fn format_of(entry: &Entry) -> Option<u32> {
+    #[derive(serde::Deserialize)]
+    struct Header {
+        format: u32,
+    }
+    let EntryPayload::Normal(logged) = &entry.payload else { return None };
+    serde_json::from_slice::<Header>(&logged.0).ok().map(|header| header.format)
+}

@@ -1,0 +1,120 @@
+//! Starts from the data directories of earlier releases, with log entries that they had not applied yet.
+
+use super::{OfflineStore, Store, check_entries, log};
+use crate::raft::types::{Entry, LoggedProposal, Membership};
+use crate::recover::{Recovery, Survivors};
+use crate::tests::{TestReplicas, golden};
+use crate::wire;
+use openraft::storage::{RaftLogStorageExt, RaftStateMachine};
+use openraft::{BasicNode, EntryPayload};
+use quorumscale_state::{ReplicaId, State};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+const OLD_RELEASES: [&str; 4] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"];
+const ONE: ReplicaId = ReplicaId(1);
+
+fn entry(term: u64, index: u64, payload: openraft::alias::EntryPayloadOf<crate::raft::types::TypeConfig>) -> Entry {
+    Entry { log_id: (&wire::LogId { term, replica: 1, index }).into(), payload }
+}
+
+fn command(term: u64, index: u64, format: u32, command: serde_json::Value) -> Entry {
+    let request = json!({"incarnation": 7, "sequence": index, "acknowledged": 0});
+    let proposal =
+        json!({"format": format, "request": request, "deadline": 9_000_000_000_000_u64, "time": 0, "command": command});
+    entry(term, index, EntryPayload::Normal(LoggedProposal(proposal.to_string().into_bytes().into())))
+}
+
+/// Gives replica 1 a release's data, whose log then ends in a new user, a policy and a command that is refused.
+async fn with_unapplied_entries(release: &str, members: u64) -> TestReplicas {
+    let (replicas, fixture) = (TestReplicas::new(1, 3), golden::root().join(release).join("replica"));
+    golden::copy(&fixture.join("data"), &replicas.data_dir(1));
+    std::fs::copy(fixture.join("secret"), replicas.secret_path()).unwrap();
+    let (store, machine, _) = Store::open(&replicas.data_dir(1), ONE).unwrap();
+    let last = log::entries(&store.disk, 0).last().unwrap().unwrap().log_id;
+    let (term, index) = (last.leader_id.term, last.index);
+    let user = |name| json!({"CreateUser": {"name": name, "display_name": "", "email": "", "profile_pic_url": ""}});
+    let nodes: BTreeMap<_, _> = (1..=members).map(|id| (id, BasicNode::new(replicas.address(id)))).collect();
+    let membership = Membership::new(vec![nodes.keys().copied().collect()], nodes).unwrap();
+    let entries = [
+        command(term, index + 1, 1, user("last")),
+        command(term, index + 2, 1, json!({"SetPolicy": {"text": "{}", "author": "root", "expected_version": null}})),
+        command(term, index + 3, 1, user("user0")),
+        entry(term, index + 4, EntryPayload::Membership(membership)),
+    ];
+    store.log().blocking_append(entries).await.unwrap();
+    drop(machine);
+    store.close();
+    replicas
+}
+
+/// Checks that nothing was lost silently, and that a new replica gets the same state.
+async fn check_converted(mut replicas: TestReplicas, new: u64) {
+    replicas.start_all(&[1]).await;
+    let view = replicas.at(1).linearizable().await.unwrap();
+    assert_eq!((view.users().count(), view.policy().map(|policy| &*policy.text)), (61, Some("{}")));
+    let refused: Vec<_> = view.audit().filter(|entry| entry.action == "cluster.upgrade.refused").collect();
+    assert!(matches!(&refused[..], [entry] if entry.detail.contains("CreateUser")), "{refused:?}");
+    replicas.start_all(&[new]).await;
+    replicas.at(1).add(ReplicaId(new), replicas.address(new)).await.unwrap();
+    let verified = replicas.at(1).verify().await.unwrap();
+    assert!(verified.equal && verified.replicas.len() == 2, "{verified:?}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_server_converts_its_data_and_its_unapplied_entries() {
+    for release in OLD_RELEASES {
+        check_converted(with_unapplied_entries(release, 1).await, 2).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_cluster_is_left_unchanged_and_can_be_recovered() {
+    for release in OLD_RELEASES {
+        let replicas = with_unapplied_entries(release, 2).await;
+        let stored = async || {
+            let store = OfflineStore::open(&replicas.data_dir(1), ONE).unwrap();
+            let (view, (contents, _)) = (store.feed().view(), store.read().await.unwrap());
+            store.close();
+            (view.hash(), contents.last.unwrap(), contents.applied)
+        };
+        let before = stored().await;
+        let refusal = replicas.try_start(replicas.options(1)).await.err().unwrap().to_string();
+        let position = format!("term {}, at entry {}", before.1.leader_id.term, before.1.index);
+        assert!(refusal.contains("cluster recover") && refusal.ends_with(&position), "{refusal}");
+        assert_eq!(stored().await, before);
+
+        let own = Survivors {
+            id: ONE,
+            data_dir: replicas.data_dir(1),
+            address: replicas.address(1),
+            secret_path: replicas.secret_path(),
+            previous_secret_path: None,
+        };
+        Recovery::plan_recovery(own).await.unwrap().run().await.unwrap();
+        check_converted(replicas, 3).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn log_that_begins_in_an_old_format_is_replaced_by_a_snapshot() {
+    let dir = tempfile::tempdir().unwrap();
+    let entries = [entry(1, 0, EntryPayload::Blank), command(1, 1, 1, json!("Tick")), command(1, 2, 12, json!("Tick"))];
+    assert!(
+        check_entries(&State::default(), &entries).is_err() && check_entries(&State::default(), &entries[2..]).is_ok()
+    );
+    let (store, mut machine, feed) = Store::open(dir.path(), ONE).unwrap();
+    store.log().blocking_append(entries.iter().cloned().chain([command(1, 3, 1, json!("Tick"))])).await.unwrap();
+    machine.apply(futures::stream::iter(entries.clone().map(|entry| Ok((entry, None))))).await.unwrap();
+    assert!(check_entries(&feed.view(), &entries).is_ok(), "later entries follow the rules of the state's format");
+    drop(machine);
+    store.close();
+
+    let syncs = crate::health::disk_latency::SyncLatency::new(Default::default());
+    let (store, machine, _) = Store::open_watched(dir.path(), ONE, syncs).unwrap();
+    let kept: Vec<_> = log::entries(&store.disk, 0).map(|entry| entry.unwrap().log_id.index).collect();
+    assert_eq!((kept, store.snapshots().current().unwrap().applied().index()), (vec![3], 2));
+    drop(machine);
+    store.close();
+}

@@ -1,0 +1,63 @@
+//! Converts the records of earlier releases, so that no rule has to know them.
+//!
+//! A record that only lacks newer fields gets their defaults when it is read. Everything else is converted here, by the
+//! first transaction that reaches a tailnet in an older format. That covers data directories, backups, archives and
+//! exports alike, and replicas that share a log convert at the same index.
+
+use crate::apply::{Transaction, audit};
+use crate::people::{identity, issuance};
+use crate::table::ClockTable;
+use crate::{Done, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, tailnets};
+
+/// Brings a tailnet from the format `from` to that of the transaction, which has just begun.
+pub(crate) fn convert(txn: &mut Transaction, from: u32) {
+    if from < PREVIOUS_FORMAT {
+        // Earlier formats looked up the owner of a credential by its label at each use.
+        issuance::bind_labels(txn, &|state, label, created| {
+            let user = issuance::named(state, label)?;
+            (user.created <= created || issuance::is_assigned(state, user, label)).then_some(user.id)
+        });
+        identity::schedule_links(txn);
+    }
+    if from < txn.command_format() && txn.has_current_rules() {
+        convert_hosted(txn);
+    }
+}
+
+/// Returns true in the transaction that converts a tailnet from before format 12, whose derived settings are missing.
+pub(crate) fn is_converting(txn: &Transaction) -> bool {
+    txn.record_before::<ClockTable>(&()).is_some_and(|clock| clock.format < PREVIOUS_FORMAT)
+}
+
+/// Begins a transaction in each hosted tailnet, because an idle one would otherwise keep its format.
+fn convert_hosted(root: &mut Transaction) {
+    tailnets::apply::for_each(root, &mut |_| Ok(Done::Nothing));
+}
+
+impl State {
+    /// Returns true if the records are from before the previous release.
+    pub fn needs_migration(&self) -> bool {
+        self.index() > 0 && self.command_format() < PREVIOUS_FORMAT
+    }
+
+    /// Converts all tailnets without a command. No other replica may have this state, because it would then differ.
+    pub fn migrate(&mut self) {
+        if self.needs_migration() {
+            let mut txn = Transaction::begin(self, self.index(), self.clock(), PREVIOUS_FORMAT);
+            convert_hosted(&mut txn);
+            txn.finish(Ok(Done::Nothing));
+        }
+    }
+
+    /// Adds an audit entry for the last command, which a release before the previous one logged but did not apply, and
+    /// which today's rules have refused. That release may have acknowledged it.
+    pub fn record_lost_command(&mut self, proposal: &Proposal, refused: &Refused) {
+        let (index, name, tailnet) = (self.index(), proposal.envelope.command.name(), proposal.envelope.tailnet);
+        let by = proposal.origin.as_ref().map_or("the cluster", |origin| &origin.by);
+        let mut txn = Transaction::begin(self, index, self.clock(), PREVIOUS_FORMAT);
+        let detail = format!("{name} by {by} in tailnet {tailnet} was refused: {refused}");
+        let event = audit::event("cluster.upgrade.refused", format!("log entry {index}"), detail);
+        audit::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
+        txn.finish(Ok(Done::Nothing));
+    }
+}

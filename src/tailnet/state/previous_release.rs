@@ -1,0 +1,83 @@
+//! Everything that exists only so that a cluster can be mixed with the previous release, 0.5.0.
+//!
+//! Replicas compare the hashes of their records. While the cluster is mixed or holds its format, commands, rows, errors
+//! and audit text must therefore match that release's byte for byte. Every rule that is new in this release asks
+//! [`State::has_current_rules`]. The next release deletes those calls and empties this module.
+
+use crate::command::encoding::Form;
+use crate::{COMMAND_FORMAT, Command, Import, KeyHash, Owner, PreAuthKey, State, Tag};
+
+/// The format of the previous release, and the oldest one whose rules this release has. `migrate` converts older data.
+pub const PREVIOUS_FORMAT: u32 = 12;
+
+/// The commands of the previous release.
+const COMMANDS: &str = "Bootstrap WrapDataKey ReplicaUp ReplicaRemoved AssignReplicaId CreateUser RenameUser DeleteUser \
+    DeleteUserWithNodes PutProviderUser SetUserAccess SetUserDisabled CreatePreAuthKey ExpirePreAuthKey \
+    RevokePreAuthKey DeletePreAuthKey CreateApiKey ExpireApiKey DeleteApiKey StartConsoleSession \
+    EndConsoleSession CreateOauthClient DeleteOauthClient UpdateOauthClient EditFederatedIdentity \
+    PutIdTokenKey UseApiKeys Note RegisterWithKey StartLogin StartBoundedLogin ApproveLogin DecideLogin \
+    Logout ShortenExpiry SetNodeExpiry EnableNodeExpiry ResetNodeName SetNodeApproval RejectNode \
+    SetNodeOwner RenameNode SetTags EditPostureAttributes RecordClientUpdate SetApprovedRoutes \
+    DecideRoutes ApproveRoutes PutWireguardPeers DeleteNode SetNodeAddresses ReserveAddresses \
+    ReleaseAddresses BackfillIps PutPolicy StartSshCheck DecideSshCheck Report CloseSessionsOf \
+    SetStanding Probed Import AdoptKey AdvanceCertificate AdvanceInvitation PutAcmeChallenge EditDns \
+    EditLock EditServices EditSettings ReportFileSettings EditFunnel EditClientAccess EditLogStream \
+    EditWebhooks RecordEvents Tick Trash Restoration People Tailnet Share Joining Usage Outbox \
+    FunnelDomain Wake Absence DelayWebhook NodeNote Salted CorrectClock SetWithdrawal ReportConditions \
+    FlagDuplicate RecordLoginUrl PermitTakeover ReportProviders RecordPublicAddresses MoveLogin";
+
+impl State {
+    /// Returns true from the first command that was written after all replicas had been upgraded.
+    pub fn has_current_rules(&self) -> bool {
+        self.command_format() == COMMAND_FORMAT
+    }
+}
+
+/// Returns true if the previous release can apply a command. Others are not written until the upgrade is finished.
+///
+/// A new command is excluded automatically. A new field or nested variant of an existing one needs a case here.
+pub fn understands(command: &Command) -> bool {
+    let name: &str = command.into();
+    COMMANDS.split(' ').any(|known| known == name)
+}
+
+/// Returns the name by which a stored refusal refers to a command.
+pub(crate) fn name_in_refusal(state: &State, command: &Command) -> &'static str {
+    if command.form() == Form::Edit && !state.has_current_rules() { "Edit" } else { command.name() }
+}
+
+/// A flag that is stored as `true`, because the previous release applies older rules without it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Always;
+
+impl serde::Serialize for Always {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bool(true)
+    }
+}
+
+/// Returns the prefix of a packed import. The previous release refuses an import whose prefix doesn't fit its content.
+pub(crate) fn import_prefix(import: &Import) -> &'static str {
+    let is_plain = |tag: &Tag| {
+        tag.as_str().bytes().skip("tag:".len()).all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
+    };
+    let has_plain_tags = |owner: &Owner| match owner {
+        Owner::User(_) => true,
+        Owner::Tags(tags) => tags.iter().all(is_plain),
+    };
+    let mut owners = import.pre_auth_keys.iter().map(|key| &key.owner).chain(import.nodes.iter().map(|it| &it.owner));
+    let mut client_tags = import.oauth_clients.iter().flat_map(|client| &client.tags);
+    let of_keys = import.pre_auth_keys.iter().map(|key| &key.hash).chain(import.api_keys.iter().map(|key| &key.hash));
+    let hashes = || of_keys.clone().chain(import.oauth_clients.iter().map(|it| &it.hash)).filter_map(KeyHash::slow);
+    let has_note = |key: &PreAuthKey| !key.note.is_empty() || key.revoked.is_some();
+    if !owners.all(has_plain_tags) || !client_tags.all(is_plain) || hashes().any(|hash| hash.sha256().is_some()) {
+        "3:"
+    } else if !import.oauth_clients.is_empty()
+        || import.pre_auth_keys.iter().any(has_note)
+        || hashes().any(|hash| hash.argon2id().is_some())
+    {
+        "2:"
+    } else {
+        ""
+    }
+}

@@ -1,0 +1,67 @@
+//! A cluster that is mixed with 0.5.0, or holds its format, stores exactly what 0.5.0 stores.
+
+use super::*;
+use serde::Deserialize;
+#[allow(clippy::disallowed_types, reason = "checks every tailnet")]
+use tailnets::AcrossTailnets;
+
+/// A command that 0.5.0 applied, with the hashes of its state. See `tests/fixtures/records/README.md`.
+#[derive(Deserialize)]
+struct Step {
+    /// The records before the command, unless an earlier step led to them.
+    rows: Option<BTreeMap<String, String>>,
+    before: String,
+    index: u64,
+    proposal: String,
+    after: String,
+}
+
+#[test]
+fn commands_have_the_same_bytes_and_effects() {
+    let path = quorumscale_testing::project_root().join("tests/fixtures/records/12-transcript.jsonl.zst");
+    let transcript = zstd::decode_all(std::fs::File::open(path).unwrap()).unwrap();
+    let mut states = BTreeMap::new();
+    for step in serde_json::Deserializer::from_slice(&transcript).into_iter::<Step>().map(Result::unwrap) {
+        let row = |(key, value): (String, String)| (hex::decode(key).unwrap(), value.into_bytes());
+        let loaded = step.rows.map(|rows| State::load(rows.into_iter().map(row)).unwrap());
+        let mut state = states.entry(step.before).or_insert_with(|| loaded.unwrap()).clone();
+        let proposal = Proposal::decode(step.proposal.as_bytes()).unwrap();
+        assert_eq!(String::from_utf8(proposal.encode()).unwrap(), step.proposal);
+        assert!(quorumscale_state::previous_release::understands(&proposal.envelope.command), "{}", step.proposal);
+        let outcome = state.apply(step.index, &proposal).outcome;
+        assert_eq!(hex::encode(&state.hash()[..5]), step.after, "{} gave {outcome:?}", step.proposal);
+        states.insert(step.after, state);
+    }
+    assert!(states.len() > 1000);
+}
+
+#[test]
+fn idle_hosted_tailnets_follow_the_upgrade() {
+    let mut world = World { format: PREVIOUS_FORMAT, ..World::blank() };
+    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
+    let new = tailnets::NewTailnet {
+        name: "idle".into(),
+        display_name: String::new(),
+        domain: "idle.internal".into(),
+        quotas: Default::default(),
+        seed: 1,
+        sealed_key: "sealed".into(),
+        client: None,
+    };
+    world.ok(Command::Tailnet(tailnets::TailnetEdit::Create(new.into())));
+    let formats = |state: &State| state.all_tailnets().map(State::command_format).collect::<Vec<_>>();
+    assert_eq!(formats(&world.state), [PREVIOUS_FORMAT; 2]);
+
+    // In 0.5.0, a tailnet that got no command kept format 11.
+    let clock = world.rows.iter_mut().rfind(|(key, row)| key[0] == 200 && row.ends_with(br#""format":12}"#)).unwrap().1;
+    *clock = String::from_utf8_lossy(clock).replace(r#""format":12"#, r#""format":11"#).into_bytes();
+    world.state = State::load(world.rows.clone()).unwrap();
+    assert_eq!(formats(&world.state), [PREVIOUS_FORMAT, 11]);
+    let mut started = world.clone();
+    started.ok(Command::ReplicaUp(replica(1, 1)));
+    assert_eq!(formats(&started.state), [PREVIOUS_FORMAT; 2]);
+
+    world.format = COMMAND_FORMAT;
+    assert_eq!(world.run(Command::DeleteUser { id: UserId(9) }), Err(Refused::UserNotFound));
+    assert_eq!(formats(&world.state), [COMMAND_FORMAT; 2], "even a refused command finishes the upgrade");
+}
