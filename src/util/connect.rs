@@ -66,6 +66,23 @@ mod tests {
         assert_eq!(ordered, parse(["[::1]:1", "127.0.0.1:4", "[::1]:2", "[::1]:3"]));
     }
 
+    #[tokio::test]
+    async fn silent_address_only_delays_the_next() {
+        let [silent, working] = [(); 2].map(|()| {
+            let socket = tokio::net::TcpSocket::new_v4().unwrap();
+            socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+            socket.listen(1).unwrap()
+        });
+        let [first, second] = [&silent, &working].map(|listener| listener.local_addr().unwrap());
+        // A listener with a full backlog ignores further connections.
+        let mut backlog = Vec::new();
+        while let Ok(stream) = tokio::time::timeout(HEAD_START, TcpStream::connect(first)).await {
+            backlog.push(stream.unwrap());
+        }
+        let stream = tokio::time::timeout(TIMEOUT / 3, to_any(vec![first, second])).await.unwrap().unwrap();
+        assert_eq!(stream.peer_addr().unwrap(), second);
+    }
+
     #[test]
     fn no_other_code_opens_connections() {
         // These probe one given address.

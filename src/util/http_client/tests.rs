@@ -50,9 +50,11 @@ async fn requests_go_through_the_proxy() {
     assert!(outer.starts_with("CONNECT hooks.test:443 ") && outer.contains(CREDENTIALS), "{outer}");
     assert!(inner.starts_with("GET /a ") && !inner.contains(CREDENTIALS), "{inner}");
 
-    let (result, _) = tokio::join!(client.get("https://hooks.test/"), answer_next(&proxy, "407 No"));
-    let error = result.unwrap_err().to_string();
-    assert!(error.contains("407") && error.contains("HTTPS_PROXY") && !error.contains("hunter2"), "{error}");
+    for status in ["407 Proxy Authentication Required", "403 Forbidden", "502 Bad Gateway"] {
+        let (result, _) = tokio::join!(client.get("https://hooks.test/"), answer_next(&proxy, status));
+        let error = result.unwrap_err().to_string();
+        assert!(error.contains(status) && error.contains("HTTPS_PROXY") && !error.contains("hunter2"), "{error}");
+    }
 }
 
 #[tokio::test]
