@@ -99,7 +99,7 @@ fn names_in(list: &Value) -> Names {
 
 impl Outline {
     fn of(text: &str) -> Option<Self> {
-        let text = Some(text.trim_start_matches('\u{feff}')).filter(|text| text.len() <= MAX_TEXT)?;
+        let text = Some(quorumscale_util::text_file::without_mark(text)).filter(|text| text.len() <= MAX_TEXT)?;
         let policy: Value = jsonc_parser::parse_to_serde_value(text, &Default::default()).ok()?;
         let mut outline = Self::default();
         for (name, content) in policy.as_object()? {

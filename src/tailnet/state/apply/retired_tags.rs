@@ -39,7 +39,7 @@ pub(super) fn check_key(state: &State, tags: &BTreeSet<Tag>, key: AuthKeyId) -> 
 /// Returns the keys of a policy's `tagOwners`. The policy parser cannot be used, because its rules change between
 /// releases, and the outcome of a command must not.
 fn defined_tags(policy: &str) -> BTreeSet<String> {
-    let mut scanner = Scanner::new(policy.trim_start_matches('\u{feff}'), &Default::default());
+    let mut scanner = Scanner::new(quorumscale_util::text_file::without_mark(policy), &Default::default());
     let (mut tags, mut depth, mut in_section, mut name) = (BTreeSet::new(), 0, false, "".into());
     while let Ok(Some(token)) = scanner.scan() {
         match token {
