@@ -2,6 +2,7 @@
 
 use crate::error::OperationError;
 use crate::{Options, WriteContext, edit_feature, formats};
+use quorumscale_policy::FunnelDenied;
 use quorumscale_state::funnel_domains::{self, DomainHost, SetFunnelDomain};
 use quorumscale_state::{Command, DnsName, NodeId, State as View};
 use schemars::JsonSchema;
@@ -90,7 +91,7 @@ async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain 
     let hosts = funnel_domains::hosts(view, domain).iter().map(|host| FunnelDomainHost {
         id: host.node.to_string(),
         name: view.node(host.node).map_or(format!("node {}", host.node), |node| node.given_name.clone()),
-        problem: check_host(options, view, host).err(),
+        problem: check_host(options, view, host).err().map(|problem| problem.to_string()),
     });
     let (hosts, target) = (hosts.collect(), format!("{domain}:443"));
     let config = json!({
@@ -102,13 +103,24 @@ async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain 
     FunnelDomain { domain: domain.into(), hosts, dns_problem: dns_problem(view, domain).await, command }
 }
 
-fn check_host(options: &Options, view: &View, host: &DomainHost) -> Result<(), String> {
-    let node =
-        host.resolve(view).ok_or("this node was deleted or has another owner: choose the domain's nodes again")?;
-    options.policies.in_force(view).check_funnel(view, node).map_err(|denied| denied.to_string())?;
+#[derive(Debug, thiserror::Error)]
+enum HostProblem {
+    #[error("this node was deleted or has another owner: choose the domain's nodes again")]
+    Gone,
+    #[error(transparent)]
+    Denied(#[from] FunnelDenied),
+    #[error("this node is offline")]
+    Offline,
+    #[error("this node is not running a Funnel yet")]
+    NotServing,
+}
+
+fn check_host(options: &Options, view: &View, host: &DomainHost) -> Result<(), HostProblem> {
+    let node = host.resolve(view).ok_or(HostProblem::Gone)?;
+    options.policies.in_force(view).check_funnel(view, node)?;
     match (view.is_online(node.id), view.runs_funnel(node.id)) {
-        (false, _) => Err("this node is offline".into()),
-        (_, false) => Err("this node is not running a Funnel yet".into()),
+        (false, _) => Err(HostProblem::Offline),
+        (_, false) => Err(HostProblem::NotServing),
         _ => Ok(()),
     }
 }

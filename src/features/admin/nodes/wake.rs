@@ -3,7 +3,7 @@
 use crate::auth::Principal;
 use crate::error::{ErrorKind, OperationError};
 use crate::{Options, WriteContext, edit_feature};
-use quorumscale_cluster::C2nRequest;
+use quorumscale_cluster::{C2nError, C2nRequest};
 use quorumscale_state::wake::{self, MacAddress, Wake};
 use quorumscale_state::{Command, Node, NodeId, Owner};
 use quorumscale_util::outbound::is_private;
@@ -81,28 +81,32 @@ pub async fn wake(
     let requests: Vec<_> =
         senders.iter().take(MAX_SENDERS).map(|(_, sender)| send(options, sender, &addresses)).collect();
     let results = futures::future::join_all(requests).await;
-    match (Vec::from_iter(results.iter().flatten().cloned()), &results[0]) {
-        (senders, Err(error)) if senders.is_empty() => Err(OperationError::new(ErrorKind::UpstreamFailed, error)),
+    let sent = senders.iter().zip(&results).filter(|(_, result)| result.is_ok());
+    match (Vec::from_iter(sent.map(|((_, sender), _)| sender.given_name.clone())), &results[0]) {
+        (names, Err(error)) if names.is_empty() => Err(OperationError::new(
+            ErrorKind::UpstreamFailed,
+            format!("{} could not send the packet ({error}): name another node (--via)", senders[0].1.given_name),
+        )),
         (senders, _) => Ok(WakeResult { senders }),
     }
 }
 
-/// Returns the sender's name.
-async fn send(options: &Options, sender: &Node, addresses: &[MacAddress]) -> Result<String, String> {
-    let failed = |reason: &dyn std::fmt::Display| {
-        format!("{} could not send the packet ({reason}): name another node (--via)", sender.given_name)
-    };
+#[derive(Debug, thiserror::Error)]
+enum SendError {
+    #[error(transparent)]
+    Request(#[from] C2nError),
+    #[error("it has no network that allows broadcasts")]
+    NoNetwork,
+}
+
+async fn send(options: &Options, sender: &Node, addresses: &[MacAddress]) -> Result<(), SendError> {
     for address in addresses {
-        let response = options
-            .cluster
-            .ask_node(sender.id, C2nRequest::Wake(*address), TIME_LIMIT)
-            .await
-            .map_err(|it| failed(&it))?;
+        let response = options.cluster.ask_node(sender.id, C2nRequest::Wake(*address), TIME_LIMIT).await?;
         if serde_json::from_slice::<serde_json::Value>(&response.body).unwrap_or_default()["SentTo"][0].is_null() {
-            return Err(failed(&"it has no network that allows broadcasts"));
+            return Err(SendError::NoNetwork);
         }
     }
-    Ok(sender.given_name.clone())
+    Ok(())
 }
 
 /// Returns a higher number the more likely two nodes are on one LAN, or `None` if they are not.

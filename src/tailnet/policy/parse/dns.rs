@@ -1,6 +1,6 @@
 //! Parses the `dns` section.
 
-use super::super::alias::{Alias, AliasError, Names, UndefinedName};
+use super::super::alias::{Alias, AliasError, InvalidAlias, Names, UndefinedName};
 use super::super::dns_profiles::{DnsProfile, DnsProfiles};
 use super::super::hujson::Document;
 use super::fields::Fields;
@@ -18,6 +18,26 @@ const MAX_TEXT: usize = 256;
 /// The kinds of targets with an example of each, in order of precedence.
 const TARGETS: [(&str, &str); 4] =
     [("nodes", "100.64.0.7"), ("users", "ann@"), ("groups", "group:kids"), ("tags", "tag:office")];
+
+#[derive(Debug, thiserror::Error)]
+enum ProfileError {
+    #[error("dns: {text:?} does not belong in {field:?}, which takes values such as {example:?}")]
+    WrongKind { text: String, field: &'static str, example: &'static str },
+    #[error("dns: {0:?} is not in \"hosts\": add it there, or use the node's address")]
+    UnknownHost(String),
+    #[error("dns: {0}")]
+    Undefined(UndefinedName),
+    #[error("dns: {0}")]
+    Alias(InvalidAlias),
+    #[error("dns: list at most {MAX_ITEMS} values here")]
+    TooManyItems,
+    #[error("dns: \"{0}\" is not a name server: use IP, IP:PORT or an https:// URL")]
+    Nameserver(String),
+    #[error("dns: {url:?}: {fault}")]
+    Doh { url: String, fault: String },
+    #[error("dns: {0}")]
+    Domain(<DnsName as std::str::FromStr>::Err),
+}
 
 pub(super) fn profiles<'a>(document: &Document<'a>, names: &Names, sections: &mut Fields<'_, '_, 'a>) -> DnsProfiles {
     let mut all = DnsProfiles::default();
@@ -65,21 +85,19 @@ fn kind_of(alias: &Alias) -> Option<usize> {
     }
 }
 
-fn target(names: &Names, kind: usize, text: &str) -> Result<Alias, String> {
+fn target(names: &Names, kind: usize, text: &str) -> Result<Alias, ProfileError> {
     let (field, example) = TARGETS[kind];
     match names.alias(text) {
         Ok(alias) if kind_of(&alias) == Some(kind) => Ok(alias),
-        Ok(_) => Err(format!("dns: {text:?} does not belong in {field:?}, which takes values such as {example:?}")),
-        Err(AliasError::NotFound(_)) if kind == 0 => {
-            Err(format!("dns: {text:?} is not in \"hosts\": add it there, or use the node's address"))
-        }
-        Err(AliasError::NotFound(kind)) => Err(format!("dns: {}", UndefinedName::new(kind, text))),
-        Err(AliasError::Invalid(error)) => Err(format!("dns: {error}")),
+        Ok(_) => Err(ProfileError::WrongKind { text: text.into(), field, example }),
+        Err(AliasError::NotFound(_)) if kind == 0 => Err(ProfileError::UnknownHost(text.into())),
+        Err(AliasError::NotFound(kind)) => Err(ProfileError::Undefined(UndefinedName::new(kind, text))),
+        Err(AliasError::Invalid(error)) => Err(ProfileError::Alias(error)),
     }
 }
 
 fn overrides<'a>(document: &Document<'a>, mut fields: Fields<'_, '_, 'a>) -> Overrides {
-    let list = |value: &Value<'a>, parse: fn(&str) -> Result<String, String>| -> Vec<String> {
+    let list = |value: &Value<'a>, parse: fn(&str) -> Result<String, ProfileError>| -> Vec<String> {
         let texts = limited(document, value, document.strings(value, "a list in \"dns\""));
         texts.into_iter().filter_map(|(text, span)| document.ok(span, parse(text))).collect()
     };
@@ -100,16 +118,16 @@ fn overrides<'a>(document: &Document<'a>, mut fields: Fields<'_, '_, 'a>) -> Ove
 
 fn limited<T>(document: &Document, span: &Value, items: Vec<T>) -> Vec<T> {
     let items = Some(items).filter(|it| it.len() <= MAX_ITEMS);
-    document.ok(span, items.ok_or_else(|| format!("dns: list at most {MAX_ITEMS} values here"))).unwrap_or_default()
+    document.ok(span, items.ok_or(ProfileError::TooManyItems)).unwrap_or_default()
 }
 
-fn nameserver(text: &str) -> Result<String, String> {
+fn nameserver(text: &str) -> Result<String, ProfileError> {
     if text.len() > MAX_TEXT || !is_nameserver(text) {
-        return Err(format!("dns: \"{text:.MAX_TEXT$}\" is not a name server: use IP, IP:PORT or an https:// URL"));
+        return Err(ProfileError::Nameserver(format!("{text:.MAX_TEXT$}")));
     }
-    doh_fault(text).map_or(Ok(text.into()), |fault| Err(format!("dns: {text:?}: {fault}")))
+    doh_fault(text).map_or(Ok(text.into()), |fault| Err(ProfileError::Doh { url: text.into(), fault }))
 }
 
-fn domain(text: &str) -> Result<String, String> {
-    text.parse::<DnsName>().map(|name| name.to_string()).map_err(|error| format!("dns: {error}"))
+fn domain(text: &str) -> Result<String, ProfileError> {
+    text.parse::<DnsName>().map(|name| name.to_string()).map_err(ProfileError::Domain)
 }

@@ -47,24 +47,40 @@ pub(super) fn is_reference(names: &Names, text: &str) -> bool {
 pub(super) fn sources(document: &Document, names: &Names, texts: &[(&str, &Value)]) -> Vec<ExternalSource> {
     let references =
         texts.iter().map(|(text, span)| (text.trim(), *span)).filter(|(text, _)| is_reference(names, text));
-    let parse = |(text, span): (&str, &Value)| document.ok(span, source(document, names, text));
+    let parse = |(text, span): (&str, &Value)| {
+        source(document, names, text).map_err(|error| document.error(span, format_args!("src={text:?}: {error}"))).ok()
+    };
     references.filter_map(parse).collect()
 }
 
-fn source(document: &Document, names: &Names, text: &str) -> Result<ExternalSource, String> {
+#[derive(Debug, thiserror::Error)]
+enum SourceError<'t> {
+    #[error("expected {kind}://TAILNET/NAME")]
+    Syntax { kind: &'t str },
+    #[error("omit the prefix of the name, as in {kind}://{tailnet}/{bare}")]
+    Prefix { kind: &'t str, tailnet: &'t str, bare: &'t str },
+    #[error("add {tailnet:?} to \"externalTailnets\"{hint}")]
+    UnknownTailnet { tailnet: &'t str, hint: String },
+    #[error("{0:?} needs a valid \"externalID\"")]
+    InvalidId(&'t str),
+    #[error("set \"allowIncomingConnections\": true for {0:?}")]
+    NotAllowed(&'t str),
+}
+
+fn source<'t>(document: &Document, names: &Names, text: &'t str) -> Result<ExternalSource, SourceError<'t>> {
     let (kind, rest) = text.split_once("://").unwrap_or_default();
     let parts = rest.split_once('/').filter(|(_, name)| !name.is_empty());
-    let (tailnet, name) = parts.ok_or_else(|| format!("src={text:?}: expected {kind}://TAILNET/NAME"))?;
+    let (tailnet, name) = parts.ok_or(SourceError::Syntax { kind })?;
     if let Some(bare) = name.strip_prefix("tag:").or_else(|| name.strip_prefix("group:")) {
-        return Err(format!("src={text:?}: omit the prefix of the name, as in {kind}://{tailnet}/{bare}"));
+        return Err(SourceError::Prefix { kind, tailnet, bare });
     }
     let external = names.external.get(tailnet).ok_or_else(|| {
         let hint = document.suggest(tailnet, names.external.keys().map(String::as_str));
-        format!("src={text:?}: add {tailnet:?} to \"externalTailnets\"{hint}")
+        SourceError::UnknownTailnet { tailnet, hint }
     })?;
-    let id = external.id.ok_or_else(|| format!("src={text:?}: {tailnet:?} needs a valid \"externalID\""))?;
+    let id = external.id.ok_or(SourceError::InvalidId(tailnet))?;
     if !external.allows_incoming {
-        return Err(format!("src={text:?}: set \"allowIncomingConnections\": true for {tailnet:?}"));
+        return Err(SourceError::NotAllowed(tailnet));
     }
     Ok(ExternalSource { tailnet: id, name: format!("{kind}:{name}") })
 }
