@@ -36,6 +36,7 @@
 //! | | `oidc` | Login through identity providers |
 //! | | `accounts` | Passwords, authenticator apps, passkeys and email |
 //! | | `controllers` | Background tasks: expiry, automatic approvals, probes and cluster events |
+//! | | `history` | The cluster's recent activity, and each node's traffic and online status |
 //! | | `client_access` | The virtual IP address, and probes of the other replicas |
 //! | | `certificates` | The server's TLS certificate and ACME |
 //! | | `webhooks`, `log_stream` | Deliver events and the audit log to other services |

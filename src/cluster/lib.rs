@@ -11,21 +11,17 @@
 //! | `store` | The log and the state in RocksDB. `store/install.rs` shows how a snapshot is installed |
 //! | `peer`, `wire` | gRPC over mutual TLS between replicas, and its messages |
 //! | `c2n` | Routes a request to a node through the replica that holds its stream |
-//! | [`calls`] | Requests between the features of two replicas |
+//! | [`calls`], [`history_sync`] | Requests between the features of two replicas |
 //! | `peer_monitor` | Whether this replica reaches the others and has a quorum |
 //! | `membership`, [`invite`] | Adds, promotes and removes replicas |
 //! | [`stateful_set`] | Automatic membership for the pods of a StatefulSet |
 //! | `keys` | The cluster secret, and the server keys that it encrypts |
 //! | `health`, `integrity` | Disk and clock problems, and checks that all replicas have the same records |
 //! | `status` | `cluster status` |
-//! | [`activity`] | The recent history of nodes online, write latency and relay traffic |
-//! | [`node_history`] | Each node's traffic and online status over the last day |
 //! | [`backup`], [`recover`] | Backups, and recovery from permanent quorum loss |
-//! | [`first_use`] | Replaces an imported key's slow hash the first time the key is used |
 //! | [`journal`] | Events and audit entries that wait for a quorum |
 //! | `testing` | Test clusters and the simulation's API, with the `testing` feature |
 
-pub mod activity;
 pub mod archive;
 pub mod backup;
 mod blocking;
@@ -35,7 +31,6 @@ pub mod crashes;
 mod errors;
 mod fatal;
 mod feed;
-pub mod first_use;
 mod health;
 mod integrity;
 pub mod invite;
@@ -43,7 +38,6 @@ pub mod journal;
 mod keys;
 mod membership;
 mod meters;
-pub mod node_history;
 mod options;
 mod peer;
 mod peer_monitor;
@@ -71,11 +65,13 @@ pub use keys::secret::{SecretError, check_secrets};
 pub use keys::{KeysError, import_noise_key};
 pub use membership::autopilot::Autopilot;
 pub use options::{ConfiguredTiming, Options};
+pub use peer::history_sync;
 pub use peer::relay_link::{IncomingRelayLink, RelayLink};
 pub use quorumscale_util::process::end_process_after;
 pub use replica::initial_state::{InitialState, NEW_CLUSTER};
 pub use status::client_access::*;
 pub use status::concern::Concern;
+pub use status::counters::ReplicaTotals;
 pub use status::{
     ClusterStatus, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, RoundTrip, Verification, VerifiedReplica,
 };

@@ -41,11 +41,13 @@ use quorumscale_cluster::journal::Journal;
 #[allow(clippy::disallowed_types, reason = "starts the hosted tailnets")]
 use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_config::{Config, PolicySource, Tls};
+use quorumscale_controllers::event_recorder;
 pub use quorumscale_controllers::leader_tasks;
 use quorumscale_controllers::sharing::Sharing;
-use quorumscale_controllers::{event_recorder, traffic_sampler};
 use quorumscale_diagnostics::gauges;
 use quorumscale_diagnostics::metrics;
+use quorumscale_history::History;
+use quorumscale_history::nodes::sampler;
 use quorumscale_netmap::Hub;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::boxed;
@@ -119,6 +121,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?
     };
     cluster.install_clock();
+    let history = History::new(&cluster);
     if config.device_approval {
         // Device approval only takes effect once this replica's record is written, so block registration until then.
         cluster.require_record();
@@ -153,6 +156,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         file: Arc::new(config.clone()),
         live: live.clone(),
         derp_map,
+        history: history.clone(),
         outbound,
         hosts,
         stop: stop.clone(),
@@ -208,14 +212,14 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     if let Some(sockets) = name_server {
         sockets.serve(&cluster, &policies, &live, &close_to_clients);
     }
-    spawn_until(&stop, gauges::run(cluster.clone(), stop.clone()));
+    spawn_until(&stop, gauges::run(cluster.clone(), history.clone(), stop.clone()));
     spawn_until(
         &stop,
         identity::announce(cluster.clone(), identity, settings.clone(), live.clone(), names_reserved, stop.clone()),
     );
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone()));
     spawn_cancellable(&stop, dns_records::run(cluster.clone(), live.clone()));
-    spawn_restarting(&stop, &cluster, "traffic sampling", traffic_sampler::run);
+    spawn_restarting(&stop, &cluster, "traffic sampling", move |it| sampler::run(it, history.clone()));
     let (grace, stopped) = (config.offline_grace, stop.clone());
     spawn_restarting(&stop, &cluster, "the leader's timers", move |it| leader_tasks::run(it, grace, stopped.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));

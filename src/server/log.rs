@@ -42,34 +42,13 @@ pub fn start(log: &LogConfig) {
     };
 }
 
-/// Extends filters on public module paths, such as `quorumscale::netmap`, to the crates that implement them, such as
-/// `quorumscale_netmap`.
+/// Extends a filter such as `quorumscale::netmap` to the crate of that name, `quorumscale_netmap`.
 fn with_crate_names(targets: Targets) -> Targets {
     let aliases: Vec<(String, LevelFilter)> = targets
         .iter()
-        .filter_map(|(target, level)| Some((target.strip_prefix("quorumscale::")?, level)))
-        .flat_map(|(path, level)| crate_paths(path).map(move |alias| (alias, level)))
+        .filter_map(|(target, level)| Some((format!("quorumscale_{}", target.strip_prefix("quorumscale::")?), level)))
         .collect();
     targets.with_targets(aliases)
-}
-
-/// Returns the log targets that correspond to a module of the root crate.
-fn crate_paths(path: &str) -> impl Iterator<Item = String> {
-    /// Modules whose code lives partly in a differently named crate.
-    const MOVED: [(&str, &str); 7] = [
-        ("control::http2", "http2"),
-        ("import::first_use", "cluster::first_use"),
-        ("metrics", "diagnostics::metrics"),
-        ("server", "certificates"),
-        ("server", "controllers"),
-        ("server", "diagnostics"),
-        ("web", "pages"),
-    ];
-    let moved = MOVED.into_iter().filter_map(move |(module, now)| match path.strip_prefix(module) {
-        Some(rest) => Some(format!("{now}{rest}")),
-        None => module.starts_with(path).then(|| now.to_owned()),
-    });
-    [path.to_owned(), format!("util::{path}")].into_iter().chain(moved).map(|path| format!("quorumscale_{path}"))
 }
 
 #[cfg(test)]
@@ -78,18 +57,13 @@ mod tests {
     use tracing::Level;
 
     #[test]
-    fn filters_for_public_paths_apply_to_crates() {
+    fn filters_for_module_paths_apply_to_crates() {
         let logs_debug = |path: &str, target: &str| {
             let filter = format!("info,quorumscale{path}=debug").parse().unwrap();
             with_crate_names(filter).would_enable(target, &Level::DEBUG)
         };
         assert!(logs_debug("", "quorumscale_state::apply"));
         assert!(logs_debug("::netmap", "quorumscale_netmap::stream"));
-        assert!(logs_debug("::server::acme", "quorumscale_certificates::acme::order"));
-        assert!(logs_debug("::supervisor", "quorumscale_util::supervisor"));
-        assert!(logs_debug("::web::login", "quorumscale_pages::login"));
-        assert!(logs_debug("::control::http2", "quorumscale_http2::protocol"));
-        assert!(!logs_debug("::control::noise", "quorumscale_http2::protocol"));
         assert!(!logs_debug("::netmap", "quorumscale_cluster::store"));
     }
 }

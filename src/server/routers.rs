@@ -44,7 +44,7 @@ impl Components<'_> {
         let Self { sites, config, relay, acme } = self;
         let ((api, local), pages) = (sites.default.api_parts.clone(), sites.default.pages().await);
         let debug::TailnetParts { cluster, policies, hub, config: live } = &sites.default.debug();
-        let (settings, server_url, hosts) = (&api.settings, api.server_url.clone(), pages.hosts.clone());
+        let (server_url, hosts) = (api.server_url.clone(), pages.hosts.clone());
         let handle = recorder.clone();
         quorumscale_api::types::debug_bundle::share(api.clone(), Live::new(move || handle.values()));
         let hosted_apis = Extension(HostedApis(sites.opener(|site| ready(site.api()))));
@@ -85,7 +85,7 @@ impl Components<'_> {
         let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
         let metrics = metrics::router(recorder, pages, |pages| access.guard(pages))
             .layer(Extension(debug::HostedTailnets(sites.opener(|site| ready(site.debug())))))
-            .merge(node_metrics(settings.clone(), cluster.clone()));
+            .merge(node_metrics(api.clone()));
         let public =
             quorumscale_web::common(public, quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()))
                 .layer(Extension(quorumscale_web::PublicOrigin::new(server_url.clone(), config.tls.is_some())));
@@ -102,10 +102,10 @@ impl Components<'_> {
     }
 }
 
-fn node_metrics(settings: TailnetSettings, cluster: Cluster) -> axum::Router {
+fn node_metrics(quorumscale_api::Options { cluster, history, settings, .. }: quorumscale_api::Options) -> axum::Router {
     let own = cluster.clone();
     let is_enabled = Live::new(move || settings.get(&own.view(), key::METRICS_PER_NODE));
-    quorumscale_diagnostics::node_metrics::router(cluster, is_enabled)
+    quorumscale_diagnostics::node_metrics::router(cluster, history, is_enabled)
 }
 
 pub(super) fn id_token_subject(settings: TailnetSettings, cluster: Cluster) -> Live<Subject> {

@@ -6,7 +6,7 @@ use crate::cli::suggest;
 use crate::cli::table::{Cell, Column, FittedTable};
 use clap::Args;
 use quorumscale_api::route::V1;
-use quorumscale_cluster::activity::{Activity, ActivityPoint, ActivityRange};
+use quorumscale_history::activity::{Activity, ActivityPoint, ActivityRange};
 use std::collections::BTreeSet;
 
 /// The width of a chart. It divides the number of points in every range.
@@ -34,7 +34,7 @@ pub(super) async fn show(context: &mut Context<'_>, Period { range }: &Period) -
     let note = format!("The last {range}, as seen by replica {}.", activity.answered_by);
     context.show(table.render(context.terminal, vec![note]), &activity)?;
     let missing = activity.points.iter().flat_map(|point| &point.missing);
-    for id in missing.chain(&activity.unreachable).chain(&activity.unsupported).collect::<BTreeSet<_>>() {
+    for id in missing.chain(&activity.unreachable).collect::<BTreeSet<_>>() {
         context.warn(&format!("data from replica {id} is missing for part of this period"));
     }
     Ok(())

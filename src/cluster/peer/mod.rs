@@ -9,6 +9,7 @@
 mod acknowledged;
 mod connections;
 mod debug_report;
+pub mod history_sync;
 mod identity;
 #[cfg(test)]
 mod intruder_tests;

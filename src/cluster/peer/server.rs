@@ -1,5 +1,6 @@
 //! Serves calls from other replicas.
 
+use super::history_sync::HistorySource;
 use super::identity::Caller;
 use crate::invite::{InvitationService, Reception};
 use crate::replica::Replica;
@@ -31,6 +32,10 @@ impl PeerService {
 
     fn replica(&self) -> Result<Arc<Replica>, Status> {
         self.replica.upgrade().ok_or_else(stopping)
+    }
+
+    fn history(&self) -> Result<Arc<dyn HistorySource>, Status> {
+        self.replica()?.history_source.get().cloned().ok_or_else(|| Status::unavailable("this replica is starting"))
     }
 }
 
@@ -156,7 +161,7 @@ impl wire::Peer for PeerService {
     }
 
     async fn activity(&self, _: Request<wire::ActivityRequest>) -> Result<Response<wire::ActivityResponse>, Status> {
-        Ok(Response::new(self.replica()?.activity.export()))
+        Ok(Response::new(self.history()?.activity()))
     }
 
     async fn debug_report(
@@ -199,7 +204,7 @@ impl wire::Peer for PeerService {
         &self,
         request: Request<wire::NodeHistoryRequest>,
     ) -> Result<Response<wire::NodeHistoryResponse>, Status> {
-        Ok(Response::new(self.replica()?.node_history.page(request.get_ref())))
+        Ok(Response::new(self.history()?.node_history(request.get_ref())))
     }
 
     async fn ask_node(&self, request: Request<wire::NodeRequest>) -> Result<Response<wire::NodeResponse>, Status> {

@@ -17,7 +17,6 @@ pub mod runtime;
 pub mod start;
 
 use crate::RequestContext;
-use crate::activity::ActivityHistory;
 use crate::backup::{BackupScheduler, BackupSource, ScheduledBackups};
 use crate::c2n::LocalNodes;
 use crate::calls::CallHandlers;
@@ -35,7 +34,7 @@ use crate::keys::rotation::SecretRotation;
 use crate::keys::store::KeyStore;
 use crate::membership::MembershipChanges;
 use crate::membership::autopilot::{Autopilot, DeadReplicaCleanup};
-use crate::node_history::NodeHistory;
+use crate::peer::history_sync::HistorySource;
 use crate::peer::relay_link::RelayInbox;
 use crate::peer_monitor::{PeerMonitor, Prober, Quorum, QuorumWatch, Reachability};
 use crate::raft::election::Elections;
@@ -58,7 +57,7 @@ use quorumscale_state::{Command, Standing};
 use quorumscale_util::boxed;
 use quorumscale_util::supervisor::supervised;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -93,7 +92,6 @@ pub struct Replica {
     pub local_status: Arc<LocalStatus>,
     pub prober: Arc<Prober>,
     pub reporter: Arc<StatusReporter>,
-    pub activity: ActivityHistory,
 
     pub integrity: Arc<Integrity>,
     pub comparison: Arc<Comparison>,
@@ -105,7 +103,7 @@ pub struct Replica {
 
     pub local_nodes: LocalNodes,
     pub calls: CallHandlers,
-    pub node_history: NodeHistory,
+    pub history_source: OnceLock<Arc<dyn HistorySource>>,
     pub relay_inbox: RelayInbox,
     /// Canceled when a pod of a StatefulSet has to restart.
     pub restart: CancellationToken,
@@ -178,11 +176,10 @@ impl Replica {
             verifier: Arc::new(Verifier::new(&node, &writer, &reader, record_checker)),
             scrubber: Arc::new(Scrubber::new(&node, &fatal, record_checker, store.snapshots())),
             shutdown_handles: Mutex::new(None),
-            activity: ActivityHistory::default(),
             autopilot: watch::Sender::new(node.options().autopilot),
             local_nodes: LocalNodes::default(),
             calls: CallHandlers::default(),
-            node_history: NodeHistory::new(node.incarnation()),
+            history_source: OnceLock::new(),
             relay_inbox: RelayInbox::default(),
             restart: CancellationToken::new(),
             node,

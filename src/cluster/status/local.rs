@@ -1,6 +1,5 @@
 //! Reports the status of this replica.
 
-use crate::activity::ActivityCounters;
 use crate::backup::ScheduledBackups;
 use crate::health::LocalHealth;
 use crate::health::clock_skew::PeerClocks;
@@ -9,6 +8,7 @@ use crate::raft::election_history::ElectionHistory;
 use crate::raft::node::RaftNode;
 use crate::raft::types::{RaftInstant, age};
 use crate::status::concern::Placement;
+use crate::status::counters::ActivityCounters;
 use crate::status::notes::Notes;
 use crate::status::probes::ProbeReports;
 use crate::wire;

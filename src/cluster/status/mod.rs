@@ -2,6 +2,7 @@
 
 pub mod client_access;
 pub mod concern;
+pub mod counters;
 pub mod local;
 pub mod notes;
 mod outside;

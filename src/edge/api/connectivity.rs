@@ -14,8 +14,8 @@ use quorumscale_admin::diagnose::{PEER_RELAY_FIX, UDP_FIX};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::relays::region_name;
 use quorumscale_admin::{LocalSettings, formats};
-use quorumscale_cluster::node_history::{HourOfNode, Presence, SLOT, TrafficBytes};
-use quorumscale_cluster::{C2nError, Cluster};
+use quorumscale_cluster::C2nError;
+use quorumscale_history::nodes::{HourOfNode, Presence, SLOT, TrafficBytes};
 use quorumscale_state::{Node, NodeId};
 use quorumscale_tailcfg::NetInfo;
 use schemars::JsonSchema;
@@ -158,7 +158,8 @@ async fn list(
 ) -> Result<Json<RelayedNodes>, OperationError> {
     let limit = page_size(&query.limit)?;
     scan(move || {
-        let relayed = options.cluster.traffic_by_node().into_iter().filter(|(_, bytes)| bytes.relay > 0);
+        let relayed =
+            options.history.nodes.totals(options.cluster.now()).into_iter().filter(|(_, bytes)| bytes.relay > 0);
         let mut relayed: Vec<_> = relayed.filter_map(|(id, bytes)| Some((view.node(id)?, bytes))).collect();
         relayed.sort_by_key(|(_, bytes)| Reverse(bytes.relay));
         let nodes = relayed.iter().take(limit).map(|(node, bytes)| NodeTraffic::new(node, *bytes)).collect();
@@ -175,9 +176,9 @@ async fn show(
 ) -> Result<Json<NodeConnectivity>, OperationError> {
     let id: NodeId = request::id("invalid node id", &id)?;
     let node = view.node(id).ok_or_else(|| OperationError::not_found("node not found"))?;
-    let sample_problem = refresh(&options.cluster, id).await;
+    let sample_problem = refresh(&options, id).await;
     let (history, network, now) =
-        (options.cluster.node_history(id), NetInfo::of(&node.hostinfo), options.cluster.now());
+        (options.history.nodes.record(id), NetInfo::of(&node.hostinfo), options.cluster.now());
     let mut latencies: Vec<_> = network.relay_latencies().into_iter().collect();
     latencies.sort_by_key(|(_, latency)| *latency);
     let relays = latencies.into_iter().take(MAX_RELAYS).map(|(region, latency)| RelayLatency {
@@ -201,12 +202,12 @@ async fn show(
 }
 
 /// Takes a sample unless there is a fresh one. Returns the reason if that fails for an online node.
-async fn refresh(cluster: &Cluster, node: NodeId) -> String {
+async fn refresh(Options { cluster, history, .. }: &Options, node: NodeId) -> String {
     let now = cluster.now();
-    if cluster.last_traffic_sample(node).is_some_and(|time| time <= now && now.since(time) < MIN_SAMPLE_AGE) {
+    if history.nodes.sampled(node).is_some_and(|time| time <= now && now.since(time) < MIN_SAMPLE_AGE) {
         return String::new();
     }
-    match cluster.sample_traffic(node, TIME_LIMIT).await {
+    match history.nodes.sample(cluster, node, TIME_LIMIT).await {
         Ok(()) | Err(C2nError::NotConnected) => String::new(),
         Err(error) => error.to_string(),
     }

@@ -3,7 +3,9 @@
 use super::process::Process;
 use metrics::{describe_gauge, gauge};
 use quorumscale_cluster::{Cluster, ClusterStatus};
+use quorumscale_history::History;
 use quorumscale_state::{LoginDecision, State};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -11,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Updates the gauges until `stop` is canceled. [`crate::metrics::install`] must be called first.
-pub async fn run(cluster: Cluster, stop: CancellationToken) {
+pub async fn run(cluster: Cluster, history: Arc<History>, stop: CancellationToken) {
     describe();
     gauge!("quorumscale_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
     let mut counted = None;
@@ -25,7 +27,7 @@ pub async fn run(cluster: Cluster, stop: CancellationToken) {
             tailnet_lock(&view);
         }
         process();
-        let status = cluster.sample_status().await;
+        let status = history.activity.sample(&cluster).await;
         members(&status);
         client_access(&status);
         tokio::select! {

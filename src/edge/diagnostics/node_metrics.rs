@@ -7,6 +7,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use quorumscale_cluster::Cluster;
+use quorumscale_history::History;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_tailcfg::NetInfo;
@@ -19,12 +20,13 @@ use tokio::sync::Semaphore;
 const DISABLED: &str = "per-node metrics are disabled: run \"quorumscale settings set metrics.per_node true\"\n";
 
 /// Returns the router. The page is off by default, because it reveals the nodes' names without authentication.
-pub fn router(cluster: Cluster, is_enabled: Live<bool>) -> Router {
+pub fn router(cluster: Cluster, history: Arc<History>, is_enabled: Live<bool>) -> Router {
     let rendering = Arc::new(Semaphore::new(1));
-    Router::new().route("/metrics/nodes", get(move || respond(cluster.clone(), is_enabled.get(), rendering.clone())))
+    let page = move || respond(cluster.clone(), history.clone(), is_enabled.get(), rendering.clone());
+    Router::new().route("/metrics/nodes", get(page))
 }
 
-async fn respond(cluster: Cluster, is_enabled: bool, rendering: Arc<Semaphore>) -> Response {
+async fn respond(cluster: Cluster, history: Arc<History>, is_enabled: bool, rendering: Arc<Semaphore>) -> Response {
     if !is_enabled {
         return (StatusCode::NOT_FOUND, DISABLED).into_response();
     }
@@ -34,7 +36,7 @@ async fn respond(cluster: Cluster, is_enabled: bool, rendering: Arc<Semaphore>) 
     let permit = rendering.acquire_owned().await;
     let page = boxed::spawn_blocking(move || {
         let _permit = permit;
-        render(&cluster)
+        render(&cluster, &history)
     });
     match page.await {
         Ok(text) => ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response(),
@@ -42,7 +44,7 @@ async fn respond(cluster: Cluster, is_enabled: bool, rendering: Arc<Semaphore>) 
     }
 }
 
-fn render(cluster: &Cluster) -> String {
+fn render(cluster: &Cluster, history: &History) -> String {
     let mut online = Family::new("quorumscale_node_online", "gauge", "Whether the node is online (1) or not (0).");
     let mut udp = Family::new("quorumscale_node_udp", "gauge", "Whether UDP works for the node (1) or not (0).");
     let mut nat =
@@ -65,7 +67,7 @@ fn render(cluster: &Cluster) -> String {
         udp.add(&labels, network.udp.map(u8::from));
         nat.add(&labels, network.hard_nat.map(u8::from));
         latency.add(&labels, home.map(|latency| latency.as_secs_f64()));
-        if let Some((_, counters)) = cluster.node_history(node.id).latest_sample() {
+        if let Some((_, counters)) = history.nodes.record(node.id).latest_sample() {
             for (path, bytes) in
                 [("direct", counters.direct), ("peer_relay", counters.peer_relay), ("relay", counters.relay)]
             {

@@ -28,6 +28,8 @@ pub struct Options {
     pub settings: quorumscale_settings::TailnetSettings,
     /// The events that this replica has observed but not yet replicated.
     pub journal: quorumscale_cluster::journal::Journal,
+    /// The cluster's recent activity, and the traffic of the nodes of all tailnets.
+    pub history: Arc<quorumscale_history::History>,
     /// The read-only console sessions that were created through the Unix socket during an outage.
     pub outage_sessions: OutageSessions,
     /// The guard for requests to URLs that callers supply.

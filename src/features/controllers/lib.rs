@@ -12,4 +12,3 @@ pub mod route_approver;
 pub mod router_prober;
 pub mod services;
 pub mod sharing;
-pub mod traffic_sampler;

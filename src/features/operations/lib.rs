@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 pub mod audit;
+pub mod first_use;
 pub mod id_token;
 pub mod login;
 pub mod providers;

@@ -16,6 +16,7 @@ use quorumscale_controllers::sharing::Sharing;
 use quorumscale_diagnostics::debug::TailnetParts;
 use quorumscale_dns::provider::DnsProvider;
 use quorumscale_dns::{Certificates, DnsSettings};
+use quorumscale_history::History;
 use quorumscale_netmap::{ClientSettings, Hub};
 use quorumscale_oidc::Oidc;
 use quorumscale_operations::id_token::Issuer;
@@ -40,6 +41,7 @@ pub(crate) struct Common {
     /// The configuration with the cluster's settings.
     pub live: LiveConfig,
     pub derp_map: watch::Receiver<Arc<DerpMap>>,
+    pub history: Arc<History>,
     pub outbound: Outbound,
     pub hosts: KnownHosts,
     pub stop: CancellationToken,
@@ -86,6 +88,7 @@ impl Common {
             has_provider: Live::derived(live, |config| !config.oidc.is_empty()),
             settings,
             journal: Default::default(),
+            history: self.history.clone(),
             outage_sessions: Default::default(),
             outbound: self.outbound.public_only(Live::derived(live, |it| it.outbound_allowed_networks.clone())),
         }

@@ -6,7 +6,7 @@ use crate::rest::query::Query;
 use crate::rest::request::invalid_param;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
-use quorumscale_cluster::activity::{Activity, ActivityRange};
+use quorumscale_history::activity::{Activity, ActivityRange};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use std::sync::Arc;
@@ -34,5 +34,6 @@ pub(super) async fn show(
     Query(ActivityQuery { range }): Query<ActivityQuery>,
 ) -> Result<Json<Activity>, OperationError> {
     let unknown = || invalid_param("range", &format!("one of {}", ActivityRange::NAMES.join(", ")), &range);
-    Ok(Json(options.cluster.activity(ActivityRange::named(&range).ok_or_else(unknown)?)))
+    let range = ActivityRange::named(&range).ok_or_else(unknown)?;
+    Ok(Json(options.history.activity.report(options.cluster.id(), range, options.cluster.now())))
 }

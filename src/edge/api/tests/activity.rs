@@ -5,10 +5,10 @@ use super::*;
 #[tokio::test]
 async fn activity_is_recorded_without_writes() {
     let world = World::new();
-    world.cluster.sample_status().await;
+    world.options.history.activity.sample(&world.cluster).await;
     world.ok("POST", "/user", json!({"name": "activity"})).await;
     let index = world.cluster.view().index();
-    world.cluster.sample_status().await;
+    world.options.history.activity.sample(&world.cluster).await;
     assert_eq!(world.cluster.view().index(), index);
 
     world.cluster.set_quorum(false);

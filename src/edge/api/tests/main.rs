@@ -127,6 +127,7 @@ impl World {
                 quorumscale_config::Config::of_text(""),
             ),
             journal: Default::default(),
+            history: quorumscale_history::History::new(&cluster),
             outage_sessions: Default::default(),
             outbound: quorumscale_util::outbound::Outbound::allowing_loopback(),
         };
@@ -144,6 +145,7 @@ impl World {
             has_provider: true.into(),
             settings: self.options.settings.clone(),
             journal: self.options.journal.clone(),
+            history: self.options.history.clone(),
             outage_sessions: self.options.outage_sessions.clone(),
             outbound: self.options.outbound.clone(),
         });

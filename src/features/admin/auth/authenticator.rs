@@ -8,8 +8,8 @@ use super::key_usage::KeyUsage;
 use super::token::{self, Grant, Token};
 use super::{ClientSecret, PresentedKey};
 use crate::error::{ErrorKind, OperationError};
-use quorumscale_cluster::first_use::{self, FirstUseError};
 use quorumscale_cluster::{Cluster, Unavailable};
+use quorumscale_operations::first_use::{self, FirstUseError};
 use quorumscale_operations::session::SESSION_PREFIX;
 use quorumscale_state::{
     AdoptedKey, ApiKey, Authority, ConsoleSession, FederatedIdentity, KeyHash, OauthClient, Refused, SecretHash, State,

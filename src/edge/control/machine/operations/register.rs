@@ -12,8 +12,9 @@ use crate::machine::registration_order::RegistrationOrder;
 use crate::machine::tka::LockRegistrar;
 use crate::machine::{ClientMachine, home_relay};
 use ipnet::Ipv4Net;
-use quorumscale_cluster::{Cluster, RequestContext, WriteError, first_use};
+use quorumscale_cluster::{Cluster, RequestContext, WriteError};
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
+use quorumscale_operations::first_use;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::joining::{JoiningEdit, superseded};
 #[allow(clippy::disallowed_types, reason = "a pending login can move to another tailnet")]

@@ -11,29 +11,18 @@
 //! | Write latency | The average duration of successful writes on all replicas, including forwarding to the leader. An idle cluster has no writes. |
 //! | Relay traffic | The bytes per second that the built-in relays delivered. Direct connections and external relays are not included. |
 
-mod counters;
 mod history;
 mod series;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use counters::ActivityCounters;
-pub(crate) use history::ActivityHistory;
+pub use history::ActivityHistory;
 
-use crate::peer::ConnectionPurpose;
-use crate::{Cluster, ClusterStatus, wire};
 use futures::future::join_all;
-use quorumscale_state::ReplicaId;
-use quorumscale_util::boxed::SpawnBoxed;
+use quorumscale_cluster::{Cluster, ClusterStatus};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::time::Duration;
-use tokio::time::{Instant, timeout};
-
-/// The timeout for copying a peer's history, which is tried again after the next sample.
-const COPY_TIMEOUT: Duration = Duration::from_secs(2);
+use tokio::time::Instant;
 
 /// The activity of the whole cluster over a period that ends now.
 #[derive(Clone, Debug, Default, JsonSchema, Serialize, Deserialize)]
@@ -44,7 +33,7 @@ pub struct Activity {
     pub step_seconds: u64,
     /// The replicas that did not respond to the latest poll.
     pub unreachable: Vec<u64>,
-    /// The replicas whose release is too old to report their writes and relay traffic.
+    /// Always empty.
     pub unsupported: Vec<u64>,
     /// One point for each interval, oldest first. The last interval is still in progress.
     pub points: Vec<ActivityPoint>,
@@ -87,39 +76,20 @@ impl ActivityRange {
     }
 }
 
-impl Cluster {
-    /// Returns the cluster's recent activity from this replica's memory.
-    pub fn activity(&self, range: ActivityRange) -> Activity {
-        self.replica.activity.report(self.id(), range, self.now())
-    }
-
-    /// Returns the status like [`Cluster::status`], and adds a sample to the activity history. One task should call
-    /// this every few seconds.
-    pub async fn sample_status(&self) -> ClusterStatus {
-        let responses = self.replica.reporter.poll().await;
-        let status = self.replica.reporter.summarize(&responses);
-        self.replica.reporter.export(&status, &responses);
-        let is_current = status.has_quorum && status.members.iter().any(|own| own.id == self.id().0 && own.healthy);
-        let online = is_current.then(|| self.view().online_count() as u64);
-        let sources = self.replica.activity.record(&responses, online, self.now(), Instant::now());
-        join_all(sources.into_iter().filter(|id| *id != self.id()).map(|id| self.copy_activity(id))).await;
+impl ActivityHistory {
+    /// Polls the replicas, adds a sample, and returns the cluster's status. One task should call this every few seconds.
+    pub async fn sample(&self, cluster: &Cluster) -> ClusterStatus {
+        let (status, totals) = cluster.sample_status().await;
+        let is_current = status.has_quorum && status.members.iter().any(|own| own.id == cluster.id().0 && own.healthy);
+        let online = is_current.then(|| cluster.view().online_count() as u64);
+        let sources = self.record(&totals, online, cluster.now(), Instant::now());
+        let copy = |peer| async move {
+            match cluster.fetch_activity(peer).await {
+                Some(response) => self.merge(peer, &response, cluster.now()),
+                None => tracing::debug!("cannot copy the activity history of replica {peer}"),
+            }
+        };
+        join_all(sources.into_iter().filter(|id| *id != cluster.id()).map(copy)).await;
         status
-    }
-
-    /// Sets the counter of the bytes that this replica's relay has delivered. Only the first call has an effect.
-    pub fn count_relay_bytes(&self, counter: Arc<AtomicU64>) {
-        self.replica.local_status.counters.set_relay_counter(counter);
-    }
-
-    async fn copy_activity(&self, from: ReplicaId) {
-        let node = self.replica.node.clone();
-        let request = self.replica.node.runtime().spawn_boxed(async move {
-            let mut client = node.links().client(from, &node.address(from)?, ConnectionPurpose::Calls);
-            timeout(COPY_TIMEOUT, client.activity(wire::ActivityRequest {})).await.ok()?.ok()
-        });
-        match request.await {
-            Ok(Some(response)) => self.replica.activity.merge(from, &response.into_inner(), self.now()),
-            Ok(None) | Err(_) => tracing::debug!("cannot copy the activity history of replica {from}"),
-        }
     }
 }

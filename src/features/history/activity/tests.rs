@@ -1,6 +1,10 @@
 use super::*;
-use crate::peer_monitor::{ProbeResult, ProbeResults};
-use quorumscale_state::Time;
+use quorumscale_cluster::history_sync::{ActivityResponse, ActivityTotals};
+use quorumscale_state::{ReplicaId, Time};
+use std::time::Duration;
+
+/// A replica's incarnation and totals, or `None` if it is down.
+type Response = Option<(u64, ActivityTotals)>;
 
 /// The start of an interval in every range.
 const START: Time = Time(1_800_000_000_000);
@@ -16,8 +20,8 @@ impl Recorder {
     }
 
     /// Records the responses of replicas 1 and up, and returns the replicas to copy from.
-    fn poll(&self, second: u64, online: Option<u64>, responses: &[ProbeResult]) -> Vec<ReplicaId> {
-        let responses: ProbeResults = (1..).map(ReplicaId).zip(responses.iter().cloned()).collect();
+    fn poll(&self, second: u64, online: Option<u64>, responses: &[Response]) -> Vec<ReplicaId> {
+        let responses = (1..).map(ReplicaId).zip(responses.iter().copied()).collect();
         self.history.record(&responses, online, time(second), self.started + Duration::from_secs(second))
     }
 
@@ -34,12 +38,11 @@ fn time(second: u64) -> Time {
     START + Duration::from_secs(second)
 }
 
-fn totals(writes: u64, write_us: u64, relay_bytes: u64) -> ProbeResult {
-    let activity = Some(wire::ActivityTotals { writes, write_us, relay_bytes });
-    Ok(wire::StatusResponse { activity, ..Default::default() })
+fn totals(writes: u64, write_us: u64, relay_bytes: u64) -> Response {
+    Some((1, ActivityTotals { writes, write_us, relay_bytes }))
 }
 
-fn writes(count: u64) -> ProbeResult {
+fn writes(count: u64) -> Response {
     totals(count, count * 1000, 0)
 }
 
@@ -63,12 +66,12 @@ fn points_combine_all_replicas() {
 }
 
 #[test]
-fn down_and_old_replicas_are_missing() {
-    let (recorder, old) = (Recorder::new(), || Ok(wire::StatusResponse::default()));
-    recorder.poll(25, Some(1), &[writes(0), writes(0), old()]);
-    assert_eq!(recorder.poll(30, None, &[writes(0), Err("down".into()), old()]), [ReplicaId(1)]);
+fn down_replicas_are_missing() {
+    let recorder = Recorder::new();
+    recorder.poll(25, Some(1), &[writes(0), writes(0)]);
+    assert_eq!(recorder.poll(30, None, &[writes(0), None]), [ReplicaId(1)]);
     let (hour, point) = (recorder.hour(30), recorder.point(30));
-    assert_eq!((hour.unreachable, hour.unsupported, point.missing), (vec![2], vec![3], vec![2, 3]));
+    assert_eq!((hour.unreachable, point.missing), (vec![2], vec![2]));
     assert_eq!((point.nodes_online, point.writes, point.write_latency_ms), (None, Some(0), None));
 }
 
@@ -76,8 +79,8 @@ fn down_and_old_replicas_are_missing() {
 fn restarts_and_pauses_cause_no_spike() {
     let recorder = Recorder::new();
     recorder.poll(0, Some(1), &[writes(0), writes(5)]);
-    let restarted = writes(900).map(|status| wire::StatusResponse { incarnation: 2, ..status });
-    recorder.poll(5, Some(1), &[writes(1), restarted.clone()]);
+    let restarted = writes(900).map(|(_, totals)| (2, totals));
+    recorder.poll(5, Some(1), &[writes(1), restarted]);
     assert_eq!((recorder.point(5).writes, recorder.point(5).missing), (Some(1), vec![2]));
     recorder.poll(300, Some(1), &[writes(5000), restarted]);
     assert_eq!(recorder.point(300).writes, None);
@@ -88,8 +91,8 @@ fn restarts_and_pauses_cause_no_spike() {
 fn merge_prefers_the_majority_side() {
     let (majority, isolated, restarted) = (Recorder::new(), Recorder::new(), Recorder::new());
     for second in (0..90).step_by(5) {
-        majority.poll(second, Some(7), &[writes(second), Err("down".into())]);
-        isolated.poll(second, None, &[Err("down".into()), writes(0)]);
+        majority.poll(second, Some(7), &[writes(second), None]);
+        isolated.poll(second, None, &[None, writes(0)]);
     }
     restarted.poll(89, Some(7), &[writes(89), writes(0)]);
     let expected = majority.hour(89).points;
@@ -105,9 +108,9 @@ fn history_is_copied_once_per_contact() {
     let recorder = Recorder::new();
     recorder.poll(0, None, &[writes(0)]);
     assert_eq!(recorder.poll(5, None, &[writes(0)]), [ReplicaId(1)], "a failed copy is retried");
-    recorder.history.merge(ReplicaId(1), &wire::ActivityResponse::default(), time(5));
+    recorder.history.merge(ReplicaId(1), &ActivityResponse::default(), time(5));
     assert!(recorder.poll(10, None, &[writes(0)]).is_empty());
-    recorder.poll(15, None, &[Err("down".into())]);
+    recorder.poll(15, None, &[None]);
     assert_eq!(recorder.poll(20, None, &[writes(0)]), [ReplicaId(1)]);
 }
 

@@ -1,7 +1,7 @@
 //! Verifies an imported key's slow hash on first use, and replaces it with a fast one.
 
-use crate::{Cluster, Unavailable, WriteError};
 use argon2::{Algorithm, Argon2, Params, Version};
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_limits::workers::Workers;
 use quorumscale_state::{AdoptedKey, Argon2id, Command, Refused, SecretHash, SlowHash};
 use quorumscale_util::sensitive::Sensitive;

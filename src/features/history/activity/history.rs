@@ -2,8 +2,8 @@
 
 use super::series::Series;
 use super::{Activity, ActivityRange};
-use crate::peer_monitor::ProbeResults;
-use crate::wire::{ActivityInterval, ActivityResponse, ActivityTotals};
+use quorumscale_cluster::ReplicaTotals;
+use quorumscale_cluster::history_sync::{ActivityInterval, ActivityResponse, ActivityTotals};
 use quorumscale_state::{ReplicaId, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -29,7 +29,6 @@ struct Poll {
     /// The incarnation and the totals of each replica that reported them.
     totals: BTreeMap<ReplicaId, (u64, ActivityTotals)>,
     unreachable: Vec<u64>,
-    unsupported: Vec<u64>,
 }
 
 impl Default for ActivityHistory {
@@ -40,12 +39,18 @@ impl Default for ActivityHistory {
 
 impl ActivityHistory {
     /// Adds a sample, and returns the replicas that may have history that this one lacks.
-    pub fn record(&self, responses: &ProbeResults, online: Option<u64>, time: Time, at: Instant) -> Vec<ReplicaId> {
+    pub(super) fn record(
+        &self,
+        responses: &ReplicaTotals,
+        online: Option<u64>,
+        time: Time,
+        at: Instant,
+    ) -> Vec<ReplicaId> {
         let mut inner = self.lock();
         let poll = Poll::new(responses, at);
         let previous = inner.latest.take().filter(|previous| at.duration_since(previous.at) <= MAX_PAUSE);
         let mut sample = previous.as_ref().map(|previous| poll.since(previous)).unwrap_or_default();
-        sample.missing.extend(poll.unreachable.iter().chain(&poll.unsupported));
+        sample.missing.extend(&poll.unreachable);
         (sample.online_sum, sample.online_samples) = online.map_or((0, 0), |count| (count, 1));
         inner.series.iter_mut().for_each(|series| series.add(time, &sample));
 
@@ -56,17 +61,18 @@ impl ActivityHistory {
     }
 
     /// Returns the whole history for a peer.
-    pub fn export(&self) -> ActivityResponse {
+    pub(crate) fn export(&self) -> ActivityResponse {
         ActivityResponse { intervals: self.lock().series.iter().flat_map(Series::intervals).cloned().collect() }
     }
 
     /// Fills the gaps in this history from a peer's.
-    pub fn merge(&self, from: ReplicaId, response: &ActivityResponse, now: Time) {
+    pub(super) fn merge(&self, from: ReplicaId, response: &ActivityResponse, now: Time) {
         let mut inner = self.lock();
         inner.series.iter_mut().for_each(|series| series.merge(&response.intervals, now));
         inner.merged.insert(from);
     }
 
+    /// Returns the period that ends at `now`, as the replica `own` has recorded it.
     pub fn report(&self, own: ReplicaId, range: ActivityRange, now: Time) -> Activity {
         let inner = self.lock();
         let (series, latest) = (&inner.series[range as usize], inner.latest.as_ref());
@@ -74,7 +80,7 @@ impl ActivityHistory {
             answered_by: own.0,
             step_seconds: series.step_seconds(),
             unreachable: latest.map(|poll| poll.unreachable.clone()).unwrap_or_default(),
-            unsupported: latest.map(|poll| poll.unsupported.clone()).unwrap_or_default(),
+            unsupported: Vec::new(),
             points: series.points(now),
         }
     }
@@ -85,18 +91,10 @@ impl ActivityHistory {
 }
 
 impl Poll {
-    fn new(responses: &ProbeResults, at: Instant) -> Self {
-        let mut poll = Self { at, totals: BTreeMap::new(), unreachable: Vec::new(), unsupported: Vec::new() };
-        for (id, response) in responses {
-            match response.as_ref().map(|status| (status.incarnation, status.activity)) {
-                Ok((incarnation, Some(totals))) => {
-                    poll.totals.insert(*id, (incarnation, totals));
-                }
-                Ok((_, None)) => poll.unsupported.push(id.0),
-                Err(_) => poll.unreachable.push(id.0),
-            }
-        }
-        poll
+    fn new(responses: &ReplicaTotals, at: Instant) -> Self {
+        let totals = responses.iter().filter_map(|(id, totals)| Some((*id, (*totals)?))).collect();
+        let unreachable = responses.iter().filter(|(_, totals)| totals.is_none()).map(|(id, _)| id.0).collect();
+        Self { at, totals, unreachable }
     }
 
     /// Returns the increase in the totals of the replicas that responded to both polls without restarting.

@@ -1,4 +1,5 @@
 use super::*;
+use quorumscale_state::Time;
 
 const NODE: NodeId = NodeId(1);
 

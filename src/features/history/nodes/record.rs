@@ -1,6 +1,6 @@
 //! The history of one node.
 
-use crate::wire;
+use quorumscale_cluster::history_sync as wire;
 use quorumscale_state::Time;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The histories of all nodes, and the order in which they changed.
 
 use super::record::{NodeRecord, TrafficBytes};
-use crate::wire;
+use quorumscale_cluster::history_sync as wire;
 use quorumscale_state::{NodeId, ReplicaId, Time};
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -13,7 +13,7 @@ const PAGE_SIZE: usize = 1000;
 /// The number of pages in a complete copy.
 pub(super) const MAX_PAGES: usize = MAX_NODES / PAGE_SIZE + 1;
 
-pub(crate) struct NodeHistory {
+pub struct NodeHistory {
     /// Distinguishes this process's change numbers from those of an earlier one.
     run: u64,
     inner: Mutex<Inner>,
@@ -30,19 +30,22 @@ struct Inner {
 }
 
 impl NodeHistory {
-    pub fn new(run: u64) -> Self {
+    pub(crate) fn new(run: u64) -> Self {
         Self { run, inner: Mutex::default() }
     }
 
-    pub(super) fn record(&self, node: NodeId) -> NodeRecord {
+    /// Returns a node's history, which is empty if the node is unknown.
+    pub fn record(&self, node: NodeId) -> NodeRecord {
         self.lock().records.get(&node).map(|(record, _)| record.clone()).unwrap_or_default()
     }
 
-    pub(super) fn sampled(&self, node: NodeId) -> Option<Time> {
+    /// Returns when a node's traffic counters were last read, through any replica.
+    pub fn sampled(&self, node: NodeId) -> Option<Time> {
         Some(self.lock().records.get(&node)?.0.latest_sample()?.0)
     }
 
-    pub(super) fn totals(&self, now: Time) -> Vec<(NodeId, TrafficBytes)> {
+    /// Returns the traffic of each node that had any in the last 24 hours, in all tailnets.
+    pub fn totals(&self, now: Time) -> Vec<(NodeId, TrafficBytes)> {
         let inner = self.lock();
         let totals = inner.records.iter().map(|(node, (record, _))| (*node, record.total(now)));
         totals.filter(|(_, total)| *total != TrafficBytes::default()).collect()
@@ -76,7 +79,7 @@ impl NodeHistory {
     }
 
     /// Returns the records that changed after the position in a peer's request.
-    pub fn page(&self, request: &wire::NodeHistoryRequest) -> wire::NodeHistoryResponse {
+    pub(crate) fn page(&self, request: &wire::NodeHistoryRequest) -> wire::NodeHistoryResponse {
         let (inner, after) = (self.lock(), if request.run == self.run { request.after } else { 0 });
         let mut changes = inner.changes.range((Bound::Excluded(after), Bound::Unbounded));
         let page: Vec<_> = changes.by_ref().take(PAGE_SIZE).collect();

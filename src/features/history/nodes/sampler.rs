@@ -1,6 +1,8 @@
 //! Keeps the nodes' histories current: observes who is online, reads the traffic counters of the clients on this
 //! replica, and copies the other replicas' samples.
 
+use super::NodeHistory;
+use crate::History;
 use futures::StreamExt;
 use quorumscale_cluster::Cluster;
 #[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
@@ -9,6 +11,7 @@ use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{NodeId, State, TailnetId, Time};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -23,16 +26,26 @@ const CONCURRENT: usize = 16;
 const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Runs until the future is dropped.
-pub async fn run(cluster: Cluster) {
+pub async fn run(cluster: Cluster, history: Arc<History>) {
     let observe = async {
         loop {
-            cluster.copy_node_history().await;
-            scan(&cluster, || cluster.observe_nodes());
+            history.nodes.copy_from_peers(&cluster).await;
+            scan(&cluster, || observe_nodes(&cluster, &history.nodes));
             tokio::time::sleep(TICK).await;
         }
     };
     // Slow clients must not leave gaps in the online history.
-    tokio::join!(observe, sample(&cluster));
+    tokio::join!(observe, sample(&cluster, &history.nodes));
+}
+
+/// Records which nodes are online, and forgets deleted nodes.
+fn observe_nodes(cluster: &Cluster, history: &NodeHistory) {
+    // Without a quorum, the sessions in the state are out of date.
+    if *cluster.quorum().borrow() {
+        let root = cluster.view();
+        let all = root.all_tailnets().flat_map(|view| view.nodes().map(|node| (node.id, view.is_shown_online(node))));
+        history.observe(&all.collect::<Vec<_>>(), cluster.now());
+    }
 }
 
 /// Runs work that visits every node. In a large cluster, clients must not wait for it.
@@ -42,16 +55,16 @@ fn scan<T>(cluster: &Cluster, work: impl FnOnce() -> T) -> T {
     if nodes > FEW_NODES { quorumscale_util::work::blocking(work) } else { work() }
 }
 
-async fn sample(cluster: &Cluster) {
+async fn sample(cluster: &Cluster, history: &NodeHistory) {
     let mut schedule = Schedule::default();
     loop {
         let due = scan(cluster, || schedule.take_due(local_clients(cluster), Instant::now()));
         let sample = |node| async move {
-            if is_recent(cluster.last_traffic_sample(node), cluster.now()) {
+            if is_recent(history.sampled(node), cluster.now()) {
                 return;
             }
             let own = cluster.tailnets().map(|tailnets| tailnets.open(TailnetId::of_node(node)));
-            if let Err(error) = own.as_ref().unwrap_or(cluster).sample_traffic(node, TIME_LIMIT).await {
+            if let Err(error) = history.sample(own.as_ref().unwrap_or(cluster), node, TIME_LIMIT).await {
                 tracing::debug!(%node, %error, "cannot read the node's traffic counters");
             }
         };

@@ -1,7 +1,7 @@
 //! Sums samples into a fixed number of intervals, which start at the same times on every replica.
 
 use super::{ActivityPoint, ActivityRange};
-use crate::wire::ActivityInterval;
+use quorumscale_cluster::history_sync::ActivityInterval;
 use quorumscale_state::Time;
 use std::collections::BTreeMap;
 
