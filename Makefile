@@ -13,7 +13,7 @@
 # make corpus     compares the policy language with captures of Tailscale's service;
 #                 POLICY_CORPUS lists their directories or archives
 # make audit      checks the dependencies' licenses, sources and advisories; OFFLINE=1 skips the advisories
-# make bench      runs the benchmarks, with NODES="100 300 1000" clients (docs/concepts/performance.md)
+# make bench      runs the benchmarks, with NODES="100 300 1000" clients; "tools/bench --help" lists more
 # make deb        builds the Debian package in target/deb
 # make release    builds a release's packages, archives, images and checksums (tools/package/release);
 #                 PGO=1 adds profile-guided optimization

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the cost of creating tailnets, the effect of a busy one on another, and the memory of many.
 
-Usage: benches/tailnets.py BINARY CLUSTER_DIRECTORY SERVER_URLS TAILNETS NODES (run it through tools/bench-tailnets)
+Usage: benches/tailnets.py BINARY CLUSTER_DIRECTORY SERVER_URLS TAILNETS NODES (run it through "tools/bench tailnets")
 """
 
 import base64

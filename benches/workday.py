@@ -2,7 +2,7 @@
 """Prepares the fleet for the working day, plays the administrators' tools during it, and prints the results.
 
 Usage: benches/workday.py prepare|run|report BINARY CLUSTER_DIRECTORY SERVER_URLS NODES SECONDS
-(run it through "tools/bench-scenario workday")
+(run it through "tools/bench workday")
 """
 
 import collections

@@ -1,5 +1,5 @@
 // Command relayload generates load on a local DERP relay with Tailscale's client, and prints the
-// relay's resource usage as JSON. See tools/bench-relay.
+// relay's resource usage as JSON. See benches/scripts/relay.sh.
 package main
 
 import (
