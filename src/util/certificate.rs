@@ -1,19 +1,16 @@
 //! Reads the few fields of an X.509 certificate (RFC 5280, section 4.1) that rustls doesn't expose. It verifies nothing.
 
 use crate::time::Time;
+use der::asn1::{AnyRef, ObjectIdentifier};
+use der::{Decode, Reader, SliceReader, Tag, TagNumber, Tagged};
 
-const COMMON_NAME: &[u8] = &[0x55, 4, 3];
-const SUBJECT_ALTERNATIVE_NAME: &[u8] = &[0x55, 29, 17];
-const AUTHORITY_KEY_IDENTIFIER: &[u8] = &[0x55, 29, 35];
+const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
+const SUBJECT_ALTERNATIVE_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.17");
+const AUTHORITY_KEY_IDENTIFIER: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.35");
 
-const UTC_TIME: u8 = 0x17;
-const GENERALIZED_TIME: u8 = 0x18;
-const KEY_IDENTIFIER: u8 = 0x80;
-const VERSION: u8 = 0xa0;
-const EXTENSIONS: u8 = 0xa3;
-
-/// A DER value's tag and contents.
-type Item<'a> = (u8, &'a [u8]);
+const KEY_IDENTIFIER: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(0) };
+const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
+const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
 
 #[derive(Default)]
 pub struct CertificateFields {
@@ -28,59 +25,50 @@ pub struct CertificateFields {
 
 impl CertificateFields {
     pub fn parse(der: &[u8]) -> Option<Self> {
-        let [(_, signed), _algorithm, _signature] = sequence(der)?[..] else { return None };
+        let [signed, _algorithm, _signature] = items(AnyRef::from_der(der).ok()?)?[..] else { return None };
         let all = items(signed)?;
-        let ([(VERSION, _), rest @ ..] | rest) = &all[..];
-        let [serial, _algorithm, _issuer, validity, subject, _key, optional @ ..] = rest else { return None };
-        let [start, end] = items(validity.1)?[..] else { return None };
+        let rest = &all[usize::from(all.first()?.tag() == VERSION)..];
+        let [serial, _algorithm, _issuer, validity, subject, _key, ref optional @ ..] = *rest else { return None };
+        let [start, end] = items(validity)?[..] else { return None };
         let mut fields =
-            Self { serial: serial.1.into(), not_before: time(start)?, not_after: time(end)?, ..Self::default() };
-        for (_, set) in items(subject.1)? {
-            for (_, attribute) in items(set)? {
-                if let [(_, COMMON_NAME), (_, text)] = items(attribute)?[..] {
-                    fields.common_names.push(String::from_utf8_lossy(text).into());
+            Self { serial: serial.value().into(), not_before: time(start)?, not_after: time(end)?, ..Self::default() };
+        for set in items(subject)? {
+            // `der` rejects some obsolete string types, which is no reason to reject the certificate.
+            for attribute in items(set)?.into_iter().filter_map(items) {
+                if let [kind, text] = attribute[..]
+                    && kind == AnyRef::from(&COMMON_NAME)
+                {
+                    fields.common_names.push(String::from_utf8_lossy(text.value()).into());
                 }
             }
         }
-        let Some((EXTENSIONS, extensions)) = optional.last() else { return Some(fields) };
-        for (_, extension) in sequence(extensions)? {
-            let [(_, kind), .., (_, value)] = items(extension)?[..] else { return None };
-            fields.has_alternative_names |= kind == SUBJECT_ALTERNATIVE_NAME;
-            if kind == AUTHORITY_KEY_IDENTIFIER
-                && let Some([(KEY_IDENTIFIER, id), ..]) = sequence(value).as_deref()
-            {
-                fields.authority_key_id = Some(id.to_vec());
+        let Some(extensions) = optional.last().filter(|last| last.tag() == EXTENSIONS) else { return Some(fields) };
+        for extension in items(AnyRef::from_der(extensions.value()).ok()?)? {
+            let [kind, .., value] = items(extension)?[..] else { return None };
+            fields.has_alternative_names |= kind == AnyRef::from(&SUBJECT_ALTERNATIVE_NAME);
+            if kind == AnyRef::from(&AUTHORITY_KEY_IDENTIFIER) {
+                let parts = AnyRef::from_der(value.value()).ok().and_then(items).unwrap_or_default();
+                fields.authority_key_id =
+                    parts.first().filter(|id| id.tag() == KEY_IDENTIFIER).map(|id| id.value().into());
             }
         }
         Some(fields)
     }
 }
 
-/// Splits consecutive values. They can come from any server that a replica probes.
-fn items(mut der: &[u8]) -> Option<Vec<Item<'_>>> {
-    let mut all = Vec::new();
-    while let Some(&tag) = der.split_off_first() {
-        let length = match usize::from(*der.split_off_first()?) {
-            length @ ..=0x7f => length,
-            long @ 0x81..=0x84 => {
-                der.split_off(..long - 0x80)?.iter().fold(0, |sum, byte| sum << 8 | usize::from(*byte))
-            }
-            _ => return None,
-        };
-        all.push((tag, der.split_off(..length)?));
-    }
-    Some(all)
+/// Returns the members of a sequence or set.
+fn items(parent: AnyRef<'_>) -> Option<Vec<AnyRef<'_>>> {
+    let mut reader = SliceReader::new(parent.value()).ok()?;
+    std::iter::from_fn(|| (!reader.is_finished()).then(|| reader.decode().ok())).collect()
 }
 
-fn sequence(der: &[u8]) -> Option<Vec<Item<'_>>> {
-    items(items(der)?.first()?.1)
-}
-
-fn time((tag, text): Item) -> Option<Time> {
-    let century: &[u8] = match (tag, text.first()?) {
-        (UTC_TIME, ..b'5') => b"20",
-        (UTC_TIME, _) => b"19",
-        (GENERALIZED_TIME, _) => b"",
+/// Parses a time with jiff, because `der` rejects those before 1970, such as the zero time that Go programs write.
+fn time(item: AnyRef) -> Option<Time> {
+    let text = item.value();
+    let century: &[u8] = match (item.tag(), text.first()?) {
+        (Tag::UtcTime, ..b'5') => b"20",
+        (Tag::UtcTime, _) => b"19",
+        (Tag::GeneralizedTime, _) => b"",
         _ => return None,
     };
     let time = jiff::civil::DateTime::strptime("%Y%m%d%H%M%SZ", [century, text].concat()).ok()?;
@@ -95,14 +83,18 @@ mod tests {
     #[test]
     fn handles_extreme_lengths_and_times() {
         assert!(CertificateFields::parse(b"\x30\x0a\x04\x88\xff\xff\xff\xff\xff\xff\xff\xf6").is_none());
-        assert_eq!(time((GENERALIZED_TIME, b"99991231235959-0100")), None);
-        assert!(time((GENERALIZED_TIME, b"99991231235959Z")) > time((UTC_TIME, b"491231235959Z")));
+        let time = |tag, text: &str| time(AnyRef::new(tag, text.as_bytes()).unwrap());
+        assert_eq!(time(Tag::GeneralizedTime, "99991231235959-0100"), None);
+        assert!(time(Tag::GeneralizedTime, "99991231235959Z") > time(Tag::UtcTime, "491231235959Z"));
+        assert!(time(Tag::GeneralizedTime, "00010101000000Z").is_some());
     }
 
     #[test]
     fn reads_fields_and_survives_any_damaged_byte() {
         let mut params = rcgen::CertificateParams::new(["a.example".into()]).unwrap();
         params.distinguished_name.push(rcgen::DnType::CommonName, "b.example");
+        let country = rcgen::DnValue::UniversalString("DE".try_into().unwrap());
+        params.distinguished_name.push(rcgen::DnType::CountryName, country);
         params.serial_number = Some(vec![0x87, 0x65].into());
         params.key_identifier_method = rcgen::KeyIdMethod::PreSpecified(vec![1, 2, 3]);
         params.use_authority_key_identifier_extension = true;

@@ -2,6 +2,7 @@
 
 use super::error::RequestError;
 use super::url::Url;
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
 use quorumscale_util::http_client::Stream;
 use quorumscale_util::tls::TrustStore;
@@ -40,7 +41,7 @@ impl Connector {
     /// Connects to the socket. Retries until the timeout, because the server may just be starting.
     pub(super) async fn socket(&self, path: &Path, timeout: Duration) -> Result<AnyStream, RequestError> {
         let deadline = Instant::now() + timeout;
-        let mut wait = BACKOFF.0;
+        let mut backoff = Backoff::new(BACKOFF.0, BACKOFF.1);
         loop {
             match UnixStream::connect(path).await {
                 Ok(stream) => return Ok(Box::new(stream)),
@@ -49,19 +50,18 @@ impl Connector {
                     return Err(RequestError::SocketDenied { program, path });
                 }
                 Err(error)
-                    if Instant::now() + wait >= deadline
+                    if Instant::now() + backoff.delay() >= deadline
                         && error.kind() == std::io::ErrorKind::NotFound
                         && !self.is_configured =>
                 {
                     return Err(RequestError::NotSetUp(self.program.clone()));
                 }
-                Err(error) if Instant::now() + wait >= deadline => {
+                Err(error) if Instant::now() + backoff.delay() >= deadline => {
                     let (program, path) = (self.program.clone(), path.display().to_string());
                     return Err(RequestError::SocketUnreachable { program, path, error });
                 }
-                Err(_) => tokio::time::sleep(wait).await,
+                Err(_) => backoff.pause().await,
             }
-            wait = (wait * 2).min(BACKOFF.1);
         }
     }
 

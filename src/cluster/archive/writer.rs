@@ -16,6 +16,7 @@ use crate::raft::node::RaftNode;
 use crate::status::notes::Notes;
 use bytes::Bytes;
 use quorumscale_state::{CLOCK_TOLERANCE, State, Time};
+use quorumscale_util::backoff::Backoff;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
@@ -117,7 +118,7 @@ impl Archiver {
 
 impl Writer<'_> {
     async fn run(self) {
-        let mut delay = RETRY_DELAY;
+        let mut backoff = Backoff::new(RETRY_DELAY, 2 * SEGMENT_INTERVAL);
         while !*self.archiver.backups.archive.is_stopping.borrow() {
             if !self.is_responsible() {
                 self.update(|it| *it = Destination { report: std::mem::take(&mut it.report), ..Default::default() });
@@ -125,14 +126,14 @@ impl Writer<'_> {
                 continue;
             }
             match self.write_chain().await {
-                Ok(()) | Err(BackupError::Unavailable(_) | BackupError::NotReady) => delay = RETRY_DELAY,
+                Ok(()) | Err(BackupError::Unavailable(_) | BackupError::NotReady) => backoff.reset(),
                 Err(error) => {
                     self.update(|it| it.write_failure = Some(explain(&error)));
                     // Each attempt encodes the whole state.
-                    delay = (2 * delay).min(2 * SEGMENT_INTERVAL);
+                    backoff.increase();
                 }
             }
-            sleep(delay).await;
+            sleep(backoff.delay()).await;
         }
     }
 

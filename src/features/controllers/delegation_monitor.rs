@@ -4,6 +4,7 @@ use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Authoritative, LiveConfig};
 use quorumscale_dns::delegation;
 use quorumscale_settings::restart_on_change;
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::supervisor::spawn_cancellable;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -29,13 +30,13 @@ async fn check(server: Option<Authoritative>, cluster: Cluster, problem: watch::
         problem.send_replace(found);
     };
     let Some(server) = server else { return publish(None) };
-    let mut interval = FIRST_INTERVAL;
+    let mut interval = Backoff::new(FIRST_INTERVAL, MAX_INTERVAL);
     loop {
-        tokio::time::sleep(interval).await;
+        tokio::time::sleep(interval.delay()).await;
         let domain = cluster.view().base_domain().to_owned();
         if !domain.is_empty() {
             publish(delegation::problem(&domain, &server.zone.name_servers, &server.resolvers).await);
-            interval = MAX_INTERVAL.min(interval * 2);
+            interval.increase();
         }
     }
 }

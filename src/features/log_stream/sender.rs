@@ -8,6 +8,7 @@ use bytes::Bytes;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_s3::S3Error;
 use quorumscale_state::{Command, LogBucket, LogDestination, LogStream, LogStreamConfig, LogStreamEdit, State, Time};
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::http_client::RequestLimits;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_util::sensitive::Sensitive;
@@ -112,7 +113,7 @@ impl Sender {
     /// Delays the next attempt, and returns the edit that records the failure.
     fn schedule_retry(&mut self, stream: &LogStream, error: &SendError) -> LogStreamEdit {
         let earlier_attempts = stream.progress.failure.as_ref().map_or(0, |failure| failure.attempts);
-        let delay = Duration::from_secs(2_u64.saturating_pow(earlier_attempts)).min(MAX_RETRY_DELAY);
+        let delay = Backoff::new(Duration::from_secs(1), MAX_RETRY_DELAY).after(earlier_attempts).delay();
         let delay = match error {
             SendError::Collector(CollectorError::Status(_, requested)) => delay.max(*requested),
             _ => delay,

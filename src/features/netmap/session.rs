@@ -6,6 +6,7 @@ use super::registry::{ClosingSession, RegisteredStream, StreamId};
 use super::{ClientActivity, Inner};
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_state::{ClientReport, Command, NodeUpdate, Probe, Refused, SessionId};
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
@@ -206,7 +207,7 @@ impl Inner {
         is_needed: impl Fn() -> bool,
     ) -> Option<Result<(), Refused>> {
         let mut quorum = self.quorum.clone();
-        let mut delay = MIN_RETRY_DELAY;
+        let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
         while is_needed() {
             match self.reports.report(report()).await {
                 Ok(()) => return Some(Ok(())),
@@ -215,8 +216,7 @@ impl Inner {
                 Err(WriteError::Unavailable(Unavailable::Stopping)) => return None,
                 Err(WriteError::Unavailable(_)) => {}
             }
-            tokio::time::sleep(delay).await;
-            delay = (delay * 2).min(MAX_RETRY_DELAY);
+            backoff.pause().await;
             // Without a quorum every attempt fails.
             quorum.wait_for(|has_quorum| *has_quorum).await.ok()?;
         }

@@ -12,6 +12,7 @@ use quorumscale_state::tka::{AumHash, Log};
 use quorumscale_state::{NodeId, State};
 use quorumscale_tailcfg::MapResponse;
 use quorumscale_tailcfg::tka::TkaInfo;
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,7 +149,7 @@ impl Schedule {
     }
 
     fn announce(&mut self, now: Instant) -> TkaInfo {
-        let delay = MIN_DELAY.saturating_mul(2_u32.saturating_pow(self.attempts)).min(MAX_DELAY);
+        let delay = Backoff::new(MIN_DELAY, MAX_DELAY).after(self.attempts).delay();
         (self.is_resetting, self.repeat_at) = (false, Some(now + delay));
         self.attempts += 1;
         self.head.map_or(TkaInfo::Disabled, |head| TkaInfo::Head(head.to_string()))

@@ -12,6 +12,7 @@ use quorumscale_config::Pkce;
 use quorumscale_jwt::discovery::{Discovery, FetchError, discover, fetch_keys, url};
 use quorumscale_jwt::{KeyCache, OutagePolicy, TokenError, VerifyError};
 use quorumscale_state::Time;
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::http_client::{HttpClient, HttpError, HttpRequest, RequestLimits};
 use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Deserializer};
@@ -184,32 +185,30 @@ impl Provider {
     /// Retries discovery until it succeeds or `time_limit` elapses.
     pub async fn find_within(&self, time_limit: Duration) -> Result<(), ProviderError> {
         let deadline = Instant::now() + time_limit;
-        let mut wait = RETRY.0;
+        let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         loop {
             match tokio::time::timeout_at(deadline, self.discover()).await {
                 Ok(Ok(())) => return Ok(()),
-                Ok(Err(error)) if Instant::now() + wait >= deadline => return Err(error),
-                Ok(Err(_)) => tokio::time::sleep(wait).await,
+                Ok(Err(error)) if Instant::now() + backoff.delay() >= deadline => return Err(error),
+                Ok(Err(_)) => backoff.pause().await,
                 Err(_) => return Err(ProviderError::NotFound),
             }
-            wait = (wait * 2).min(RETRY.1);
         }
     }
 
     /// Retries discovery until it succeeds, and then refreshes the metadata periodically. Never returns.
     pub async fn follow(&self) {
-        let mut wait = RETRY.0;
+        let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         loop {
             match self.discover().await {
                 Ok(()) => {
-                    wait = RETRY.0;
+                    backoff.reset();
                     tokio::time::sleep(DISCOVERY_INTERVAL).await;
                 }
                 Err(error) => {
                     let known = self.metadata().is_some();
                     tracing::warn!(issuer = self.issuer, %error, known, "OIDC discovery failed");
-                    tokio::time::sleep(wait).await;
-                    wait = (wait * 2).min(RETRY.1);
+                    backoff.pause().await;
                 }
             }
         }

@@ -4,6 +4,7 @@ use crate::name::{Progress, RecordingName};
 use crate::store::{self, Store};
 use bytes::Bytes;
 use quorumscale_s3::{S3Client, S3Error, S3Target, S3Url};
+use quorumscale_util::backoff::Backoff;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,17 +43,16 @@ pub(crate) async fn run(store: Arc<Store>, bucket: Bucket) {
         Ok(()) => tracing::info!("uploading recordings to {}", bucket.prefix),
         Err(error) => warn(error.into()),
     }
-    let (mut delay, mut last) = (MIN_RETRY, None);
+    let (mut backoff, mut last) = (Backoff::new(MIN_RETRY, MAX_RETRY), None);
     loop {
         match upload_all(&store, &bucket, &mut last).await {
             Ok(()) => {
-                delay = MIN_RETRY;
+                backoff.reset();
                 store.finished.notified().await;
             }
             Err(error) => {
                 warn(error);
-                tokio::time::sleep(delay).await;
-                delay = (2 * delay).min(MAX_RETRY);
+                backoff.pause().await;
             }
         }
     }

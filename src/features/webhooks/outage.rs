@@ -6,6 +6,7 @@ use crate::meters;
 use crate::payload::{Context, Payload};
 use futures::future::join_all;
 use quorumscale_state::{Alert, AlertKind, QueuedEvent};
+use quorumscale_util::backoff::Backoff;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -53,7 +54,7 @@ async fn report_once(sender: &Sender) {
 
 async fn deliver(sender: &Sender, id: u64, alert: &Alert) -> Option<()> {
     let view = sender.cluster.view();
-    let (webhook, mut delay) = (view.webhook(id)?, FIRST_RETRY);
+    let (webhook, mut backoff) = (view.webhook(id)?, Backoff::new(FIRST_RETRY, MAX_RETRY));
     let context = Context { state: &view, server_url: &sender.server_url.get(), omit_policies: true };
     let payload = Payload::new(webhook.provider, std::iter::once(QueuedEvent::Alert(alert)), &context)?;
     loop {
@@ -61,7 +62,6 @@ async fn deliver(sender: &Sender, id: u64, alert: &Alert) -> Option<()> {
         meters::count_attempt(result.is_ok());
         let Err(error) = result else { return Some(()) };
         tracing::warn!(webhook = id, endpoint = %webhook.url.origin, %error, "cannot report the lost quorum");
-        sleep(delay).await;
-        delay = (2 * delay).min(MAX_RETRY);
+        backoff.pause().await;
     }
 }

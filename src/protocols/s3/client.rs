@@ -10,6 +10,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use http::{Method, Request, header};
 use md5::{Digest, Md5};
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::http_client::{HttpClient, RequestLimits, StreamingResponse};
 use rusty_s3::actions::{ListObjectsV2, ListObjectsV2Response};
 use rusty_s3::{Bucket, Credentials, S3Action};
@@ -202,15 +203,15 @@ impl S3Client {
 
     /// Retries a request that failed quickly. A restore makes thousands, and storage is allowed to fail a few.
     async fn send_repeatedly(&self, method: Method, url: &str) -> Result<StreamingResponse, Cause> {
-        let (started, mut delay) = (tokio::time::Instant::now(), FIRST_RETRY);
+        let started = tokio::time::Instant::now();
+        let mut backoff = Backoff::new(FIRST_RETRY, RETRY_TIME).with_factor(3.0);
         loop {
             match self.send(method.clone(), url, None).await {
-                Err(cause) if cause.is_transient() && started.elapsed() + delay < RETRY_TIME => {
-                    tokio::time::sleep(delay).await
+                Err(cause) if cause.is_transient() && started.elapsed() + backoff.delay() < RETRY_TIME => {
+                    backoff.pause().await
                 }
                 result => return result,
             }
-            delay *= 3;
         }
     }
 

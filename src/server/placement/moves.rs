@@ -1,6 +1,7 @@
 //! Limits how often clients are moved, because each move costs a full map.
 
 use quorumscale_state::NodeId;
+use quorumscale_util::backoff::Backoff;
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -36,7 +37,7 @@ impl Moves {
         attempts.last_needed = now;
         if attempts.next <= now && self.in_round < PER_ROUND {
             self.in_round += usize::from(start());
-            attempts.next = now + FIRST_RETRY * 2_u32.saturating_pow(attempts.count);
+            attempts.next = now + Backoff::new(FIRST_RETRY, Duration::MAX).after(attempts.count).delay();
             attempts.count += 1;
         }
     }

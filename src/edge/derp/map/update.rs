@@ -2,6 +2,7 @@
 
 use super::MapLoader;
 use quorumscale_tailcfg::DerpMap;
+use quorumscale_util::backoff::Backoff;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -27,13 +28,12 @@ pub async fn keep_current(
     mut is_complete: bool,
     map: watch::Sender<Arc<DerpMap>>,
 ) {
-    let max_delay = interval.unwrap_or(MAX_RETRY);
-    let mut retry = FIRST_RETRY.min(max_delay);
+    let mut backoff = Backoff::new(FIRST_RETRY, interval.unwrap_or(MAX_RETRY));
     loop {
         let wait = match (is_complete, interval) {
             (true, Some(interval)) => interval,
             (true, None) => return,
-            (false, _) => retry,
+            (false, _) => backoff.delay(),
         };
         let jitter = JITTER * (2.0 * rand::random::<f64>() - 1.0);
         tokio::select! {
@@ -41,7 +41,7 @@ pub async fn keep_current(
             () = sleep(wait.mul_f64(1.0 + jitter)) => {}
         }
         let was_complete = std::mem::replace(&mut is_complete, load_and_publish(&mut loader, &map).await);
-        retry = if was_complete || is_complete { FIRST_RETRY } else { retry.saturating_mul(2) }.min(max_delay);
+        if was_complete || is_complete { backoff.reset() } else { backoff.increase() }
     }
 }
 

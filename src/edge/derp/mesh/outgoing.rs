@@ -6,6 +6,7 @@ use super::wire::{self, Message};
 use crate::Relay;
 use quorumscale_cluster::Cluster;
 use quorumscale_state::ReplicaId;
+use quorumscale_util::backoff::Backoff;
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
@@ -19,13 +20,17 @@ const MAX_RETRY: Duration = Duration::from_secs(2);
 
 /// Keeps a link open until the future is dropped.
 pub async fn maintain(relay: Relay, cluster: Cluster, id: ReplicaId, retry: Arc<Notify>) {
-    let mut delay = FIRST_RETRY;
+    let mut backoff = Backoff::new(FIRST_RETRY, MAX_RETRY);
     loop {
         let started = Instant::now();
         let Err(error) = async { serve(&relay, id, cluster.connect_relay_link(id).await?).await }.await;
         tracing::debug!(replica = id.0, %error, "relay: no link to another relay");
-        delay = if started.elapsed() > SILENCE { FIRST_RETRY } else { (2 * delay).min(MAX_RETRY) };
-        let _ = timeout(delay, retry.notified()).await;
+        if started.elapsed() > SILENCE {
+            backoff.reset()
+        } else {
+            backoff.increase()
+        }
+        let _ = timeout(backoff.delay(), retry.notified()).await;
     }
 }
 

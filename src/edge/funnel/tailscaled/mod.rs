@@ -10,6 +10,7 @@ use crate::report::Health;
 use crate::{Environment, meters};
 use process::Process;
 use quorumscale_config::Config;
+use quorumscale_util::backoff::Backoff;
 use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -56,17 +57,16 @@ pub async fn supervise(env: &Environment, health: &Health) {
     if config.funnel.ports.is_empty() {
         return health.set_tailscaled(Err(DaemonError::NoPorts));
     }
-    let mut backoff = MIN_BACKOFF;
+    let mut backoff = Backoff::new(MIN_BACKOFF, MAX_BACKOFF);
     loop {
         let started = Instant::now();
         let error = run_once(env, &config, health).await;
         // Looking for the program is cheap, and an admin who installs it is waiting for the result.
         if matches!(error, DaemonError::NotInstalled | DaemonError::WrongPath(_)) || started.elapsed() > MAX_BACKOFF {
-            backoff = MIN_BACKOFF;
+            backoff.reset();
         }
         health.set_tailscaled(Err(error));
-        tokio::time::sleep(backoff).await;
-        backoff = MAX_BACKOFF.min(backoff * 2);
+        backoff.pause().await;
     }
 }
 

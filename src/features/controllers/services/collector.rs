@@ -10,6 +10,7 @@ use quorumscale_state::{
     AdvertisedService, Advertisement, Change, Command, MAX_ADVERTISED_PORTS, MAX_ADVERTISED_SERVICES, NodeId,
     ServiceEdit, ServiceName, State,
 };
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::supervisor::supervised;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -116,13 +117,13 @@ impl Collector {
     /// Keeps one node's advertisement up to date. Returns once it is current and the node's rate limit has recovered.
     async fn follow(&self, node: NodeId, changed: &Notify) {
         let mut limit = RateLimit::new(Instant::now());
-        let mut retry = FIRST_RETRY;
+        let mut retry = Backoff::new(FIRST_RETRY, MAX_RETRY);
         loop {
             if self.outdated_hash(node).is_none() {
                 if timeout_at(limit.recovered_at, changed.notified()).await.is_err() {
                     return;
                 }
-                retry = FIRST_RETRY;
+                retry = Backoff::new(FIRST_RETRY, MAX_RETRY);
                 continue;
             }
 
@@ -134,16 +135,16 @@ impl Collector {
             let Some(hash) = self.outdated_hash(node) else { continue };
             if let Err(error) = self.collect(node, &hash).await {
                 tracing::debug!(%node, %error, "failed to update the node's advertised services");
-                if retry >= MAX_RETRY / 2 {
+                if retry.delay() >= MAX_RETRY / 2 {
                     tracing::warn!(%node, %error, "the node's advertised services are out of date");
                 }
                 if matches!(error, CollectError::Write(_)) {
-                    retry = retry.min(MAX_CLUSTER_RETRY);
+                    retry = Backoff::new(retry.delay().min(MAX_CLUSTER_RETRY), MAX_RETRY);
                 }
             }
             // The response can also be newer than the `Hostinfo`, which then catches up without another request.
-            if self.outdated_hash(node) == Some(hash) && timeout(retry, changed.notified()).await.is_err() {
-                retry = (retry * 2).min(MAX_RETRY);
+            if self.outdated_hash(node) == Some(hash) && timeout(retry.delay(), changed.notified()).await.is_err() {
+                retry.increase();
             }
         }
     }
