@@ -111,7 +111,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Https(command) => super::https::run(context, command).await,
         Command::SetDomain { domain, preview } => {
             if preview.dry_run {
-                domain.parse::<quorumscale_state::DnsName>().map_err(Error::message)?;
+                domain.parse::<quorumscale_state::DnsName>().map_err(|error| Error::message(error.to_string()))?;
             }
             match preview.proceeds(context, "domain".into()).await? {
                 true => set_domain(context, &domain).await,

@@ -210,7 +210,7 @@ impl Writer {
             match attempt {
                 WriteAttempt::Applied { index, outcome } => {
                     self.node.applied_here(index, deadline).await.map_err(|()| timed_out())?;
-                    return Ok(outcome?);
+                    return Ok(quorumscale_state::previous_release::typed_result(&proposal.envelope.command, outcome?));
                 }
                 WriteAttempt::NotLeader(other) => hint = other.filter(|other| *other != self.node.id()),
                 // Leadership may be about to move to another replica, which would accept the write.

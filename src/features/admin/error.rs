@@ -203,6 +203,12 @@ impl From<MembershipError> for OperationError {
     }
 }
 
+impl From<quorumscale_state::DnsValueError> for OperationError {
+    fn from(error: quorumscale_state::DnsValueError) -> Self {
+        Self::conflict(error.to_string())
+    }
+}
+
 /// Maps a refusal to a kind, following Headscale's `errors.go` and adding the cluster's own errors.
 fn kind_of(refused: &Refused) -> ErrorKind {
     match refused {

@@ -85,7 +85,7 @@ pub async fn provision(
     }
     let edit = PeopleEdit::Directory(DirectoryEdit::Provision { token, change: change.into() });
     match options.cluster.acting_as(caller).submit(origin.into(), Command::People(edit)).await {
-        Ok(Done::Changes(id)) => Ok(Some(id.concat())),
+        Ok(Done::Provisioned(id)) => Ok(Some(id.to_string())),
         Ok(_) => Ok(Some(String::new())),
         Err(WriteError::Refused(Refused::Stale)) => Ok(None),
         Err(error) => Err(OperationError::write("provisioning", error)),

@@ -40,7 +40,7 @@ impl<'a> SecretWrite<'a> {
             .await
             .map_err(|error| OperationError::write(action, error))?
         {
-            Done::Changes(salt) => self.salt = salt.concat(),
+            Done::Salt(salt) => self.salt = salt,
             other => return Err(unexpected(action, &other)),
         }
         Ok(())

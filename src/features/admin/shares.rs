@@ -30,8 +30,8 @@ pub async fn invite(
         }
     }
     let done = write(options, ctx, ACTION, ShareEdit::Invite(all)).await?;
-    let (Done::Changes(ids), view) = (&done, options.cluster.view()) else { return Err(unexpected(ACTION, &done)) };
-    let find = |id: &String| id.parse().ok().and_then(|id| view.share(id)).cloned().ok_or_else(|| not_found(id));
+    let (Done::Shares(ids), view) = (&done, options.cluster.view()) else { return Err(unexpected(ACTION, &done)) };
+    let find = |id: &u64| view.share(*id).cloned().ok_or_else(|| not_found(&id.to_string()));
     let shares = ids.iter().map(find).collect::<Result<_, _>>()?;
     Ok((view, shares))
 }

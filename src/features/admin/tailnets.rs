@@ -131,8 +131,10 @@ pub async fn import(
         let (state, left_out) = terms.apply(&exported, root.hosted(exported.tailnet_id()).map(AsRef::as_ref))?;
         Ok((PackedTailnet::of(&state), left_out))
     };
-    let (content, left_out) =
-        TRANSFERS.run(prepare).await?.map_err(|reason: String| OperationError::conflict(ACTION).because(reason))?;
+    let (content, left_out) = TRANSFERS
+        .run(prepare)
+        .await?
+        .map_err(|reason: quorumscale_state::tailnets::ExportError| OperationError::conflict(ACTION).because(reason))?;
     let edit = TailnetEdit::Import { content, sealed_key: seal(options, key)?, name, replace };
     Ok((write(options, ctx, ACTION, edit).await?.0, left_out))
 }
@@ -151,11 +153,10 @@ async fn write(
 ) -> Result<(TailnetId, Option<String>), OperationError> {
     let written = options.cluster.submit(ctx.0, Command::Tailnet(edit)).await;
     let done = written.map_err(|error| OperationError::write(action, error))?;
-    let Done::Changes(ids) = &done else { return Err(unexpected(action, &done)) };
-    let id = ids.first().and_then(|id| id.parse().ok()).ok_or_else(|| unexpected(action, &done))?;
+    let Done::Tailnet { id, client } = done else { return Err(unexpected(action, &done)) };
     // Replicas route requests by their own state, and a suspension is a revocation.
     revoked_everywhere(options).await;
-    Ok((TailnetId(id), ids.get(1).cloned()))
+    Ok((id, client))
 }
 
 pub fn not_found(name: &str) -> OperationError {

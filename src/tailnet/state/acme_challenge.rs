@@ -177,7 +177,7 @@ impl State {
 }
 
 /// The reason why a node cannot get a certificate.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
 pub enum CertificateDenied {
     #[error("this node's key has expired: run \"tailscale up\"")]
     Expired,

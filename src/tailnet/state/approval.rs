@@ -50,7 +50,7 @@ impl Node {
     pub fn check_advertised(&self, routes: &BTreeSet<IpNet>) -> Result<(), Refused> {
         let advertised = super::apply::routes::normalize(&self.hostinfo.routable_ips);
         let Some(route) = routes.difference(&advertised).next() else { return Ok(()) };
-        Err(NodeConflict::NotAdvertised { node: &self.given_name, route: *route, id: self.id }.into())
+        Err(NodeConflict::NotAdvertised { node: self.given_name.to_string(), route: *route, id: self.id }.into())
     }
 
     fn unapproved_routes(&self, status: Unapproved) -> impl Iterator<Item = IpNet> + '_ {

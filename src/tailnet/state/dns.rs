@@ -4,7 +4,7 @@ mod error;
 mod index;
 mod profile;
 
-pub(super) use error::DnsValueError;
+pub use error::DnsValueError;
 pub(super) use index::{ClaimKind, DnsIndex};
 pub use profile::DnsProfile;
 
@@ -106,14 +106,12 @@ impl RecordData {
     const MAX_TEXT: usize = 2048;
 
     /// Parses a value of the given record type. If `kind` is empty, the value must be an IP address.
-    pub fn parse(kind: &str, value: &str) -> Result<Self, String> {
-        Self::new(kind, value).map_err(|error| error.to_string())
-    }
-
-    fn new(kind: &str, value: &str) -> Result<Self, DnsValueError> {
+    pub fn parse(kind: &str, value: &str) -> Result<Self, DnsValueError> {
         use DnsValueError::*;
         match kind.to_ascii_uppercase().as_str() {
-            "" => Self::new("A", value).or_else(|_| Self::new("AAAA", value)).map_err(|_| NotAnAddress(value.into())),
+            "" => {
+                Self::parse("A", value).or_else(|_| Self::parse("AAAA", value)).map_err(|_| NotAnAddress(value.into()))
+            }
             "A" => value.parse().map(Self::A).map_err(|_| NotIpv4(value.into())),
             "AAAA" => value.parse().map(Self::Aaaa).map_err(|_| NotIpv6(value.into())),
             "CNAME" if value.parse::<std::net::IpAddr>().is_ok() => Err(AddressAsTarget(value.into())),
@@ -144,7 +142,7 @@ impl RecordData {
     }
 
     /// Qualifies a CNAME target with the base domain. See [`DnsName::qualified`].
-    pub fn qualified(self, base_domain: &str) -> Result<Self, String> {
+    pub fn qualified(self, base_domain: &str) -> Result<Self, DnsValueError> {
         match self {
             Self::Cname(target) => target.qualified(base_domain).map(Self::Cname),
             other => Ok(other),
@@ -213,16 +211,16 @@ impl DnsName {
     }
 
     /// Appends the base domain to a single label.
-    pub fn qualified(self, base_domain: &str) -> Result<Self, String> {
+    pub fn qualified(self, base_domain: &str) -> Result<Self, DnsValueError> {
         if self.0.contains('.') || self.0 == base_domain { Ok(self) } else { format!("{self}.{base_domain}").parse() }
     }
 }
 
 impl std::str::FromStr for DnsName {
-    type Err = String;
+    type Err = DnsValueError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        Self::new(text).map_err(|error| error.to_string())
+    fn from_str(text: &str) -> Result<Self, DnsValueError> {
+        Self::new(text)
     }
 }
 

@@ -96,12 +96,7 @@ impl PackedImport {
         Self(format!("{}{}", crate::previous_release::import_prefix(import), STANDARD.encode(packed)))
     }
 
-    /// Unpacks the import. The error describes why it cannot be read.
-    pub fn open(&self) -> Result<Import, String> {
-        self.unpack().map_err(|error| error.to_string())
-    }
-
-    pub(super) fn unpack(&self) -> Result<Import, UnpackError> {
+    pub fn open(&self) -> Result<Import, UnpackError> {
         let packed = STANDARD.decode(self.0.split_once(':').map_or(&*self.0, |(_, packed)| packed))?;
         let mut json = Vec::new();
         zstd::Decoder::new(packed.as_slice())?.take(Self::MAX + 1).read_to_end(&mut json)?;
@@ -114,7 +109,7 @@ impl PackedImport {
 
 /// An error from unpacking a [`PackedImport`].
 #[derive(Debug, thiserror::Error)]
-pub(super) enum UnpackError {
+pub enum UnpackError {
     #[error("its content is not base64: {0}")]
     Base64(#[from] base64::DecodeError),
     #[error("its content: {0}")]

@@ -125,7 +125,7 @@ pub use command::{
 };
 pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
 pub use credential::Credential;
-pub use dns::{DnsEdit, DnsName, DnsProfile, DnsRecord, ManagedDns, Nameserver, RecordData};
+pub use dns::{DnsEdit, DnsName, DnsProfile, DnsRecord, DnsValueError, ManagedDns, Nameserver, RecordData};
 pub use features::*;
 pub use federation::{FederatedIdentity, FederationEdit, TrustRules};
 pub use funnel::{FUNNEL_PORTS, FunnelActivation, FunnelEdit, IngressHealth, IngressReport};
@@ -159,6 +159,7 @@ pub use record::{
     Allocation, ApiKey, Endpoint, LoginDecision, Node, Owner, PendingLogin, PolicyText, PreAuthKey, RegisterMethod,
     Relay, Replica, Reservation, SecretHash, ServerKeys, SessionId, Settings, Standing, Tag, TagError,
 };
+pub use refusal::{Conflict, Limit, NodeConflict, TailnetConflict, TrashConflict, UserConflict};
 pub use role::{Role, RoleError};
 pub use scope::{Scope, ScopeError};
 pub use service::{

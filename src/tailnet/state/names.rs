@@ -67,8 +67,8 @@ pub(super) fn sanitize(hostname: &str) -> String {
 }
 
 /// An invalid node name.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum NameError {
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum NameError {
     #[error("it is empty")]
     Empty,
     #[error("{0:?} is too long, max length is {MAX_LABEL} bytes")]

@@ -27,8 +27,19 @@ pub enum Done {
     PolicyVersion(u64),
     /// One result per [`ClientReport`](super::ClientReport), in order.
     Reports(Vec<Result<(), Refused>>),
-    /// Human-readable descriptions of the changes made by `BackfillIps` or `Import`.
+    /// Human-readable descriptions of the changes, or of the items that were restored, purged or revoked.
     Changes(Vec<String>),
+    /// The salt of the first attempt of a [`Command::Salted`](super::Command::Salted).
+    Salt(String),
+    /// A hosted tailnet, and the OAuth client that was created with it.
+    Tailnet {
+        id: super::TailnetId,
+        client: Option<String>,
+    },
+    /// The IDs of new shares.
+    Shares(Vec<u64>),
+    /// The ID of a SCIM resource.
+    Provisioned(u64),
 }
 
 /// The reason a command was rejected. A rejected command changes nothing.
@@ -158,9 +169,9 @@ pub enum Refused {
     /// The request's deadline has passed, or its outcome was already acknowledged.
     #[error("the request expired before it could be applied: try again")]
     TooLate,
-    /// The change conflicts with the current state. The message includes the value and how to fix it.
-    #[error("{0}")]
-    Conflict(String),
+    /// The change conflicts with the current state.
+    #[error(transparent)]
+    Conflict(super::Conflict),
     /// The item to remove does not exist. The message identifies it.
     #[error("{0}")]
     Missing(String),

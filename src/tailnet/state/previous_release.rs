@@ -5,7 +5,12 @@
 //! [`State::has_current_rules`]. The next release deletes those calls and empties this module.
 
 use crate::command::encoding::Form;
-use crate::{COMMAND_FORMAT, Command, Import, KeyHash, Owner, PreAuthKey, State, Tag};
+use crate::people::PeopleEdit;
+use crate::sharing::ShareEdit;
+use crate::{
+    COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, Outcome, Owner, PreAuthKey, Refused, State, Tag,
+    TailnetId,
+};
 
 /// The format of the previous release, and the oldest one whose rules this release has. `migrate` converts older data.
 pub const PREVIOUS_FORMAT: u32 = 12;
@@ -39,6 +44,39 @@ impl State {
 pub fn understands(command: &Command) -> bool {
     let name: &str = command.into();
     COMMANDS.split(' ').any(|known| known == name)
+}
+
+/// Returns an outcome as it is stored and sent to other replicas. The previous release has text in place of some types.
+pub(crate) fn stored_outcome(state: &State, outcome: Outcome) -> Outcome {
+    let as_text = |refused| match refused {
+        Refused::Conflict(conflict) => Refused::Conflict(Conflict::Text(conflict.to_string())),
+        other => other,
+    };
+    if state.has_current_rules() {
+        return outcome;
+    }
+    Ok(match outcome.map_err(as_text)? {
+        Done::Salt(salt) => Done::Changes(vec![salt]),
+        Done::Tailnet { id, client } => Done::Changes([id.to_string()].into_iter().chain(client).collect()),
+        Done::Shares(ids) => Done::Changes(ids.iter().map(u64::to_string).collect()),
+        Done::Provisioned(id) => Done::Changes(vec![id.to_string()]),
+        Done::Reports(all) => Done::Reports(all.into_iter().map(|report| report.map_err(as_text)).collect()),
+        other => other,
+    })
+}
+
+/// Returns the typed form of a result that was stored as the previous release stores it.
+pub fn typed_result(command: &Command, done: Done) -> Done {
+    let Done::Changes(texts) = &done else { return done };
+    let mut ids = texts.iter().map_while(|text| text.parse().ok());
+    let typed = match command {
+        Command::Salted { .. } => Some(Done::Salt(texts.concat())),
+        Command::Tailnet(_) => ids.next().map(|id| Done::Tailnet { id: TailnetId(id), client: texts.get(1).cloned() }),
+        Command::Share(ShareEdit::Invite(_)) => Some(Done::Shares(ids.collect())),
+        Command::People(PeopleEdit::Directory(_)) => ids.next().map(Done::Provisioned),
+        _ => None,
+    };
+    typed.unwrap_or(done)
 }
 
 /// Returns the name by which a stored refusal refers to a command.

@@ -1,15 +1,50 @@
-//! The reasons for refusing a command that the released [`Refused`] has no variant for. Each becomes a
-//! [`Refused::Conflict`] in the command's outcome.
+//! The ways in which a command can conflict with the state.
 //!
-//! Outcomes are part of the state hash, so a released message must never change.
+//! Outcomes are stored, so a released variant keeps its name and fields. The previous release stores the message
+//! instead, so the messages of its variants must not change either.
 
 use crate::*;
 use ipnet::IpNet;
 use std::net::IpAddr;
 
+/// The reason for a [`Refused::Conflict`]. The message includes the value and how to fix it.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum Conflict {
+    #[error(transparent)]
+    Limit(#[from] Limit),
+    #[error(transparent)]
+    Node(#[from] NodeConflict),
+    #[error(transparent)]
+    User(#[from] UserConflict),
+    #[error(transparent)]
+    Tailnet(#[from] TailnetConflict),
+    #[error(transparent)]
+    Trash(#[from] TrashConflict),
+    #[error(transparent)]
+    Dns(#[from] crate::apply::dns::DnsConflict),
+    #[error(transparent)]
+    Domain(#[from] DnsValueError),
+    #[error(transparent)]
+    Certificate(#[from] CertificateDenied),
+    #[error(transparent)]
+    Settings(#[from] setting_rules::Violation),
+    #[error("this change (log entry {0}) hit a bug and was skipped: report it, and don't repeat it")]
+    Skipped(u64),
+    /// A conflict as formats before 13 store it.
+    #[error("{0}")]
+    #[serde(untagged)]
+    Text(String),
+}
+
+impl<C: Into<Conflict>> From<C> for Refused {
+    fn from(conflict: C) -> Self {
+        Self::Conflict(conflict.into())
+    }
+}
+
 /// A limit that a command would exceed.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum Limit<'a> {
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum Limit {
     #[error(
         "sign-in links can be chained through at most {0} sessions: run \"quorumscale console\" on a server to \
          create a new link"
@@ -59,35 +94,35 @@ pub(crate) enum Limit<'a> {
     #[error(
         "the tailnet {name} is limited to {limit} nodes: delete some, or ask a cluster operator to raise its quota"
     )]
-    TailnetNodes { name: &'a str, limit: u32 },
+    TailnetNodes { name: String, limit: u32 },
     #[error(
         "the tailnet {name} is limited to {limit} MiB of data: delete unused keys or nodes, or \
          ask a cluster operator to raise its quota"
     )]
-    TailnetStorage { name: &'a str, limit: u32 },
+    TailnetStorage { name: String, limit: u32 },
     #[error("the cluster has {0} tailnets, including those in the trash: delete some, and purge them")]
     Tailnets(usize),
 }
 
 /// A conflict that concerns nodes, their logins, names or addresses, or a pod.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum NodeConflict<'a> {
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum NodeConflict {
     #[error("the service {service} has the name {name:?}: choose another name, or rename the service")]
-    ServiceHasName { service: &'a ServiceName, name: &'a str },
+    ServiceHasName { service: ServiceName, name: String },
     #[error("a DNS record has the name {0:?}: choose another name, or remove the record")]
-    RecordHasName(&'a str),
+    RecordHasName(String),
     #[error("the name {0:?} is reserved, because software on other nodes trusts it: choose another name")]
-    ReservedName(&'a str),
+    ReservedName(String),
     #[error("the name {0:?} belonged to a tagged node: choose another name, or ask an admin to assign it")]
-    WithheldName(&'a str),
+    WithheldName(String),
     #[error("a node cannot be named {name:?}, because {claim}: choose another name, or remove the record")]
-    ClaimedName { name: &'a str, claim: &'a str },
+    ClaimedName { name: String, claim: String },
     #[error("{address} {problem}")]
-    UnavailableAddress { address: IpAddr, problem: &'a str },
+    UnavailableAddress { address: IpAddr, problem: String },
     #[error("{prefix} {problem}")]
-    UnavailablePrefix { prefix: IpNet, problem: &'a str },
+    UnavailablePrefix { prefix: IpNet, problem: String },
     #[error("{part} is outside of the tailnet: choose addresses in {ranges}")]
-    OutsideOfTailnet { part: IpNet, ranges: &'a str },
+    OutsideOfTailnet { part: IpNet, ranges: String },
     #[error("Funnel needs dns.base_domain, which is empty: run \"quorumscale dns set-domain DOMAIN\"")]
     FunnelWithoutDomain,
     #[error("Funnel is disabled: run \"quorumscale funnel enable\"")]
@@ -96,12 +131,12 @@ pub(crate) enum NodeConflict<'a> {
         "{node} is the Funnel ingress of replica {replica}, so its {property} cannot be changed: delete the node to \
          replace it, or run \"quorumscale funnel disable\" to stop it"
     )]
-    IngressIsManaged { node: &'a str, replica: ReplicaId, property: &'a str },
+    IngressIsManaged { node: String, replica: ReplicaId, property: String },
     #[error(
         "a member's auth key cannot renew {0}, which an admin has expired or tagged: run \"tailscale up \
          --force-reauth\" without the key, or ask an admin"
     )]
-    RenewalNeedsAdmin(&'a str),
+    RenewalNeedsAdmin(String),
     #[error(
         "this login was superseded, because its machine has joined or started another: use the machine's newest link"
     )]
@@ -109,39 +144,39 @@ pub(crate) enum NodeConflict<'a> {
     #[error("members can only change their own nodes, auth keys and sessions: ask an admin")]
     NotOwnResource,
     #[error("{node} is already approved: to revoke its access, run \"quorumscale nodes approve -i {id} --revoke\"")]
-    AlreadyApproved { node: &'a str, id: NodeId },
+    AlreadyApproved { node: String, id: NodeId },
     #[error("{user} already owns node {id} ({node}) on the same machine: delete that node first")]
-    SameMachine { user: &'a str, id: NodeId, node: &'a str },
+    SameMachine { user: String, id: NodeId, node: String },
     #[error("the expiry of {name} is in the past ({expiry}): choose a later time, or delete the attribute")]
-    PastAttributeExpiry { name: &'a PostureName, expiry: Time },
+    PastAttributeExpiry { name: PostureName, expiry: Time },
     #[error(
         "this auth key is for {0}, which was removed from the policy: use another key, or ask an admin to add the \
          tag to tagOwners again"
     )]
-    RetiredTag(&'a Tag),
+    RetiredTag(Tag),
     #[error("node {0} is a Funnel ingress: choose another node to host the service")]
     IngressAsHost(NodeId),
     #[error("node {id} ({node}) has no access to the tailnet: restore its access, then connect again")]
-    NoAccess { id: NodeId, node: &'a str },
+    NoAccess { id: NodeId, node: String },
     #[error("pod {ordinal} has already been assigned replica ID {newest}")]
     PodAssigned { ordinal: u64, newest: ReplicaId },
     #[error("peer {name:?}: {reason}")]
-    Peer { name: &'a str, reason: &'a Refused },
+    Peer { name: String, reason: Box<Refused> },
     #[error("it exists already: choose another name, or change it with --replace")]
     PeerExists,
     #[error("the node {0} has the same public key: each peer needs its own")]
-    PeerKeyInUse(&'a str),
+    PeerKeyInUse(String),
     #[error("{node} does not advertise {route}: see \"quorumscale nodes list-routes -i {id}\"")]
-    NotAdvertised { node: &'a str, route: IpNet, id: NodeId },
+    NotAdvertised { node: String, route: IpNet, id: NodeId },
 }
 
 /// A conflict that concerns users, their accounts or their access.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum UserConflict<'a> {
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum UserConflict {
     #[error("the identity provider of user {0} was removed: ask an admin for a new auth key")]
-    ProviderRemoved(&'a str),
+    ProviderRemoved(String),
     #[error("user {user} is disabled: ask an admin to run \"quorumscale users enable --identifier {id}\"")]
-    Disabled { user: &'a str, id: UserId },
+    Disabled { user: String, id: UserId },
     #[error("you cannot approve your own request: ask another admin")]
     OwnRequest,
     #[error("request {0} is no longer pending")]
@@ -149,7 +184,7 @@ pub(crate) enum UserConflict<'a> {
     #[error("request {0} is already closed")]
     RequestClosed(u64),
     #[error("your request for {0} is still pending: withdraw it first")]
-    RequestPending(&'a str),
+    RequestPending(String),
     #[error("this passkey request has expired or was already used: try again")]
     ChallengeUsed,
     #[error("this code was already used: wait for the next one")]
@@ -163,7 +198,7 @@ pub(crate) enum UserConflict<'a> {
     #[error("an authenticator app needs a password: set one first")]
     NoPassword,
     #[error("{name:?} already exists, with the ID {id}")]
-    DuplicateResource { name: &'a str, id: u64 },
+    DuplicateResource { name: String, id: u64 },
     #[error("{0} is in the past: choose a later time, or disable the user")]
     PastEndDate(Time),
     #[error("the list names a person twice: invite each person once")]
@@ -171,80 +206,80 @@ pub(crate) enum UserConflict<'a> {
     #[error("an invitation cannot remove your own admin role: omit the role")]
     OwnAdminRole,
     #[error("{0} already has an account: to replace it, run \"quorumscale users reset {0}\"")]
-    HasAccount(&'a str),
+    HasAccount(String),
     #[error("{user} is a user from an identity provider: invite {email} if you mean that user, or choose another name")]
-    ProviderUser { user: &'a str, email: &'a str },
+    ProviderUser { user: String, email: String },
     #[error(
         "{user} already exists, with the address {email}: choose another name, or enter {email} as the name to change that user's address"
     )]
-    OtherAddress { user: &'a str, email: &'a str },
+    OtherAddress { user: String, email: String },
     #[error("the policy names {email}, which would no longer match this user: replace it with {name} first")]
-    AddressInPolicy { email: &'a str, name: &'a str },
+    AddressInPolicy { email: String, name: String },
     #[error("{email} belongs to {user}: invite that user instead")]
-    AddressTaken { email: &'a str, user: &'a str },
+    AddressTaken { email: String, user: String },
     #[error("{0} gets their role and email address from an identity provider: omit both")]
-    ManagedByProvider(&'a str),
+    ManagedByProvider(String),
     #[error("{0} cannot be merged with themselves: choose two different users")]
-    SelfMerge(&'a str),
+    SelfMerge(String),
     #[error("both {first} and {second} {problem}")]
-    Unmergeable { first: &'a str, second: &'a str, problem: &'a str },
+    Unmergeable { first: String, second: String, problem: String },
     #[error(
         "{address} belongs to the user {user} (ID {id}), who would lose their rules in the policy: use another address"
     )]
-    AddressOwned { address: &'a str, user: &'a str, id: UserId },
+    AddressOwned { address: String, user: String, id: UserId },
     #[error(
         "{address} belongs to another identity provider or directory: use one in {domain}, or add it to your provider's allowed_domains"
     )]
-    ForeignAddress { address: &'a str, domain: &'a str },
+    ForeignAddress { address: String, domain: String },
     #[error(
         "{address} belongs to another identity provider or directory: provision it with the SCIM token for {other}"
     )]
-    OtherDirectory { address: &'a str, other: &'a str },
+    OtherDirectory { address: String, other: String },
     #[error(
         "{address} is outside {domain}: use an address in that domain, or ask an admin to run \"quorumscale scim connect {domain} --issuer URL\" with your provider's URL"
     )]
-    OutsideDomain { address: &'a str, domain: &'a str },
+    OutsideDomain { address: String, domain: String },
     #[error("the policy names {lost}, which would match no one after the merge: replace it with {kept} first")]
-    LosesRules { lost: &'a str, kept: &'a str },
+    LosesRules { lost: String, kept: String },
     #[error("a policy cannot refer to {0:?}: choose a name without colons, commas or asterisks")]
-    UnusableInPolicy(&'a str),
+    UnusableInPolicy(String),
     #[error("the identity provider would replace the name {0}: choose a plain name, or change the address there")]
-    NameFromProvider(&'a str),
+    NameFromProvider(String),
     #[error("{0} is both the old and the new issuer: change oidc.issuer first, or name another one")]
-    SameProvider(&'a str),
+    SameProvider(String),
     #[error("no user comes from {0:?}: find the old issuer in the output of \"quorumscale users list -o json\"")]
-    NoProviderUsers(&'a str),
+    NoProviderUsers(String),
     #[error("{0} would have no access: transfer to another user")]
-    DisabledRecipient(&'a str),
+    DisabledRecipient(String),
     #[error("{id:?} cannot be selected for {user}: choose from the list of their items")]
-    UnknownAsset { id: &'a str, user: &'a str },
+    UnknownAsset { id: String, user: String },
 }
 
 /// A conflict that concerns hosted tailnets or shares.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum TailnetConflict<'a> {
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum TailnetConflict {
     #[error("{0} is already in this tailnet: give the link to someone in another tailnet")]
-    OwnShare(&'a str),
+    OwnShare(String),
     #[error("{0} is a plain WireGuard peer or a Funnel ingress, which cannot be shared: share a Tailscale node")]
-    Unshareable(&'a str),
+    Unshareable(String),
     #[error("{0} only applies to the default tailnet")]
-    ClusterCommand(&'a str),
+    ClusterCommand(String),
     #[error("this tailnet is suspended or deleted: ask a cluster operator")]
     Inactive,
     #[error("only a cluster operator can import data")]
     ImportNeedsOperator,
     #[error("the domain {domain} contains the server's name {host}: choose another")]
-    ContainsServer { domain: &'a str, host: &'a DnsName },
+    ContainsServer { domain: String, host: DnsName },
     #[error("{host} is in {domain}, the domain of a hosted tailnet: choose a server_url outside that domain")]
-    ServerInDomain { host: &'a DnsName, domain: &'a str },
+    ServerInDomain { host: DnsName, domain: String },
     #[error("the Funnel domain {name} would be in {domain}, the domain of a tailnet: change one of them")]
-    FunnelInDomain { name: &'a str, domain: &'a str },
+    FunnelInDomain { name: String, domain: String },
     #[error("this tailnet is suspended: ask a cluster operator")]
     Suspended,
     #[error("the domain {0} overlaps another tailnet's: choose another domain")]
-    DomainTaken(&'a str),
+    DomainTaken(String),
     #[error("a tailnet named {0} already exists: choose another name")]
-    NameTaken(&'a str),
+    NameTaken(String),
     #[error("this node key is registered in another tailnet: run \"tailscale login\" to get a new one")]
     NodeKeyTaken,
     #[error("the default tailnet cannot be changed or deleted: name another tailnet")]
@@ -252,26 +287,26 @@ pub(crate) enum TailnetConflict<'a> {
     #[error(
         "invalid tailnet name {name:?}: use up to {limit} lowercase letters, digits and hyphens, starting with a letter"
     )]
-    InvalidName { name: &'a str, limit: usize },
+    InvalidName { name: String, limit: usize },
     #[error("{0} is already on this cluster, which cannot hold a copy: to replace its data, add --replace")]
-    AlreadyImported(&'a str),
+    AlreadyImported(String),
     #[error("only a cluster operator can change {0}: ask one")]
-    OperatorSetting(&'a str),
+    OperatorSetting(String),
     #[error("{0} applies to the whole cluster: a cluster operator can change it in the default tailnet")]
-    ClusterSetting(&'a str),
+    ClusterSetting(String),
 }
 
 /// A reason why a deletion cannot be undone.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum TrashConflict<'a> {
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum TrashConflict {
     #[error("several kinds of items have the name {0:?}: put node:, user: or svc: before it")]
-    AmbiguousKind(&'a str),
+    AmbiguousKind(String),
     #[error("several items have the name {target:?}: use {choices}")]
-    AmbiguousName { target: &'a str, choices: &'a str },
+    AmbiguousName { target: String, choices: String },
     #[error("nothing was restored; {0}")]
-    NothingRestored(&'a str),
+    NothingRestored(String),
     #[error("user {id} now has that name or identity: {remedy} that user first")]
-    UserReplaced { id: UserId, remedy: &'a str },
+    UserReplaced { id: UserId, remedy: String },
     #[error("its machine has joined again as node {other}: delete that node, restore node:{id}, and log in again")]
     MachineRejoined { other: NodeId, id: NodeId },
     #[error("node {0} now has its name: rename that node first")]
@@ -281,17 +316,5 @@ pub(crate) enum TrashConflict<'a> {
     #[error("its user (ID {0}) was purged or merged: log in again on that machine")]
     UserPurged(UserId),
     #[error("another tailnet now has the name or domain of {name}: rename or delete that one first ({reason})")]
-    TailnetReplaced { name: &'a str, reason: &'a Refused },
+    TailnetReplaced { name: String, reason: Box<Refused> },
 }
-
-macro_rules! conflicts {
-    ($($Reason:ty),*) => {$(
-        impl From<$Reason> for Refused {
-            fn from(reason: $Reason) -> Self {
-                Self::Conflict(reason.to_string())
-            }
-        }
-    )*};
-}
-conflicts!(Limit<'_>, NodeConflict<'_>, UserConflict<'_>, TailnetConflict<'_>, TrashConflict<'_>);
-conflicts!(CertificateDenied, setting_rules::Violation);

@@ -4,7 +4,7 @@
 //! include a replica's file. The rules that need that file, or a decrypted secret, exist only there: replicas would
 //! disagree about them.
 //!
-//! These rules decide the outcome of commands, so a stricter one needs a new command format.
+//! These rules decide the outcome of commands, so a stricter one needs [`State::has_current_rules`].
 
 use crate::apply::Transaction;
 use crate::setting_names;
@@ -22,13 +22,13 @@ pub const MAX_SEARCH_DOMAINS: usize = 100;
 /// could delete live nodes.
 pub const MIN_EPHEMERAL_TIMEOUT: Duration = Duration::from_secs(65);
 
-/// A broken rule. The messages are stored in outcomes.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+/// A broken rule.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
 pub enum Violation {
     #[error("no IPv4 or IPv6 prefix configured, minimum one prefix is required: set prefixes.v4 or prefixes.v6")]
     NoPrefix,
     #[error("{key} \"{prefix}\" has no room for nodes: choose a larger range")]
-    NoRoom { key: &'static str, prefix: IpNet },
+    NoRoom { key: String, prefix: IpNet },
     #[error(
         "node.ephemeral.inactivity_timeout is {}s: choose more than {}s", .0.as_secs(), MIN_EPHEMERAL_TIMEOUT.as_secs()
     )]
@@ -42,7 +42,7 @@ pub enum Violation {
     )]
     ContainsServer { domain: String, host: DnsName },
     #[error("{count} {items} exceed the limit of {limit}: remove some")]
-    TooMany { items: &'static str, count: usize, limit: usize },
+    TooMany { items: String, count: usize, limit: usize },
     #[error("the value of {0} is not valid JSON: set it with \"quorumscale settings set\"")]
     Malformed(String),
 }
@@ -56,7 +56,7 @@ impl Violation {
 
 /// Checks that the address range in the setting `key` can hold nodes.
 pub fn check_room(key: &'static str, prefix: IpNet) -> Option<Violation> {
-    (prefix.max_prefix_len() - prefix.prefix_len() < 2).then_some(Violation::NoRoom { key, prefix })
+    (prefix.max_prefix_len() - prefix.prefix_len() < 2).then_some(Violation::NoRoom { key: key.into(), prefix })
 }
 
 pub fn check_ephemeral_timeout(timeout: Duration) -> Option<Violation> {
@@ -102,7 +102,7 @@ impl DnsCounts {
             ("search domains", before.search_domains, self.search_domains, MAX_SEARCH_DOMAINS),
         ];
         lists.into_iter().filter_map(|(items, before, count, limit)| {
-            (count > before.max(limit)).then_some(Violation::TooMany { items, count, limit })
+            (count > before.max(limit)).then_some(Violation::TooMany { items: items.into(), count, limit })
         })
     }
 }

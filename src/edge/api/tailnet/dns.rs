@@ -163,8 +163,7 @@ async fn add_record(
 ) -> Result<Json<types::DnsRecord>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let (name, zone) = (record_name(&view, &body.name)?, view.base_domain());
-    let data = RecordData::parse(&body.kind, &body.value).and_then(|data| data.qualified(zone));
-    let data = data.map_err(OperationError::conflict)?;
+    let data = RecordData::parse(&body.kind, &body.value).and_then(|data| data.qualified(zone))?;
     let record = DnsRecord { name, data, public: body.public };
     let record = dns::add_record(&options, ctx, zone, record, body.any_domain).await?;
     Ok(Json(render_record(&view, &configured(local).with_managed(&view), &record)))
@@ -206,17 +205,19 @@ async fn set_domain(
     ctx: WriteContext,
     Body(body): Body<NewDomain>,
 ) -> Changed {
-    let domain: DnsName = body.domain.parse().map_err(OperationError::conflict)?;
+    let domain: DnsName = body.domain.parse()?;
     dns::set_domain(&options, &principal, ctx, domain).await?;
     Ok(Json(types::Empty {}))
 }
 
 fn record_name(view: &View, text: &str) -> Result<DnsName, OperationError> {
-    text.parse::<DnsName>().and_then(|name| name.qualified(view.base_domain())).map_err(OperationError::conflict)
+    text.parse::<DnsName>()
+        .and_then(|name| name.qualified(view.base_domain()))
+        .map_err(|error| OperationError::conflict(error.to_string()))
 }
 
 fn split_domain(text: String) -> Result<Option<DnsName>, OperationError> {
-    non_empty(text).map(|text| text.parse()).transpose().map_err(OperationError::conflict)
+    Ok(non_empty(text).map(|text| text.parse()).transpose()?)
 }
 
 fn non_empty(text: String) -> Option<String> {

@@ -88,8 +88,8 @@ mod tests {
     #[tokio::test]
     async fn conflict_is_shown_to_the_user() {
         let text = "an admin expired this node: log in instead";
-        let response =
-            RegisterError::from(WriteError::Refused(Refused::Conflict(text.into()))).into_response_for(CapVer(142), "");
+        let response = RegisterError::from(WriteError::Refused(quorumscale_state::Conflict::Text(text.into()).into()))
+            .into_response_for(CapVer(142), "");
         assert_eq!(response.status(), StatusCode::OK);
         let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
         assert_eq!(serde_json::from_slice::<serde_json::Value>(&body).unwrap()["Error"], text);

@@ -64,8 +64,7 @@ pub async fn set(
     domain: &str,
     nodes: Vec<NodeId>,
 ) -> Result<FunnelDomain, OperationError> {
-    let (domain, view) =
-        (domain.parse::<DnsName>().map_err(OperationError::conflict)?, options.cluster.linearizable().await?);
+    let (domain, view) = (domain.parse::<DnsName>()?, options.cluster.linearizable().await?);
     let name = domain.to_string();
     let problem = if !super::is_public(&name) || name.contains(['*', '_']) || name.parse::<std::net::IpAddr>().is_ok() {
         "is not a public host name: use one such as app.example.org"
@@ -82,8 +81,10 @@ pub async fn set(
 }
 
 pub async fn delete(options: &Options, ctx: WriteContext, domain: &str) -> Result<(), OperationError> {
-    let edit =
-        SetFunnelDomain { domain: domain.parse::<DnsName>().map_err(OperationError::not_found)?, nodes: Vec::new() };
+    let edit = SetFunnelDomain {
+        domain: domain.parse::<DnsName>().map_err(|error| OperationError::not_found(error.to_string()))?,
+        nodes: Vec::new(),
+    };
     edit_feature(options, ctx.0, "deleting the domain", Command::FunnelDomain(edit)).await.map(drop)
 }
 

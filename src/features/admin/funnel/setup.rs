@@ -66,7 +66,7 @@ impl Setup {
     fn settings(&self, options: &Options, view: &View) -> Result<Changes, OperationError> {
         let mut values = Vec::new();
         if !self.domain.is_empty() {
-            let domain: DnsName = self.domain.parse().map_err(OperationError::conflict)?;
+            let domain = self.domain.parse::<DnsName>()?;
             if !crate::funnel::is_public(domain.as_str()) {
                 return Err(OperationError::conflict(format!(
                     "{domain} is not a public domain: use a subdomain of a domain that you own, such as net.example.com"

@@ -42,7 +42,7 @@ pub async fn wake(
         .filter(|it| !it.is_empty())
         .map(|it| it.parse::<MacAddress>())
         .transpose()
-        .map_err(OperationError::conflict)?;
+        .map_err(|error| OperationError::conflict(error.to_string()))?;
     let view = options.cluster.linearizable().await?;
     let node = view.node(id).ok_or_else(|| OperationError::not_found("node not found"))?;
     let (name, addresses) = (&node.given_name, address.map_or_else(|| wake::addresses(&view, node), |it| vec![it]));

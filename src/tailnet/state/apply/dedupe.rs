@@ -31,6 +31,7 @@ pub(super) fn apply_once(
         return Err(Refused::TooLate);
     }
     let outcome = run(txn);
+    let outcome = previous_release::stored_outcome(txn, outcome);
     let watermark = stored.acknowledged.max(acknowledged).max(sequence.saturating_sub(MAX_OUTCOMES));
     let forget_at = (txn.now() + INCARNATION_IDLE).max(proposal.deadline).max(stored.forget_at);
     txn.put::<Incarnations>(incarnation, Incarnation { acknowledged: watermark, forget_at });
@@ -61,7 +62,8 @@ pub(super) fn apply_with_idempotency_key(
         let same = first.fingerprint == fingerprint;
         return if same { Ok(first.done.clone()) } else { Err(Refused::IdempotencyKeyReused(key.into())) };
     }
-    let done = run(txn)?;
+    let outcome = run(txn);
+    let done = previous_release::stored_outcome(txn, outcome)?;
     let request = RememberedRequest { fingerprint, done: done.clone(), at: txn.now() };
     txn.put::<RememberedRequests>(key.into(), request);
     while txn.tables.remembered_requests.len() > MAX_IDEMPOTENCY_KEYS

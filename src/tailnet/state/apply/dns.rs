@@ -15,9 +15,9 @@ const MAX_RECORDS: usize = 2000;
 /// The maximum number of records per name. This many maximum-size TXT records still fit in one DNS message.
 const MAX_RECORDS_OF_NAME: usize = 30;
 
-/// A conflict between an edit and the nodes, the other records or a limit. The messages are stored in outcomes.
-#[derive(Debug, thiserror::Error)]
-enum DnsConflict {
+/// A conflict between an edit and the nodes, the other records or a limit.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum DnsConflict {
     #[error("{name} is outside of the zone {zone:?}, so it cannot be public: choose a name in the zone")]
     PublicOutsideZone { name: DnsName, zone: String },
     #[error("{0} is the zone itself: use A or AAAA instead of CNAME")]
@@ -65,13 +65,6 @@ enum DnsConflict {
     RecordName(#[from] DnsValueError),
     #[error("{}", Refused::NotBootstrapped)]
     NotBootstrapped,
-}
-
-/// Outcomes are stored and sent to replicas of older releases, which expect a conflict as text.
-impl From<DnsConflict> for Refused {
-    fn from(conflict: DnsConflict) -> Self {
-        Self::Conflict(conflict.to_string())
-    }
 }
 
 pub(super) fn edit(txn: &mut Transaction, edit: &DnsEdit) -> Outcome {
@@ -295,25 +288,27 @@ pub(crate) fn check_name(txn: &Transaction, name: &str, owner: Option<NodeId>) -
         return Err(Refused::NameTaken(name.into()));
     }
     if let Some(service) = state.service_by_label(name) {
-        return Err(NodeConflict::ServiceHasName { service: &service.name, name }.into());
+        return Err(NodeConflict::ServiceHasName { service: service.name.clone(), name: name.into() }.into());
     }
     if is_record_name(state, name) {
-        return Err(NodeConflict::RecordHasName(name).into());
+        return Err(NodeConflict::RecordHasName(name.into()).into());
     }
     if holder.is_some() {
         return Ok(());
     }
     if names::is_reserved(name) {
-        return Err(NodeConflict::ReservedName(name).into());
+        return Err(NodeConflict::ReservedName(name.into()).into());
     }
     let owner = owner.and_then(|id| state.node(id)).map(|node| &node.owner);
     let is_entitled = txn.rank == Rank::Admin || owner.is_some_and(|owner| state.is_former_holder(name, owner));
     if !is_entitled && owner.is_some_and(|owner| state.is_name_withheld(name, owner)) {
-        return Err(NodeConflict::WithheldName(name).into());
+        return Err(NodeConflict::WithheldName(name.into()).into());
     }
     match claim_on_label(state, name) {
         Some(_) if is_entitled && is_only_target(state, name) => Ok(()),
-        Some((kind, used)) => Err(NodeConflict::ClaimedName { name, claim: &describe_claim(kind, used) }.into()),
+        Some((kind, used)) => {
+            Err(NodeConflict::ClaimedName { name: name.into(), claim: describe_claim(kind, used) }.into())
+        }
         None => Ok(()),
     }
 }

@@ -36,7 +36,7 @@ pub(crate) fn check_available(state: &State, address: IpAddr, owner: Option<Node
     } else {
         return Ok(());
     };
-    Err(NodeConflict::UnavailableAddress { address, problem: &problem }.into())
+    Err(NodeConflict::UnavailableAddress { address, problem: problem.clone() }.into())
 }
 
 pub(super) fn reserve(txn: &mut Transaction, prefix: IpNet, comment: &str) -> Outcome {
@@ -51,7 +51,7 @@ pub(super) fn reserve(txn: &mut Transaction, prefix: IpNet, comment: &str) -> Ou
         txn.put::<Reservations>(prefix, Reservation { comment: comment.into(), created: txn.now() });
         return Ok(Done::Nothing);
     };
-    Err(NodeConflict::UnavailablePrefix { prefix, problem: &problem }.into())
+    Err(NodeConflict::UnavailablePrefix { prefix, problem: problem.clone() }.into())
 }
 
 pub(super) fn release(txn: &mut Transaction, prefix: IpNet) -> Outcome {
@@ -68,6 +68,6 @@ fn tailnet_prefix(state: &State, part: IpNet) -> Result<IpNet, Refused> {
     let prefixes = || settings.prefix_v4.map(IpNet::V4).into_iter().chain(settings.prefix_v6.map(IpNet::V6));
     prefixes().find(|prefix| prefix.contains(&part)).ok_or_else(|| {
         let all: Vec<String> = prefixes().map(|prefix| prefix.to_string()).collect();
-        NodeConflict::OutsideOfTailnet { part, ranges: &all.join(" or ") }.into()
+        NodeConflict::OutsideOfTailnet { part, ranges: all.join(" or ") }.into()
     })
 }

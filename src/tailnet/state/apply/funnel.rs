@@ -106,7 +106,12 @@ pub(super) fn protect_ingresses(txn: &Transaction) -> Result<(), Refused> {
             && let (Some(old), Some(new)) = (txn.record_before::<Nodes>(&id), txn.node(id))
             && let Some(property) = changed_property(&old, new)
         {
-            return Err(NodeConflict::IngressIsManaged { node: &old.given_name, replica, property }.into());
+            return Err(NodeConflict::IngressIsManaged {
+                node: old.given_name.to_string(),
+                replica,
+                property: property.into(),
+            }
+            .into());
         }
     }
     Ok(())

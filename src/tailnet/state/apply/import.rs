@@ -20,7 +20,7 @@ pub(super) struct ImportOptions<'a> {
 
 /// Imports data into an empty cluster. Repeating the same import has no effect, and a different one is rejected.
 pub(super) fn import(txn: &mut Transaction, content: &PackedImport, options: &ImportOptions) -> Outcome {
-    let import = &content.unpack().map_err(|error| Refused::ImportInvalid(error.to_string()))?;
+    let import = &content.open().map_err(|error| Refused::ImportInvalid(error.to_string()))?;
     let fingerprint = import.fingerprint();
     if let Some(before) = txn.imported() {
         let same = before.fingerprint == fingerprint;

@@ -50,7 +50,7 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
     if key.is_self_service() && (node.expiry_set_by_admin || node.owner != key.owner) {
         return match active {
             Some(_) => keep_node(txn, &node, &machine),
-            None => Err(NodeConflict::RenewalNeedsAdmin(&node.given_name).into()),
+            None => Err(NodeConflict::RenewalNeedsAdmin(node.given_name.to_string()).into()),
         };
     }
     let mut options = options_for(&node, &key, registration);

@@ -98,9 +98,7 @@ impl State {
         let by = proposal.origin.as_ref().map_or("the cluster", |origin| &origin.by);
         let event = audit::event(SKIPPED, format!("log entry {index}"), format!("{kind} by {by} in tailnet {tailnet}"));
         audit::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
-        let refusal = Refused::Conflict(format!(
-            "this change (log entry {index}) hit a bug and was skipped: report it, and don't repeat it"
-        ));
+        let refusal = Conflict::Skipped(index).into();
         let outcome = dedupe::apply_once(&mut txn, proposal, |_| Err(refusal));
         txn.finish(outcome).0
     }
@@ -356,7 +354,7 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
             return Ok(Edited::audited(Done::Nothing, &note.action, subject, &note.detail));
         }
         Command::Salted { salt, edit, .. } => {
-            return Ok(Edited { done: Done::Changes(vec![salt.clone()]), ..edit.apply(txn)? });
+            return Ok(Edited { done: Done::Salt(salt.clone()), ..edit.apply(txn)? });
         }
 
         Command::MoveLogin { auth_id, to } => tailnets::apply::move_login(txn, auth_id, *to),

@@ -97,7 +97,7 @@ pub(super) fn set_approval(txn: &mut Transaction, id: NodeId, approved: bool) ->
 pub(super) fn reject(txn: &mut Transaction, id: NodeId) -> Outcome {
     let node = txn.node(id).ok_or(Refused::NodeNotFound)?;
     if !node.awaits_approval {
-        return Err(NodeConflict::AlreadyApproved { node: &node.given_name, id }.into());
+        return Err(NodeConflict::AlreadyApproved { node: node.given_name.to_string(), id }.into());
     }
     txn.edit_node(id, |node| (node.rejected, node.never_approved) = (true, false))?;
     Ok(Done::Node(id))

@@ -19,7 +19,9 @@ pub(crate) fn set(txn: &mut Transaction, id: NodeId, user: UserId) -> Outcome {
     }
     // A login finds its node by machine and user, so that pair must be unique.
     if let Some(other) = txn.nodes_of_machine(&node.machine_key).find(|other| other.owner == owner) {
-        return Err(NodeConflict::SameMachine { user: name, id: other.id, node: &other.given_name }.into());
+        return Err(
+            NodeConflict::SameMachine { user: name.into(), id: other.id, node: other.given_name.to_string() }.into()
+        );
     }
     let expiry = node.expiry.or_else(|| first_expiry(txn, &node));
     super::login_retry::end(txn, id);

@@ -41,7 +41,7 @@ fn updated(
             continue;
         };
         if let Some(expiry) = expiry.filter(|expiry| *expiry <= txn.now()) {
-            return Err(NodeConflict::PastAttributeExpiry { name, expiry }.into());
+            return Err(NodeConflict::PastAttributeExpiry { name: name.clone(), expiry }.into());
         }
         let (comment, set_by_node) = (edit.comment.clone(), edit.by_node.is_some());
         let new = PostureAttribute { value, expiry, comment, set_by_node, updated: txn.now() };

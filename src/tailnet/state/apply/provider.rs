@@ -137,7 +137,7 @@ pub(super) fn report(txn: &mut Transaction, report: &ProviderReport) -> Outcome 
 /// Rejects a user's auth key if their identity provider was removed after the key was created.
 pub(super) fn check_key(state: &State, user: UserId, key: AuthKeyId) -> Result<(), Refused> {
     match state.user(user).filter(|user| state.provider_removal(user) >= Some(key)) {
-        Some(user) => Err(UserConflict::ProviderRemoved(&user.name).into()),
+        Some(user) => Err(UserConflict::ProviderRemoved(user.name.clone()).into()),
         None => Ok(()),
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn reconcile(txn: &mut Transaction) {
 
 pub(super) fn check_key(state: &State, tags: &BTreeSet<Tag>, key: AuthKeyId) -> Result<(), Refused> {
     match tags.iter().find(|tag| state.tables.retired_tags.get(tag.as_str()).is_some_and(|last| key <= **last)) {
-        Some(tag) => Err(NodeConflict::RetiredTag(tag).into()),
+        Some(tag) => Err(NodeConflict::RetiredTag(tag.clone()).into()),
         None => Ok(()),
     }
 }

@@ -40,7 +40,7 @@ fn change_core(txn: &mut Transaction, CoreChange { before, after }: &CoreChange)
         return Err(Refused::Stale);
     }
     if after.base_domain != before.base_domain {
-        let domain = after.base_domain.parse().map_err(Refused::Conflict)?;
+        let domain = after.base_domain.parse::<DnsName>()?;
         super::dns::edit(txn, &DnsEdit::SetDomain(domain))?;
     }
     txn.put::<SettingsTable>((), after.clone());

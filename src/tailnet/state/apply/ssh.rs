@@ -85,7 +85,7 @@ pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool, by: &str
 fn check_access(txn: &Transaction, check: &SshCheck) -> Result<(), Refused> {
     let mut nodes = [check.source, check.destination].into_iter().filter_map(|id| txn.node(id));
     match nodes.find(|node| txn.authorize(node, txn.now()).is_err()) {
-        Some(node) => Err(NodeConflict::NoAccess { id: node.id, node: &node.given_name }.into()),
+        Some(node) => Err(NodeConflict::NoAccess { id: node.id, node: node.given_name.to_string() }.into()),
         None => Ok(()),
     }
 }

@@ -78,7 +78,7 @@ pub(super) fn put_access(txn: &mut Transaction, user: User) {
 /// Rejects the login if the user is disabled.
 pub(crate) fn check_enabled(state: &State, id: UserId) -> Result<(), Refused> {
     match state.user(id) {
-        Some(user) if user.is_disabled() => Err(UserConflict::Disabled { user: &user.name, id }.into()),
+        Some(user) if user.is_disabled() => Err(UserConflict::Disabled { user: user.name.clone(), id }.into()),
         _ => Ok(()),
     }
 }

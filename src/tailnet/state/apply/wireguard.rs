@@ -19,7 +19,9 @@ pub(super) fn put(
     }
     for (number, peer) in (0..).zip(peers) {
         let put = put_one(txn, peer, replace, seed.wrapping_add(number));
-        put.map_err(|refused| Refused::from(NodeConflict::Peer { name: &peer.name, reason: &refused }))?;
+        put.map_err(|refused| {
+            Refused::from(NodeConflict::Peer { name: peer.name.clone(), reason: Box::new(refused) })
+        })?;
     }
     Ok(Done::Nothing)
 }
@@ -31,7 +33,7 @@ fn put_one(txn: &mut Transaction, peer: &WireguardPeer, replace: bool, seed: u64
     }
     dns::check_name(txn, &peer.name, existing)?;
     if let Some(other) = txn.node_by_key(&peer.public_key).filter(|other| Some(other.id) != existing) {
-        return Err(NodeConflict::PeerKeyInUse(&other.given_name).into());
+        return Err(NodeConflict::PeerKeyInUse(other.given_name.to_string()).into());
     }
     if matches!(peer.owner, Owner::User(user) if txn.user(user).is_none()) {
         return Err(Refused::UserNotFound);

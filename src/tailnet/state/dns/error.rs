@@ -3,8 +3,8 @@
 use super::RecordData;
 
 /// An invalid domain name or record value.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum DnsValueError {
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum DnsValueError {
     #[error("the name \"{:.40}…\" has {length} bytes: shorten it to 253", name.escape_debug().to_string())]
     NameTooLong { name: String, length: usize },
     #[error("the name {name:?} has {error}")]
@@ -26,8 +26,8 @@ pub(crate) enum DnsValueError {
 }
 
 /// The problem with one label of a name.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum LabelError {
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum LabelError {
     #[error("a wildcard, which clients do not support: name each host")]
     Wildcard,
     #[error("the character {0:?}: use letters a to z, digits, \"-\" and \"_\"")]

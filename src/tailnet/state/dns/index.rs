@@ -14,8 +14,8 @@ pub(crate) struct DnsIndex {
 }
 
 /// How a name is used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ClaimKind {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+pub enum ClaimKind {
     /// The name of a record stored in the cluster.
     Record,
     /// The name of a record in a replica's configuration.

@@ -66,7 +66,7 @@ impl SetFunnelDomain {
 /// Refuses a name in a tailnet's domain, whose nodes could get its certificate.
 pub(crate) fn check_outside(name: &str, domain: &str) -> Result<(), Refused> {
     match name.strip_suffix(domain).is_some_and(|labels| labels.is_empty() || labels.ends_with('.')) {
-        true => Err(TailnetConflict::FunnelInDomain { name, domain }.into()),
+        true => Err(TailnetConflict::FunnelInDomain { name: name.into(), domain: domain.into() }.into()),
         false => Ok(()),
     }
 }

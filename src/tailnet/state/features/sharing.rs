@@ -73,16 +73,22 @@ pub struct GuestAddresses {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ShareEdit {
-    /// Returns the new IDs in [`Done::Changes`].
     Invite(Vec<Terms>),
     /// Deletes an invitation, which ends the access of everyone who has accepted it.
-    Revoke { id: u64 },
+    Revoke {
+        id: u64,
+    },
     /// The proposer has verified the invitation's code.
     Accept(ReceivedShare),
     /// Ends the use of a share by all users of this tailnet.
-    Leave { id: u64 },
+    Leave {
+        id: u64,
+    },
     /// Assigns addresses to foreign nodes, and releases those of others.
-    SetGuests { added: Vec<NodeId>, removed: Vec<NodeId> },
+    SetGuests {
+        added: Vec<NodeId>,
+        removed: Vec<NodeId>,
+    },
 }
 
 /// A change that the other tailnet has to follow.
@@ -120,8 +126,8 @@ impl ShareEdit {
             Self::Invite(all) => {
                 let ids = all.iter().map(|terms| invite(txn, terms)).collect::<Result<Vec<_>, _>>()?;
                 let subject = all.first().map(|terms| node_label(txn, terms.node)).unwrap_or_default();
-                let detail = format!("invitation {}", ids.join(", "));
-                Ok(Edited::audited(Done::Changes(ids), "share.create", subject, detail)
+                let detail = format!("invitation {}", ids.iter().map(u64::to_string).collect::<Vec<_>>().join(", "));
+                Ok(Edited::audited(Done::Shares(ids), "share.create", subject, detail)
                     .noting(about(txn, all.first().map(|terms| terms.node))))
             }
             Self::Revoke { id } => {
@@ -134,7 +140,7 @@ impl ShareEdit {
                 let user = txn.user(received.user).ok_or(Refused::UserNotFound)?;
                 let (name, key) = (login_name(user).to_owned(), (received.share, received.user.0));
                 if TailnetId::owning(received.share) == txn.tailnet_id() {
-                    return Err(TailnetConflict::OwnShare(&received.name).into());
+                    return Err(TailnetConflict::OwnShare(received.name.clone()).into());
                 }
                 if txn.tables.received_shares.contains_key(&key) {
                     return Ok(Edited::UNAUDITED);
@@ -183,10 +189,10 @@ fn check_room(count: usize) -> Result<(), Refused> {
     Err(Limit::Shares(MAX_SHARES).into())
 }
 
-fn invite(txn: &mut Transaction, terms: &Terms) -> Result<String, Refused> {
+fn invite(txn: &mut Transaction, terms: &Terms) -> Result<u64, Refused> {
     let node = txn.node(terms.node).ok_or(Refused::NodeNotFound)?;
     if node.wireguard.is_some() || node.ingress {
-        return Err(TailnetConflict::Unshareable(&node.given_name).into());
+        return Err(TailnetConflict::Unshareable(node.given_name.to_string()).into());
     }
     let is_stale = |share: &&Share| share.recipients.is_empty() && !share.is_open(txn.now());
     let stale: Vec<_> = txn.shares().filter(is_stale).map(|share| share.id).collect();
@@ -199,7 +205,7 @@ fn invite(txn: &mut Transaction, terms: &Terms) -> Result<String, Refused> {
         });
     let share = Share { id, created: txn.now(), terms: terms.clone(), recipients: Vec::new(), was_accepted: false };
     txn.put::<Shares>(id, share);
-    Ok(id.to_string())
+    Ok(id)
 }
 
 pub(crate) fn revoke(txn: &mut Transaction, id: u64) {

@@ -33,14 +33,17 @@ pub fn addresses(state: &State, node: &Node) -> Vec<MacAddress> {
     state.tables.wake_addresses.get(&node.id).map_or_else(|| reported.take(MAX_REPORTED).collect(), |it| vec![**it])
 }
 
-impl std::str::FromStr for MacAddress {
-    type Err = String;
+#[derive(Debug, thiserror::Error)]
+#[error("{0:?} is not the MAC address of a network card: use the form 00:11:22:aa:bb:cc")]
+pub struct InvalidMacAddress(String);
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl std::str::FromStr for MacAddress {
+    type Err = InvalidMacAddress;
+
+    fn from_str(text: &str) -> Result<Self, InvalidMacAddress> {
         let bytes = hex::decode(text.trim().replace([':', '-', '.'], "")).ok().and_then(|bytes| bytes.try_into().ok());
         let unicast = bytes.map(Self).filter(|it| it.0[0] & 1 == 0 && it.0 != [0; 6]);
-        unicast
-            .ok_or_else(|| format!("{text:?} is not the MAC address of a network card: use the form 00:11:22:aa:bb:cc"))
+        unicast.ok_or_else(|| InvalidMacAddress(text.into()))
     }
 }
 

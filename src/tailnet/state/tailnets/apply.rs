@@ -27,7 +27,7 @@ const STORAGE_RESERVE: u64 = 16 << 20;
 fn check(command: &Command, state: &State, is_operator: bool, is_request: bool) -> Result<(), Refused> {
     match command {
         _ if rules::of(command, state).reach != Reach::Tailnet => {
-            Err(TailnetConflict::ClusterCommand(previous_release::name_in_refusal(state, command)).into())
+            Err(TailnetConflict::ClusterCommand(previous_release::name_in_refusal(state, command).into()).into())
         }
         _ if is_request && !is_operator && !state.is_active() => Err(TailnetConflict::Inactive.into()),
         Command::Import { .. } if !is_operator => Err(TailnetConflict::ImportNeedsOperator.into()),
@@ -81,7 +81,7 @@ fn check_quotas(root: &State, before: &State, after: &State, writes: &[Write]) -
     let Some(tailnet) = after.tailnet() else { return Ok(()) };
     let (name, quotas) = (&tailnet.name, tailnet.quotas);
     if after.node_count() > before.node_count().max(quotas.nodes as usize) {
-        return Err(Limit::TailnetNodes { name, limit: quotas.nodes }.into());
+        return Err(Limit::TailnetNodes { name: name.into(), limit: quotas.nodes }.into());
     }
 
     let own = || writes.iter().filter(|write| is_counted(write));
@@ -89,7 +89,7 @@ fn check_quotas(root: &State, before: &State, after: &State, writes: &[Write]) -
     let growth: i64 = own().map(Write::growth).sum();
     let is_addition = growth > SMALL_EDIT || growth > 0 && own().any(|write| write.before.is_none());
     if is_addition && used.saturating_add_signed(growth) > u64::from(quotas.storage_mib) << 20 {
-        return Err(Limit::TailnetStorage { name, limit: quotas.storage_mib }.into());
+        return Err(Limit::TailnetStorage { name: name.into(), limit: quotas.storage_mib }.into());
     }
     Ok(())
 }
@@ -153,7 +153,7 @@ fn check_domain(root: &State, id: TailnetId, domain: &str) -> Result<(), Refused
     }
     funnel_domains::all(root).try_for_each(|(name, _)| funnel_domains::check_outside(name, domain))?;
     match root.server_names().into_iter().find(|host| !id.is_default() && host.within(domain).is_some()) {
-        Some(host) => Err(TailnetConflict::ContainsServer { domain, host: &host }.into()),
+        Some(host) => Err(TailnetConflict::ContainsServer { domain: domain.into(), host: host.clone() }.into()),
         None => Ok(()),
     }
 }
@@ -215,7 +215,7 @@ fn check_server_names(root: &Transaction) -> Result<(), Refused> {
     let before = root.before().server_names();
     for host in root.server_names().into_iter().filter(|host| !before.contains(host)) {
         if let Some((domain, _)) = root.hosted.domains().find(|(domain, _)| host.within(domain).is_some()) {
-            return Err(TailnetConflict::ServerInDomain { host: &host, domain }.into());
+            return Err(TailnetConflict::ServerInDomain { host: host.clone(), domain: domain.into() }.into());
         }
     }
     Ok(())

@@ -78,8 +78,8 @@ impl Claim {
     /// Returns the refusal for a value that another tailnet has. It doesn't name that tailnet.
     pub(super) fn conflict(&self) -> Refused {
         match self {
-            Self::Domain(domain) => TailnetConflict::DomainTaken(domain).into(),
-            Self::Name(name) => TailnetConflict::NameTaken(name).into(),
+            Self::Domain(domain) => TailnetConflict::DomainTaken(domain.into()).into(),
+            Self::Name(name) => TailnetConflict::NameTaken(name.into()).into(),
             Self::NodeKey(_) => TailnetConflict::NodeKeyTaken.into(),
             Self::AuthKey(_) | Self::ApiKey(_) | Self::Client(_) | Self::Session(_) | Self::ScimToken(_) => {
                 Refused::KeyPrefixTaken

@@ -50,7 +50,6 @@ pub struct NewTailnet {
 }
 
 impl TailnetEdit {
-    /// Returns the tailnet's ID in [`Done::Changes`], followed by the ID of its OAuth client if one was created.
     pub(crate) fn apply(&self, root: &mut Transaction) -> Result<Edited, Refused> {
         let (id, action, detail) = match self {
             Self::Create(new) => (create(root, new)?, "tailnet.create", format!("domain {}", new.domain)),
@@ -65,7 +64,7 @@ impl TailnetEdit {
                     ..before.clone()
                 };
                 let Some((action, detail)) = describe(&before, &after) else {
-                    return Ok(Edited { done: Done::Changes(vec![id.to_string()]), ..Edited::UNAUDITED });
+                    return Ok(Edited { done: Done::Tailnet { id: *id, client: None }, ..Edited::UNAUDITED });
                 };
                 store(root, &after, action, &detail)?;
                 (*id, action, detail)
@@ -82,7 +81,7 @@ impl TailnetEdit {
             }
         };
         let client = if let Self::Create(new) = self { new.client.clone().map(|(id, _)| id) } else { None };
-        let done = Done::Changes([id.to_string()].into_iter().chain(client).collect());
+        let done = Done::Tailnet { id, client };
         let [before, after] = [root.before(), root].map(|root| root.hosted(id).map(|state| state.tailnet_name()));
         let values = AuditValues::of("subject", after).with("before", before.filter(|_| before != after));
         Ok(Edited::audited(done, action, label(root, id), detail).noting(values))
@@ -122,7 +121,7 @@ fn check_name(name: &str) -> Result<(), Refused> {
     } else if is_valid {
         Ok(())
     } else {
-        Err(TailnetConflict::InvalidName { name: &apply::audit::sanitize(name), limit: MAX_NAME }.into())
+        Err(TailnetConflict::InvalidName { name: apply::audit::sanitize(name), limit: MAX_NAME }.into())
     }
 }
 
@@ -157,7 +156,7 @@ fn check_room(root: &State) -> Result<(), Refused> {
 fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused> {
     check_name(&new.name)?;
     check_room(root)?;
-    let base_domain = new.domain.parse::<DnsName>().map_err(Refused::Conflict)?.to_string();
+    let base_domain = new.domain.parse::<DnsName>()?.to_string();
     let ids = TailnetId::HOSTED;
     let mut candidates = (ids.start + new.seed % (ids.end - ids.start)..ids.end).chain(ids).map(TailnetId);
     let id = candidates.find(|id| root.hosted(*id).is_none()).ok_or(Refused::Stale)?;
@@ -227,7 +226,7 @@ fn import(
     name: Option<&str>,
     replace: bool,
 ) -> Result<(TailnetId, Time), Refused> {
-    let exported = content.open().map_err(Refused::ImportInvalid)?;
+    let exported = content.open().map_err(|error| Refused::ImportInvalid(error.to_string()))?;
     setting_rules::check_export(&exported).map_err(|violation| Refused::ImportInvalid(violation.to_string()))?;
     let (id, data_time) = (exported.tailnet_id(), exported.clock());
     let tailnet = exported.tailnet().cloned().ok_or_else(|| missing(id))?;
@@ -237,7 +236,7 @@ fn import(
     let name = name.unwrap_or(&tailnet.name).to_owned();
     check_name(&name)?;
     if existing.is_some() && !replace {
-        return Err(TailnetConflict::AlreadyImported(&label(root, id)).into());
+        return Err(TailnetConflict::AlreadyImported(label(root, id)).into());
     }
     remove(root, id);
     check_room(root)?;
@@ -335,8 +334,9 @@ fn deleted(root: &State, target: Option<&str>) -> Result<Vec<Tailnet>, Refused> 
 /// Restores the latest tailnet in the trash that has this ID or name, and returns its label.
 pub(crate) fn restore_deleted(root: &mut Transaction, target: &str) -> Result<Vec<String>, Refused> {
     let Some(tailnet) = deleted(root, Some(target))?.pop() else { return Ok(Vec::new()) };
-    store(root, &Tailnet { deletion: None, ..tailnet.clone() }, "tailnet.restore", "")
-        .map_err(|refused| Refused::from(TrashConflict::TailnetReplaced { name: &tailnet.name, reason: &refused }))?;
+    store(root, &Tailnet { deletion: None, ..tailnet.clone() }, "tailnet.restore", "").map_err(|refused| {
+        Refused::from(TrashConflict::TailnetReplaced { name: tailnet.name.clone(), reason: Box::new(refused) })
+    })?;
     Ok(vec![format!("tailnet {}", tailnet.name)])
 }
 

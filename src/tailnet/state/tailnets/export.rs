@@ -19,6 +19,23 @@ const MAX_UNPACKED: u64 = 512 << 20;
 #[serde(transparent)]
 pub struct PackedTailnet(String);
 
+/// The reason why an export cannot be imported.
+#[derive(Debug, thiserror::Error)]
+pub enum ExportError {
+    #[error("the content is not an exported tailnet: {0}")]
+    Unreadable(Box<dyn std::error::Error + Send + Sync>),
+    #[error("the exported records are out of order")]
+    OutOfOrder,
+    #[error(transparent)]
+    Record(#[from] LoadError),
+    #[error("the records do not belong to one hosted tailnet")]
+    NotOneTailnet,
+    #[error("invalid domain: {0}")]
+    Domain(#[from] DnsValueError),
+    #[error("the tailnet already has the domain {0}: omit the domain, and set dns.base_domain afterward")]
+    OtherDomain(String),
+}
+
 impl PackedTailnet {
     pub fn of(state: &State) -> Self {
         let encode = |row: Row| (hex::encode(row.key), String::from_utf8_lossy(&row.value.unwrap_or_default()).into());
@@ -27,26 +44,26 @@ impl PackedTailnet {
         Self(STANDARD.encode(packed.expect("compressing to memory should not fail")))
     }
 
-    /// Reads the records. The error describes why they are not a hosted tailnet.
-    pub fn open(&self) -> Result<State, String> {
-        let rows = self.rows().map_err(|error| format!("the content is not an exported tailnet: {error}"))?;
+    /// Reads the records, and checks that they are one hosted tailnet.
+    pub fn open(&self) -> Result<State, ExportError> {
+        let rows = self.rows().map_err(ExportError::Unreadable)?;
         if !rows.is_sorted_by(|a, b| a.0 < b.0) || rows.iter().any(|(key, _)| key.first() >= Some(&ROW_PREFIX)) {
-            return Err("the exported records are out of order".into());
+            return Err(ExportError::OutOfOrder);
         }
-        let state = State::load(rows).map_err(|error| error.to_string())?;
+        let state = State::load(rows)?;
         let id = state.tailnet_id();
         let mut ids = state.nodes().map(|node| node.id.0).chain(state.users().map(|user| user.id.0));
         let is_hosted =
             TailnetId::HOSTED.contains(&id.0) && state.settings().is_some() && state.server_keys().is_none();
         if !is_hosted || !ids.all(|number| TailnetId::owning(number) == id) {
-            return Err("the records do not belong to one hosted tailnet".into());
+            return Err(ExportError::NotOneTailnet);
         }
         drop(ids);
         Ok(state)
     }
 
     #[allow(clippy::type_complexity)]
-    fn rows(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, Box<dyn std::error::Error>> {
+    fn rows(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, Box<dyn std::error::Error + Send + Sync>> {
         let mut json = Vec::new();
         zstd::Decoder::new(STANDARD.decode(&self.0)?.as_slice())?.take(MAX_UNPACKED).read_to_end(&mut json)?;
         let rows: Vec<(String, String)> = serde_json::from_slice(&json)?;

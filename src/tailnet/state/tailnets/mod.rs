@@ -31,7 +31,7 @@ pub use directory::AcrossTailnets;
 pub(crate) use directory::{Directory, ROW_PREFIX};
 pub use edit::{NewTailnet, TailnetEdit};
 pub(crate) use edit::{purge_deleted, restore_deleted};
-pub use export::PackedTailnet;
+pub use export::{ExportError, PackedTailnet};
 
 use crate::refusal::{Limit, TailnetConflict};
 use crate::{Change, NodeId, State, Time, UserId};
@@ -142,8 +142,8 @@ impl Tailnet {
     pub fn exceeded_quota(&self, refused: &crate::Refused) -> Option<&'static str> {
         let (name, quotas) = (&self.name, self.quotas);
         let limits = [
-            ("tailnet nodes", Limit::TailnetNodes { name, limit: quotas.nodes }),
-            ("tailnet storage", Limit::TailnetStorage { name, limit: quotas.storage_mib }),
+            ("tailnet nodes", Limit::TailnetNodes { name: name.into(), limit: quotas.nodes }),
+            ("tailnet storage", Limit::TailnetStorage { name: name.into(), limit: quotas.storage_mib }),
         ];
         limits.into_iter().find_map(|(quota, limit)| (*refused == limit.into()).then_some(quota))
     }
@@ -215,8 +215,8 @@ impl SettingScope {
     /// Checks that a caller may change a setting of a hosted tailnet.
     pub fn check(key: &str, is_operator: bool) -> Result<(), crate::Refused> {
         match Self::of(key) {
-            Self::Operator if !is_operator => Err(TailnetConflict::OperatorSetting(key).into()),
-            Self::Cluster => Err(TailnetConflict::ClusterSetting(key).into()),
+            Self::Operator if !is_operator => Err(TailnetConflict::OperatorSetting(key.into()).into()),
+            Self::Cluster => Err(TailnetConflict::ClusterSetting(key.into()).into()),
             Self::Tailnet | Self::Operator => Ok(()),
         }
     }

@@ -36,18 +36,17 @@ pub struct Terms {
 
 impl Terms {
     /// Returns the state to pack, and the omitted parts. A tailnet that is `replaced` keeps its own terms.
-    pub fn apply(&self, exported: &State, replaced: Option<&State>) -> Result<(State, Vec<String>), String> {
-        let (tailnet, settings) = exported.tailnet().zip(exported.settings()).ok_or("the export has no tailnet")?;
-        let chosen = self
-            .domain
-            .as_ref()
-            .map(|text| text.parse::<DnsName>().map_err(|error| format!("invalid domain: {error}")))
-            .transpose()?;
+    pub fn apply(
+        &self,
+        exported: &State,
+        replaced: Option<&State>,
+    ) -> Result<(State, Vec<String>), super::ExportError> {
+        let (tailnet, settings) =
+            exported.tailnet().zip(exported.settings()).ok_or(super::ExportError::NotOneTailnet)?;
+        let chosen = self.domain.as_ref().map(|text| text.parse::<DnsName>()).transpose()?;
         let base_domain = match (replaced.map(State::base_domain), chosen) {
             (Some(own), Some(other)) if own != other.as_str() => {
-                return Err(format!(
-                    "the tailnet already has the domain {own}: omit the domain, and set dns.base_domain afterward"
-                ));
+                return Err(super::ExportError::OtherDomain(own.into()));
             }
             (Some(own), _) => own.into(),
             (None, Some(domain)) => domain.to_string(),

@@ -109,7 +109,9 @@ fn new_owner_needs_new_approval_and_routes() {
         world.register("router", again(3));
         let preapproved = standing(world);
         world.ok(Command::SetApprovedRoutes { id, routes });
-        approve_login(world, login(world.now, 1, "1"), ALICE, None).unwrap();
+        let login = login(world.now, 1, "1");
+        world.permit(id, &login, 1);
+        approve_login(world, login, ALICE, None).unwrap();
         [same_owner, preapproved, standing(world)]
     });
     assert_eq!(outcomes, [(false, 1), (false, 0), (true, 0)]);

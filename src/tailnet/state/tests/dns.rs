@@ -207,7 +207,7 @@ fn existing_names_stay_without_certificates() {
     for (id, name) in (1..).map(NodeId).zip(names) {
         assert_eq!(world.get(id).given_name, name);
         world.ok(rename(id, name));
-        let denied = Err(Refused::Conflict(CertificateDenied::Name(name.into()).to_string()));
+        let denied = Err(CertificateDenied::Name(name.into()).into());
         assert_eq!(world.run(challenge(id)), if name == "web" { Ok(Done::Nothing) } else { denied });
     }
 }

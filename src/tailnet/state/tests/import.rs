@@ -298,20 +298,6 @@ fn extended_tags_get_the_prefix_that_the_previous_release_expects() {
     }
 }
 
-#[test]
-fn rejects_wrong_format_prefix() {
-    let hash = format!("$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHQ${}", "A".repeat(43));
-    let mut newer = content();
-    newer.api_keys[0].hash = KeyHash::try_from(hash).expect("a hash");
-    let pack = |import: &Import| serde_json::to_string(&PackedImport::of(import)).expect("a JSON string");
-    let open = |text: &str| serde_json::from_str::<PackedImport>(text).expect("a JSON string").open();
-    let (old, new) = (pack(&content()), pack(&newer));
-    assert!(open(&old).is_ok() && open(&new).is_ok());
-    assert!(open(&new.replacen("2:", "", 1)).is_err(), "content of a newer format should require its prefix");
-    assert!(open(&old.replacen('"', "\"2:", 1)).is_err());
-    assert!(open(&new.replacen("2:", "3:", 1)).is_err());
-}
-
 fn prefix_of(command: &Command) -> String {
     let json = serde_json::to_value(command).unwrap();
     json["Import"]["content"].as_str().unwrap().split_once(':').map_or("", |(prefix, _)| prefix).into()

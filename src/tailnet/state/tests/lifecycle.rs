@@ -56,8 +56,8 @@ fn provision(world: &mut World, name: &str, replaces: Option<(u64, u64)>, member
         }
     });
     let edit = PeopleEdit::Directory(DirectoryEdit::Provision { token: SecretHash::of("t"), change });
-    let Ok(Done::Changes(ids)) = write(world, ACME, Command::People(edit)) else { panic!("{name} was refused") };
-    ids[0].parse().unwrap()
+    let Ok(Done::Provisioned(id)) = write(world, ACME, Command::People(edit)) else { panic!("{name} was refused") };
+    id
 }
 
 fn share(world: &mut World, node: NodeId) {

@@ -413,8 +413,8 @@ fn clock_is_monotonic() {
 #[test]
 fn policy_rejects_stale_version() {
     let mut world = World::new();
-    let set = |expected_version| Command::PutPolicy {
-        text: "{}".into(),
+    let set = |expected_version: Option<u64>| Command::PutPolicy {
+        text: format!("{{}} // {expected_version:?}"),
         author: "socket".into(),
         expected_version,
         restores: None,

@@ -65,3 +65,26 @@ fn idle_hosted_tailnets_follow_the_upgrade() {
     assert_eq!(world.run(Command::DeleteUser { id: UserId(9) }), Err(Refused::UserNotFound));
     assert_eq!(formats(&world.state), [COMMAND_FORMAT; 2], "even a refused command finishes the upgrade");
 }
+
+#[test]
+fn refusals_and_results_are_text_until_the_upgrade() {
+    let mut world = World { format: PREVIOUS_FORMAT, ..World::blank() };
+    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
+    world.ok(create_user("alice"));
+    let rename = Command::RenameNode { id: world.node(1), given_name: "wpad".into() };
+    let reserved = NodeConflict::ReservedName("wpad".into());
+    let edit = quorumscale_state::people::PeopleEdit::CountAttempt(Vec::new());
+    let salted = Command::Salted { request: SecretHash::of("request"), salt: "7".into(), edit };
+
+    assert_eq!(world.refused(rename.clone()), Conflict::Text(reserved.to_string()).into());
+    let stored = world.ok(salted.clone());
+    assert_eq!(stored, Done::Changes(vec!["7".into()]));
+    assert_eq!(quorumscale_state::previous_release::typed_result(&salted, stored), Done::Salt("7".into()));
+
+    world.format = COMMAND_FORMAT;
+    assert_eq!(world.ok(salted), Done::Salt("7".into()));
+    let proposal = world.proposal(rename);
+    assert_eq!(world.apply(&proposal), Err(reserved.clone().into()));
+    world.state = State::load(world.rows.clone()).unwrap();
+    assert_eq!(world.apply(&proposal), Err(reserved.into()), "a retry after a restart gets the same type");
+}

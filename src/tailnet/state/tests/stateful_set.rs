@@ -9,7 +9,7 @@ fn pod_id_is_assigned_at_most_once() {
     }
     world.ok(Command::ReplicaRemoved(ReplicaId(23)));
     for id in [3, 13, 23] {
-        let conflict = Refused::Conflict("pod 2 has already been assigned replica ID 23".into());
+        let conflict = NodeConflict::PodAssigned { ordinal: 2, newest: ReplicaId(23) }.into();
         assert_eq!(world.refused(assign(id)), conflict);
     }
     let pods: Vec<_> = world.state.pod_replicas().map(|pod| (pod.replica.0, pod.replaces)).collect();

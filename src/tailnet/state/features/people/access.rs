@@ -126,7 +126,7 @@ fn close(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, R
 fn add(txn: &mut Transaction, user: UserId, new: AccessRequest) -> Result<Edited, Refused> {
     let (mut requests, user) = (person(txn, user).requests, find(txn, user)?);
     if requests.iter().any(|other| other.group == new.group && other.status == RequestStatus::Pending) {
-        return Err(UserConflict::RequestPending(&new.group).into());
+        return Err(UserConflict::RequestPending(new.group.clone()).into());
     }
     if requests.len() >= MAX_REQUESTS {
         let Some(closed) = requests.iter().position(|other| other.end().is_none()) else {

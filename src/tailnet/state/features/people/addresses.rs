@@ -214,7 +214,9 @@ pub(crate) fn holders<'s>(state: &'s State, address: &str) -> impl Iterator<Item
 pub(crate) fn check_free(state: &State, user: Option<&User>, address: &str) -> Result<(), Refused> {
     let is_new = user.is_none_or(|user| !user.has_label(address));
     match holders(state, address).next().filter(|_| is_new) {
-        Some(owner) => Err(UserConflict::AddressOwned { address, user: &owner.name, id: owner.id }.into()),
+        Some(owner) => {
+            Err(UserConflict::AddressOwned { address: address.into(), user: owner.name.clone(), id: owner.id }.into())
+        }
         None => Ok(()),
     }
 }

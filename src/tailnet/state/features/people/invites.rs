@@ -106,7 +106,7 @@ fn create(txn: &mut Transaction, inviter: Option<UserId>, new: &NewInvite) -> Re
     if new.resets {
         accounts::delete(txn, user);
     } else if accounts::get(txn, user).is_some() {
-        return Err(UserConflict::HasAccount(&name).into());
+        return Err(UserConflict::HasAccount(name.clone()).into());
     }
     update_user(txn, user, new)?;
     revoke_where(txn, |_, invite| invite.user == user);
@@ -134,10 +134,10 @@ fn find_or_create_user(txn: &mut Transaction, new: &NewInvite) -> Result<User, R
     // People often choose their own name at a provider, so this may be someone else than the admin has in mind.
     let is_addressed = [&new.name, &new.email].iter().any(|text| text.eq_ignore_ascii_case(&user.email));
     if !user.provider_id.is_empty() && !is_addressed && !new.resets {
-        return Err(UserConflict::ProviderUser { user: &user.name, email: &user.email }.into());
+        return Err(UserConflict::ProviderUser { user: user.name.clone(), email: user.email.clone() }.into());
     }
     if !is_addressed && !new.resets && !new.email.is_empty() && !user.email.is_empty() {
-        return Err(UserConflict::OtherAddress { user: &user.name, email: &user.email }.into());
+        return Err(UserConflict::OtherAddress { user: user.name.clone(), email: user.email.clone() }.into());
     }
     Ok(user)
 }
@@ -149,15 +149,17 @@ fn update_user(txn: &mut Transaction, id: UserId, new: &NewInvite) -> Result<(),
     user.access.role = new.role.unwrap_or(user.access.role);
     if !new.email.is_empty() && !new.email.eq_ignore_ascii_case(&user.email) {
         if let Some(other) = txn.users().find(|other| other.id != id && other.has_label(&new.email)) {
-            return Err(UserConflict::AddressTaken { email: &new.email, user: &other.name }.into());
+            return Err(UserConflict::AddressTaken { email: new.email.clone(), user: other.name.clone() }.into());
         }
         user.email = new.email.clone();
     }
     if !user.provider_id.is_empty() && user != before {
-        return Err(UserConflict::ManagedByProvider(&user.name).into());
+        return Err(UserConflict::ManagedByProvider(user.name.clone()).into());
     }
     if !user.has_label(&before.email) && renaming::is_in_policy(txn, &before, &before.email) {
-        return Err(UserConflict::AddressInPolicy { email: &before.email, name: &renaming::token(&user.name) }.into());
+        return Err(
+            UserConflict::AddressInPolicy { email: before.email.clone(), name: renaming::token(&user.name) }.into()
+        );
     }
     txn.put::<Users>(id, user);
     console::end_invalid(txn);

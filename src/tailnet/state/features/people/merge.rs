@@ -10,7 +10,7 @@ use crate::table::RefreshTokens;
 pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result<Edited, Refused> {
     let (source, target) = (find(txn, from)?, find(txn, into)?);
     if from == into {
-        return Err(UserConflict::SelfMerge(&source.name).into());
+        return Err(UserConflict::SelfMerge(source.name.clone()).into());
     }
     let is_former = |user: &User| txn.provider_removal(user).is_some() || person(txn, user.id).moves_to.is_some();
     let login = match (source.provider_id.is_empty(), target.provider_id.is_empty()) {
@@ -20,7 +20,12 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
         _ if is_former(&target) => &source,
         _ => {
             let problem = "come from an identity provider: offboard one, and transfer their nodes to the other";
-            return Err(UserConflict::Unmergeable { first: &source.name, second: &target.name, problem }.into());
+            return Err(UserConflict::Unmergeable {
+                first: source.name.clone(),
+                second: target.name.clone(),
+                problem: problem.into(),
+            }
+            .into());
         }
     };
     obstacle(txn, &source, &target).map_or(Ok(()), Err)?;
@@ -48,9 +53,15 @@ pub(super) fn obstacle(state: &State, source: &User, target: &User) -> Option<Re
     } else {
         let mut others = state.nodes_of_user(source.id).flat_map(|node| state.nodes_of_machine(&node.machine_key));
         let other = others.find(|other| other.owner == Owner::User(target.id))?;
-        return Some(NodeConflict::SameMachine { user: &target.name, id: other.id, node: &other.given_name }.into());
+        return Some(
+            NodeConflict::SameMachine { user: target.name.clone(), id: other.id, node: other.given_name.to_string() }
+                .into(),
+        );
     };
-    Some(UserConflict::Unmergeable { first: &source.name, second: &target.name, problem }.into())
+    Some(
+        UserConflict::Unmergeable { first: source.name.clone(), second: target.name.clone(), problem: problem.into() }
+            .into(),
+    )
 }
 
 /// Returns true if a provisioned user and a login keep their role and their rules when they become one.
@@ -63,7 +74,7 @@ fn check_policy(state: &State, users: [&User; 2], merged: &User) -> Result<(), R
     let mut labels = users.into_iter().flat_map(|user| [(user, &user.name), (user, &user.email)]);
     match labels.find(|(user, label)| !merged.has_label(label) && renaming::is_in_policy(state, user, label)) {
         Some((_, lost)) => {
-            Err(UserConflict::LosesRules { lost: &renaming::token(lost), kept: &renaming::token(&merged.name) }.into())
+            Err(UserConflict::LosesRules { lost: renaming::token(lost), kept: renaming::token(&merged.name) }.into())
         }
         None => Ok(()),
     }

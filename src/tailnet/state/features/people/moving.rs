@@ -32,7 +32,7 @@ pub enum Step {
 impl ProviderMove {
     pub fn plan<'s>(&self, state: &'s State) -> Result<Vec<(&'s User, Step)>, Refused> {
         if provider_id::is_same_issuer(&self.from, &self.to) {
-            return Err(UserConflict::SameProvider(&self.to).into());
+            return Err(UserConflict::SameProvider(self.to.clone()).into());
         }
         let mut arrived = BTreeMap::new();
         for (user, _) in users(state, &self.to).filter(|(user, _)| person(state, user.id).moves_to.is_none()) {
@@ -65,7 +65,7 @@ impl ProviderMove {
         let plan: Vec<_> = everyone.map(|(user, subject)| (user, step(user, subject))).collect();
         let has_directory = directory::all(state).any(|(_, it)| provider_id::is_same_issuer(&it.issuer, &self.from));
         if plan.is_empty() && !has_directory && self.deleted(state).is_empty() {
-            Err(UserConflict::NoProviderUsers(&self.from).into())
+            Err(UserConflict::NoProviderUsers(self.from.clone()).into())
         } else {
             Ok(plan)
         }

@@ -85,7 +85,7 @@ impl Offboarding {
         let Some((recipient, ids)) = &self.transfer else { return Ok(Vec::new()) };
         let recipient = find(txn, *recipient)?;
         if recipient.is_disabled() {
-            return Err(UserConflict::DisabledRecipient(&recipient.name).into());
+            return Err(UserConflict::DisabledRecipient(recipient.name.clone()).into());
         }
         let mut results = Vec::new();
         for id in ids {
@@ -114,6 +114,6 @@ impl Offboarding {
 fn take(assets: &mut Vec<Asset>, id: &str, user: &User) -> Result<Asset, Refused> {
     match assets.iter().position(|asset| asset.id.to_string() == id) {
         Some(position) => Ok(assets.remove(position)),
-        None => Err(UserConflict::UnknownAsset { id, user: &user.name }.into()),
+        None => Err(UserConflict::UnknownAsset { id: id.into(), user: user.name.clone() }.into()),
     }
 }

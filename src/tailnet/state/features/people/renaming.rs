@@ -37,13 +37,13 @@ pub(super) fn rename(txn: &mut Transaction, id: UserId, name: &str, author: &str
     if !user.provider_id.is_empty() {
         // The next login would undo the rename, and leave the rules to whoever takes the name.
         if name.contains('@') && !user.has_label(name) || addresses::is_numbered(name) {
-            return Err(UserConflict::NameFromProvider(name).into());
+            return Err(UserConflict::NameFromProvider(name.into()).into());
         }
         edit_person(txn, id, |person| person.keeps_name = true);
     }
     if let Some(text) = text {
         if name.contains([':', '*', ',']) {
-            return Err(UserConflict::UnusableInPolicy(name).into());
+            return Err(UserConflict::UnusableInPolicy(name.into()).into());
         }
         let (mut updated, mut end) = (String::new(), 0);
         for range in occurrences(&text, &user.name) {

@@ -97,11 +97,11 @@ fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, R
         let ranges: Vec<_> = match (target.parse(), named.get(target)) {
             (Ok(deletion), _) if all.range(whole(deletion)).next().is_some() => vec![whole(deletion)],
             (_, Some(found)) if found.iter().any(|(_, kind)| *kind != found[0].1) => {
-                return Err(TrashConflict::AmbiguousKind(target).into());
+                return Err(TrashConflict::AmbiguousKind(target.into()).into());
             }
             (_, Some(found)) if per_name == 1 && ids(found).len() > 1 => {
                 let ids: Vec<_> = ids(found).into_iter().take(MAX_LISTED).collect();
-                return Err(TrashConflict::AmbiguousName { target, choices: &ids.join(" or ") }.into());
+                return Err(TrashConflict::AmbiguousName { target: target.into(), choices: ids.join(" or ") }.into());
             }
             (_, Some(found)) => found
                 .iter()
@@ -139,7 +139,7 @@ fn restore(txn: &mut Transaction, items: &Items) -> Result<(), Refused> {
     }
     match conflicts.is_empty() {
         true => Ok(()),
-        false => Err(TrashConflict::NothingRestored(&conflicts.join("; ")).into()),
+        false => Err(TrashConflict::NothingRestored(conflicts.join("; ")).into()),
     }
 }
 
@@ -183,7 +183,7 @@ fn restore_user(
     };
     if let Some(other) = txn.users().find(collides) {
         let remedy = if is_local { "rename or delete" } else { "delete" };
-        return Err(TrashConflict::UserReplaced { id: other.id, remedy }.into());
+        return Err(TrashConflict::UserReplaced { id: other.id, remedy: remedy.into() }.into());
     }
     // These keys stopped working only because their user was missing.
     for key in txn.api_keys().filter(|key| key.user == Some(user.id)).map(|key| key.id).collect::<Vec<_>>() {

@@ -101,7 +101,7 @@ fn unsigned_node_cannot_publish_a_challenge() {
     let publish =
         Command::PutAcmeChallenge { node, digest: "a".repeat(43).parse().unwrap(), lifetime: Duration::from_secs(60) };
     assert_eq!(world.state.authorize_applied(world.get(node)).unwrap_err(), Denied::LockedOut);
-    assert_eq!(world.refused(publish.clone()), Refused::Conflict(CertificateDenied::NoAccess.to_string()));
+    assert_eq!(world.refused(publish.clone()), CertificateDenied::NoAccess.into());
     world.ok(sign(signature(1, 9)));
     world.ok(publish);
 }

@@ -128,10 +128,10 @@ fn put_record(world: &mut World, caller: Caller, domain: &str, record: Record) -
     let revision =
         Revision { replaces: record.id.map(|id| (id, version(id))), attributes: "{}".into(), name, external_id };
     let profile = Profile { display_name: String::new(), email: record.email.into(), is_active: !record.is_inactive };
-    let Done::Changes(id) = provision(world, caller, domain, Provision::PutUser(revision, profile))? else {
+    let Done::Provisioned(id) = provision(world, caller, domain, Provision::PutUser(revision, profile))? else {
         panic!("no ID")
     };
-    Ok(id[0].parse().unwrap())
+    Ok(id)
 }
 
 fn through(key: Option<ApiKeyId>) -> Caller {

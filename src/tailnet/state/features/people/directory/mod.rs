@@ -228,7 +228,7 @@ impl Revision {
             if replaces == Some((other.id, other.version)) {
                 created = Some(other.created);
             } else if other.id != id && is_same_name(&other.name, &name) {
-                return Err(UserConflict::DuplicateResource { name: &name, id: other.id }.into());
+                return Err(UserConflict::DuplicateResource { name: name.clone(), id: other.id }.into());
             }
         }
         let created = created.or(replaces.is_none().then(|| txn.now())).ok_or(Refused::Stale)?;
@@ -253,7 +253,7 @@ fn is_same_name(a: &str, b: &str) -> bool {
 /// Returns a resource's ID to the client. Clients resend unchanged resources regularly, and auditing those requests would
 /// evict the entries that matter.
 fn stored(id: u64, subject: &str, change: Option<String>) -> Result<Edited, Refused> {
-    let done = Done::Changes(vec![id.to_string()]);
+    let done = Done::Provisioned(id);
     Ok(match change {
         Some(change) => Edited::audited(done, "scim.update", subject, change),
         None => Edited { done, ..Edited::UNAUDITED },

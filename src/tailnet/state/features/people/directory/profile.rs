@@ -24,9 +24,11 @@ pub(super) fn claim(
         {
             let other = all(txn).map(|(other, _)| other).find(|it| it != domain && addresses::is_in(address, it));
             return Err(match other {
-                Some(other) => UserConflict::OtherDirectory { address, other },
-                None if may_name(txn, domain, address) => UserConflict::ForeignAddress { address, domain },
-                None => UserConflict::OutsideDomain { address, domain },
+                Some(other) => UserConflict::OtherDirectory { address: address.into(), other: other.into() },
+                None if may_name(txn, domain, address) => {
+                    UserConflict::ForeignAddress { address: address.into(), domain: domain.into() }
+                }
+                None => UserConflict::OutsideDomain { address: address.into(), domain: domain.into() },
             }
             .into());
         }

@@ -219,11 +219,11 @@ pub(crate) fn restore(txn: &mut Transaction, id: UserId, memberships: &Membershi
             || !record.external_id.is_empty() && other.external_id == record.external_id
     };
     if let Some((id, _)) = users(txn, &record.domain).find(|(other_id, other)| *other_id != id && is_same(other)) {
-        return Err(crate::refusal::TrashConflict::UserReplaced { id, remedy: "delete" }.into());
+        return Err(crate::refusal::TrashConflict::UserReplaced { id, remedy: "delete".into() }.into());
     }
     // The person has logged in since, and the directory could not reach that second user.
     if let Some(other) = identity::Logins::of(txn, &record.domain).find(txn, &record) {
-        return Err(crate::refusal::TrashConflict::UserReplaced { id: other.id, remedy: "delete" }.into());
+        return Err(crate::refusal::TrashConflict::UserReplaced { id: other.id, remedy: "delete".into() }.into());
     }
     if !txn.tables.directories.contains_key(&record.domain) {
         remember(txn, id);
