@@ -63,7 +63,7 @@
 //! | What may a role do? | `src/features/admin/auth/permission.rs` |
 //! | Which rules apply to a change? | `src/features/admin`, `src/edge/control/machine/operations` |
 //! | What happens to a row when its node or user is deleted? | `src/tailnet/state/table/declarations.rs` |
-//! | Where does device approval block access? | `src/tailnet/state/node_access.rs` |
+//! | Where does device approval block access? | `src/tailnet/state/node/access.rs` |
 //! | How do an identity provider's groups reach the policy? | `src/features/oidc/lib.rs` |
 //! | How does a request find its tailnet? | `src/edge/api/gateway.rs`, `src/edge/control/machine/dispatch.rs` |
 //! | How is a Raft snapshot installed? | `src/cluster/store/install.rs` |

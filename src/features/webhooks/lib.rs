@@ -16,7 +16,7 @@
 //!
 //! After each command, the state machine compares the nodes, users and policy that the command wrote with their
 //! previous versions, and appends the resulting events to the queue of each subscribed webhook
-//! (`src/tailnet/state/apply/webhook_events.rs`). The audit log is not the source, because it evicts entries and
+//! (`src/tailnet/state/webhook/capture.rs`). The audit log is not the source, because it evicts entries and
 //! doesn't record expiries. The leader confirms its leadership, sends the oldest events, and then writes the result,
 //! which advances the queue or schedules a retry. Requests to URLs that admins supply go through `src/util/outbound`,
 //! which resolves the host once and connects only to permitted addresses.

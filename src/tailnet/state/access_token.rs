@@ -1,6 +1,6 @@
 //! The claims of an OAuth access token, and the permissions that they grant in the current state.
 
-use super::{CLOCK_TOLERANCE, Scope, State, Tag, Time};
+use crate::{CLOCK_TOLERANCE, Scope, State, Tag, TailnetId, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub struct Token {
     pub workload: Option<Workload>,
     /// Set if a client of the default tailnet obtained the token for a hosted tailnet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tailnet: Option<super::TailnetId>,
+    pub tailnet: Option<TailnetId>,
 }
 
 /// The workload that obtained a token through a federated identity.

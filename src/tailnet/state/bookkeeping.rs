@@ -1,6 +1,6 @@
 //! Internal records: the clock, ID counters, and the request history used for deduplication.
 
-use super::{Done, PREVIOUS_FORMAT, SecretHash, Time};
+use crate::{Done, PREVIOUS_FORMAT, SecretHash, Time};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;

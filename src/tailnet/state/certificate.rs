@@ -3,8 +3,11 @@
 //! Everything here is replicated, so any replica can answer the CA's challenges, and a new leader can resume its
 //! predecessor's order and respect earlier failures. *Sealed* values are encrypted under the cluster's data key.
 
-use super::Time;
+use crate::apply::Transaction;
+use crate::table::Certificates;
+use crate::{Done, Outcome, State, Time};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// Identifies a certificate by CA and host name. Changing either leaves the old certificate in place, so replicas can
 /// be reconfigured one at a time.
@@ -90,4 +93,56 @@ pub enum CertificateStep {
     },
     /// Cancels the backoff so that the next attempt starts immediately.
     TryNow,
+}
+
+impl State {
+    /// Returns the state of a certificate, or `None` if it has not been requested yet.
+    pub fn certificate(&self, id: &CertificateId) -> Option<&Arc<Certificate>> {
+        self.tables.certificates.get(id)
+    }
+
+    /// Returns all certificates that have been requested and not yet pruned.
+    pub fn certificates(&self) -> impl Iterator<Item = (&CertificateId, &Arc<Certificate>)> + '_ {
+        self.tables.certificates.iter()
+    }
+}
+
+pub(crate) fn advance(txn: &mut Transaction, id: &CertificateId, step: &CertificateStep) -> Outcome {
+    let mut certificate = txn.certificate(id).map(|existing| Certificate::clone(existing)).unwrap_or_default();
+    match step {
+        CertificateStep::Account(key) => certificate.account_key = Some(key.clone()),
+        CertificateStep::Ordered(order) => certificate.order = Some(order.clone()),
+        CertificateStep::Issued(issued) => {
+            certificate = Certificate {
+                issued: Some(issued.clone()),
+                account_key: certificate.account_key,
+                ..Default::default()
+            };
+            prune_unusable(txn, id);
+        }
+        CertificateStep::Failed { reason, next, ends_order } => {
+            let failures = certificate.trouble.map_or(0, |failure| failure.failures).saturating_add(1);
+            certificate.trouble = Some(CertificateFailure { failures, reason: reason.clone(), next: *next });
+            certificate.order = certificate.order.filter(|_| !ends_order);
+        }
+        CertificateStep::TryNow => {
+            let now = txn.now();
+            if let Some(failure) = &mut certificate.trouble {
+                failure.next = failure.next.min(now);
+            }
+        }
+    }
+    if certificate != Certificate::default() {
+        txn.put::<Certificates>(id.clone(), certificate);
+    }
+    Ok(Done::Nothing)
+}
+
+/// Deletes all certificates that have expired or were never issued, except `id`.
+fn prune_unusable(txn: &mut Transaction, id: &CertificateId) {
+    let now = txn.now();
+    let is_unusable = |existing: &Certificate| existing.issued.as_ref().is_none_or(|issued| issued.not_after <= now);
+    let others = txn.tables.certificates.iter().filter(|(other, existing)| *other != id && is_unusable(existing));
+    let others: Vec<_> = others.map(|(other, _)| other.clone()).collect();
+    others.iter().for_each(|other| txn.delete::<Certificates>(other));
 }

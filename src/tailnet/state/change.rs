@@ -1,6 +1,6 @@
 //! Change notifications for subscribers to the state.
 
-use super::{AuthId, NodeId, ReplicaId, ServiceName, SessionId, UserId};
+use crate::{AuthId, NodeId, ReplicaId, ServiceName, SessionId, State, UserId};
 
 /// A change made by a command. The new value is in the accompanying view.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub enum Change {
 pub struct ServiceChange {
     /// The service was created, edited or deleted.
     pub record: bool,
-    /// The result of [`State::service_hosts`](super::State::service_hosts).
+    /// The result of [`State::service_hosts`].
     pub hosts: bool,
     /// The host of some clients, possibly only of those that come online later.
     pub routing: bool,
@@ -86,6 +86,6 @@ impl NodeChange {
 pub struct Batch {
     /// The log index of the batch's last command. `view` is the state at this index.
     pub index: u64,
-    pub view: std::sync::Arc<super::State>,
+    pub view: std::sync::Arc<State>,
     pub changes: Vec<Change>,
 }

@@ -1,7 +1,7 @@
 //! Compares two versions of a table. They share structure, so the cost follows the number of changes.
 
-use super::table::Single;
 use crate::ordered::OrdMap;
+use crate::table::Single;
 use quorumscale_util::id_map::{Id, IdMap};
 use quorumscale_util::small_map::SmallMap;
 

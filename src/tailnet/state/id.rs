@@ -1,7 +1,9 @@
 //! Identifiers. Each type has its own sequence that starts at 1, and IDs are never reused.
 
+use crate::TailnetId;
 use serde::{Deserialize, Serialize};
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
@@ -75,7 +77,7 @@ impl UserId {
 
     /// Returns the peer if this is the synthetic user of a jailed WireGuard peer.
     pub fn jailed_peer(self) -> Option<NodeId> {
-        let number = self.0 - super::TailnetId::of_user(self).id_base();
+        let number = self.0 - TailnetId::of_user(self).id_base();
         (number >= Self::SINGLE_NODES).then(|| NodeId(self.0 - Self::SINGLE_NODES))
     }
 }

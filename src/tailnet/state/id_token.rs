@@ -1,6 +1,9 @@
 //! The key that signs nodes' ID tokens.
 
-use super::{State, Time};
+use crate::apply::Transaction;
+use crate::audit::event::{AuditEvent, event};
+use crate::table::IdTokenKeyTable;
+use crate::{Done, Outcome, State, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -23,4 +26,20 @@ impl State {
     pub fn id_token_key(&self) -> Option<&Arc<IdTokenKey>> {
         self.tables.id_token_key.get(&())
     }
+}
+
+/// Stores `key` with the current time as its creation time. If replicas race to create the first key, the first wins.
+pub(crate) fn put(txn: &mut Transaction, key: &IdTokenKey, replace: bool) -> Outcome {
+    if replace || txn.id_token_key().is_none() {
+        let key = IdTokenKey { created: txn.now(), ..key.clone() };
+        txn.put::<IdTokenKeyTable>((), key);
+    }
+    Ok(Done::Nothing)
+}
+
+/// Describes a new key for the audit log.
+pub(crate) fn describe(txn: &Transaction) -> Option<AuditEvent> {
+    let (old, new) = (txn.before().id_token_key(), txn.id_token_key()?);
+    let detail = old.map(|old| format!("replaces key {}", old.id)).unwrap_or_default();
+    event("idtoken.rotate", format!("signing key {}", new.id), detail).filter(|_| old != Some(new))
 }

@@ -1,9 +1,15 @@
-//! Secondary indexes. They are not stored: [`State::load`](super::State::load) rebuilds them from the records.
+//! Secondary indexes. They are not stored: [`State::load`](crate::State::load) rebuilds them from the records.
 
-use super::bookkeeping::{Incarnation, RememberedRequest};
-use super::dns::{ClaimKind, DnsIndex};
-use super::*;
+use crate::apply::hooks::FeatureIndexes;
+use crate::bookkeeping::{Incarnation, RememberedRequest};
+use crate::dns::{ClaimKind, DnsIndex};
+use crate::node::{approval, names, posture, routes};
 use crate::ordered::{OrdMap, OrdSet};
+use crate::{
+    AcmeChallenges, ApiKey, ApiKeyId, AuthId, AuthKeyId, ConsoleSession, DnsRecord, LoginDecision, ManagedDns, Node,
+    NodeId, Owner, PendingLogin, PreAuthKey, ReplicaId, SessionId, Settings, SshApproval, SshCheck, SshVerdict, Time,
+    User, UserId, WebhookEvent, WebhookSubject, audit, lock, service,
+};
 use ipnet::IpNet;
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use smol_str::SmolStr;
@@ -70,10 +76,10 @@ pub(super) struct Indexes {
     pub incarnation: OrdSet<(Time, u64)>,
     pub remembered_request: OrdSet<(Time, String)>,
     pub audit: audit::AuditIndex,
-    pub audit_details: audit_detail::DetailIndex,
+    pub audit_details: audit::detail::DetailIndex,
     /// Former node names, in the order in which they are forgotten.
     pub former_name_age: OrdSet<(bool, u64, String)>,
-    pub features: super::FeatureIndexes,
+    pub features: FeatureIndexes,
     /// The number of queued events about each owner's nodes, by webhook.
     pub queued_node_events: OrdMap<(u64, String), u64>,
 }
@@ -207,10 +213,10 @@ pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Opt
     let idle = |node: &Node| node.idle_since.map(|since| (since, id));
     move_member(&mut ix.idle, old.and_then(idle), new.and_then(idle));
 
-    if old.zip(new).is_some_and(|(old, new)| apply::routes::have_same_routes(old, new)) {
+    if old.zip(new).is_some_and(|(old, new)| routes::have_same_routes(old, new)) {
         return;
     }
-    let routes = |node: Option<&Node>| node.map(apply::routes::subnet_routes).unwrap_or_default();
+    let routes = |node: Option<&Node>| node.map(routes::subnet_routes).unwrap_or_default();
     let (before, after) = (routes(old), routes(new));
     if before != after {
         before.iter().for_each(|route| {

@@ -4,10 +4,10 @@
 //! first transaction that reaches a tailnet in an older format. That covers data directories, backups, archives and
 //! exports alike, and replicas that share a log convert at the same index.
 
-use crate::apply::{Transaction, audit};
+use crate::apply::Transaction;
 use crate::people::{identity, issuance};
 use crate::table::ClockTable;
-use crate::{Done, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, tailnets};
+use crate::{Done, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, audit, tailnets};
 
 /// Brings a tailnet from the format `from` to that of the transaction, which has just begun.
 pub(crate) fn convert(txn: &mut Transaction, from: u32) {
@@ -56,8 +56,8 @@ impl State {
         let by = proposal.origin.as_ref().map_or("the cluster", |origin| &origin.by);
         let mut txn = Transaction::begin(self, index, self.clock(), PREVIOUS_FORMAT);
         let detail = format!("{name} by {by} in tailnet {tailnet} was refused: {refused}");
-        let event = audit::event("cluster.upgrade.refused", format!("log entry {index}"), detail);
-        audit::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
+        let event = audit::event::event("cluster.upgrade.refused", format!("log entry {index}"), detail);
+        audit::event::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
         txn.finish(Ok(Done::Nothing));
     }
 }

@@ -1,7 +1,9 @@
 //! The results of commands.
 
-use super::record::*;
-use super::{ConsoleSession, NodeId, OauthClient, ReplicaId, User, UserId, Webhook};
+use crate::{
+    ApiKey, Conflict, ConsoleSession, FederatedIdentity, LockRefusal, NodeId, OauthClient, PreAuthKey, ReplicaId,
+    Service, ServiceConflict, TailnetId, Time, User, UserId, Webhook,
+};
 use serde::{Deserialize, Serialize};
 
 /// A command's outcome: the same on every replica, and for every retry.
@@ -16,24 +18,24 @@ pub enum Done {
     PreAuthKey(PreAuthKey),
     ApiKey(ApiKey),
     OauthClient(OauthClient),
-    FederatedIdentity(Box<super::FederatedIdentity>),
+    FederatedIdentity(Box<FederatedIdentity>),
     ConsoleSession(ConsoleSession),
     Webhook(Webhook),
-    Service(Box<super::Service>),
+    Service(Box<Service>),
     /// The ID of the node that was registered or changed.
     Node(NodeId),
     /// An ephemeral node logged out and was deleted.
     NodeGone,
     PolicyVersion(u64),
-    /// One result per [`ClientReport`](super::ClientReport), in order.
+    /// One result per [`ClientReport`](crate::ClientReport), in order.
     Reports(Vec<Result<(), Refused>>),
     /// Human-readable descriptions of the changes, or of the items that were restored, purged or revoked.
     Changes(Vec<String>),
-    /// The salt of the first attempt of a [`Command::Salted`](super::Command::Salted).
+    /// The salt of the first attempt of a [`Command::Salted`](crate::Command::Salted).
     Salt(String),
     /// A hosted tailnet, and the OAuth client that was created with it.
     Tailnet {
-        id: super::TailnetId,
+        id: TailnetId,
         client: Option<String>,
     },
     /// The IDs of new shares.
@@ -139,7 +141,7 @@ pub enum Refused {
     #[error("no such invitation: run \"quorumscale cluster invite\" on a member, and use the new token")]
     InvitationNotFound,
     #[error("this invitation expired at {0}: run \"quorumscale cluster invite\" on a member, and use the new token")]
-    InvitationExpired(super::Time),
+    InvitationExpired(Time),
     #[error(
         "this invitation was already used by replica {replica} at {address}: run \"quorumscale cluster invite\" on a \
          member, and use the new token"
@@ -161,7 +163,7 @@ pub enum Refused {
     )]
     ImportNeedsEmpty { kind: String, count: usize },
     #[error("this cluster already contains an import from {origin}, applied at {at}: import into a new cluster")]
-    ImportedBefore { origin: String, at: super::Time },
+    ImportedBefore { origin: String, at: Time },
     #[error("invalid import: {0}")]
     ImportInvalid(String),
     #[error("this cluster is not set up yet: try again in a moment")]
@@ -171,16 +173,16 @@ pub enum Refused {
     TooLate,
     /// The change conflicts with the current state.
     #[error(transparent)]
-    Conflict(super::Conflict),
+    Conflict(Conflict),
     /// The item to remove does not exist. The message identifies it.
     #[error("{0}")]
     Missing(String),
     #[error("Idempotency-Key {0:?} was used for another request: use a new one")]
     IdempotencyKeyReused(String),
     #[error(transparent)]
-    Service(#[from] super::ServiceConflict),
+    Service(#[from] ServiceConflict),
     #[error(transparent)]
-    Lock(#[from] super::LockRefusal),
+    Lock(#[from] LockRefusal),
 }
 
 impl Refused {
@@ -200,7 +202,7 @@ pub fn tagged_devices() -> User {
         profile_pic_url: String::new(),
         provider: String::new(),
         provider_id: String::new(),
-        created: super::Time(-62_135_596_800_000), // Go's zero time, as Headscale prints it
+        created: Time(-62_135_596_800_000), // Go's zero time, as Headscale prints it
         access: Default::default(),
         suspended: false,
     }

@@ -3,7 +3,10 @@
 //! Outcomes are stored, so a released variant keeps its name and fields. The previous release stores the message
 //! instead, so the messages of its variants must not change either.
 
-use crate::*;
+use crate::{
+    CertificateDenied, DnsName, DnsValueError, NodeId, PostureName, Refused, ReplicaId, ServiceName, Tag, Time, UserId,
+    dns, setting_rules,
+};
 use ipnet::IpNet;
 use std::net::IpAddr;
 
@@ -21,7 +24,7 @@ pub enum Conflict {
     #[error(transparent)]
     Trash(#[from] TrashConflict),
     #[error(transparent)]
-    Dns(#[from] crate::apply::dns::DnsConflict),
+    Dns(#[from] dns::apply::DnsConflict),
     #[error(transparent)]
     Domain(#[from] DnsValueError),
     #[error(transparent)]

@@ -7,9 +7,8 @@
 //! These rules decide the outcome of commands, so a stricter one needs [`State::has_current_rules`].
 
 use crate::apply::Transaction;
-use crate::setting_names;
 use crate::table::StoredSettings;
-use crate::{Command, DnsName, State, StoredValue};
+use crate::{Command, DnsName, State, StoredValue, setting_names};
 use ipnet::IpNet;
 use serde_json::Value;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! An incremental hash of all records, for comparing replicas. Each command hashes only the records that it writes.
 
-use super::table;
+use crate::table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -1,7 +1,9 @@
 //! Fixtures shared by the tests of this and other crates.
 
-use super::{COMMAND_FORMAT, Replica, ReplicaId, Standing, State, Time, table};
-use super::{Command, FUNNEL_PORTS, FunnelEdit, IngressReport, LoginDecision, PendingLogin};
+use crate::{
+    COMMAND_FORMAT, Command, FUNNEL_PORTS, FunnelEdit, IngressReport, LoginDecision, PendingLogin, Replica, ReplicaId,
+    Standing, State, Time, table,
+};
 use quorumscale_tailcfg::{CapVer, MachineKey, NodeKey};
 use std::collections::{BTreeMap, BTreeSet};
 

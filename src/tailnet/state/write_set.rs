@@ -1,6 +1,6 @@
-//! Tracks the records that a command wrote, from which its [`Change`](super::Change)s are derived.
+//! Tracks the records that a command wrote, from which its [`Change`](crate::Change)s are derived.
 
-use super::{AuthId, NodeId, ReplicaId, ServiceName, SessionId, UserId};
+use crate::{AuthId, NodeId, ReplicaId, ServiceName, SessionId, UserId};
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 

@@ -1,13 +1,16 @@
 //! Deduplicates retries, so that each request is applied at most once.
 
-use super::super::bookkeeping::{Incarnation, RememberedRequest};
-use super::super::table::{Incarnations, RememberedRequests, Requests};
-use super::super::*;
-use super::transaction::Transaction;
+use super::Transaction;
+use crate::bookkeeping::{Incarnation, RememberedRequest};
+use crate::table::{Incarnations, RememberedRequests, Requests};
+use crate::{
+    Command, Done, IdTokenKey, LogStreamEdit, Outcome, Proposal, Refused, RequestId, SecretHash, ServiceEdit,
+    ServicePrecondition, State, Time, WebhookEdit, previous_release, table,
+};
 use std::time::Duration;
 
 /// How long an idle proposer's outcomes are kept. Request deadlines are much shorter.
-pub(super) const INCARNATION_IDLE: Duration = Duration::from_secs(10 * 60);
+pub(crate) const INCARNATION_IDLE: Duration = Duration::from_secs(10 * 60);
 /// The maximum number of unacknowledged outcomes per proposer. This is far more than a proposer ever has in flight.
 /// Retries of older requests are rejected with `TooLate`.
 const MAX_OUTCOMES: u64 = 65_536;

@@ -1,79 +1,32 @@
-//! Applies commands to the state, with one module per topic.
+//! Applies commands: runs each in its resource's module, and then the rules that follow every command.
 //!
-//! Each command reads and writes records through a [`Transaction`]. Stored rows, primary routers and [`Change`]s are
-//! derived from those writes, so a command cannot omit them. A rejected command updates only the clock and the
-//! deduplication records.
+//! A command reads and writes records through a [`Transaction`]. Stored rows, primary routers and
+//! [`Change`](crate::Change)s are derived from those writes, so a command cannot omit them. A rejected command updates
+//! only the clock and the deduplication records.
 
-mod acme_challenge;
-pub(super) mod alerts;
-pub(super) mod audit;
-pub(super) mod audit_detail;
-pub(super) mod audit_fields;
-mod audit_policy;
-mod audit_quota;
-mod audit_values;
-mod certificate;
-mod client_access;
-mod client_update;
-mod clock;
-mod cluster;
-mod cluster_event;
-pub(super) mod console;
-mod dedupe;
-pub(super) mod derived_settings;
-mod disposable_keys;
-pub(super) mod dns;
-pub(super) mod federation;
-pub(super) mod fixed_addresses;
-mod former_names;
-mod former_url;
-mod funnel;
-mod id_token;
-mod import;
-mod invitation;
-mod key_login;
-
-pub(super) mod keys;
-mod lock;
-mod lock_audit;
-mod lock_nodes;
-mod log_stream;
-pub(super) mod login;
-mod login_retry;
-pub(super) mod nodes;
-pub(super) mod oauth;
-pub(super) mod owner;
-pub(super) mod policy;
-mod posture;
-pub(super) mod provider;
-mod register;
-mod retired_tags;
-pub(super) mod routes;
-mod self_service;
-pub(super) mod service_hosts;
-pub(super) mod services;
-pub(super) mod session;
-mod settings;
-mod ssh;
-mod stateful_set;
-pub(super) mod tick;
+pub(crate) mod dedupe;
+pub(crate) mod hooks;
+pub(crate) mod tick;
 mod transaction;
 mod undo_log;
-pub(super) mod users;
-mod webhook_events;
-pub(super) mod webhooks;
-mod wireguard;
 
-use super::*;
 use crate::command::encoding::Form;
-use crate::refusal::NodeConflict;
-pub use invitation::INVITATION_KEPT;
-use joining::superseded::Attempt;
-pub use keys::REVOKED_KEPT;
-pub use login::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE};
-use tailnets::HostedChanges;
-pub(crate) use transaction::{Transaction, Write};
-pub use webhooks::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
+use crate::credential::{console, disposable_keys, federation, keys, oauth, retired_tags};
+use crate::joining::superseded::Attempt;
+use crate::login::{former_url, key_login, register};
+use crate::node::{client_update, fixed_addresses, posture, routes, session, wireguard};
+use crate::replica::{client_access, cluster_event, invitation, stateful_set};
+use crate::tailnets::HostedChanges;
+use crate::user::provider;
+use crate::webhook::alert;
+use crate::{
+    Applied, AuditValues, Command, Conflict, Done, Envelope, NodeConflict, OauthClient, Origin, Outcome, Proposal,
+    Refused, State, Time, acme_challenge, audit, certificate, clock, command, dns, funnel, id_token, import, lock,
+    log_stream, login, node, policy, replica, service, setting_rules, settings, sharing, ssh_check, tailnets, user,
+    webhook,
+};
+use hooks::Features;
+pub(crate) use transaction::{Rank, Transaction, Write};
 
 /// See [`State::apply`].
 pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> (Applied, HostedChanges) {
@@ -96,8 +49,9 @@ impl State {
         let mut txn = Transaction::begin(self, index, proposal.time, 0);
         let (kind, tailnet) = (proposal.envelope.command.name(), proposal.envelope.tailnet);
         let by = proposal.origin.as_ref().map_or("the cluster", |origin| &origin.by);
-        let event = audit::event(SKIPPED, format!("log entry {index}"), format!("{kind} by {by} in tailnet {tailnet}"));
-        audit::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
+        let event =
+            audit::event::event(SKIPPED, format!("log entry {index}"), format!("{kind} by {by} in tailnet {tailnet}"));
+        audit::event::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
         let refusal = Conflict::Skipped(index).into();
         let outcome = dedupe::apply_once(&mut txn, proposal, |_| Err(refusal));
         txn.finish(outcome).0
@@ -127,14 +81,19 @@ pub(crate) struct Cause<'a> {
 pub(crate) struct Edited {
     pub done: Done,
     /// `None` for internal commands.
-    pub audit: Option<audit::AuditEvent>,
+    pub audit: Option<audit::event::AuditEvent>,
 }
 
 impl Edited {
     pub const UNAUDITED: Self = Self { done: Done::Nothing, audit: None };
 
-    pub fn audited(done: Done, action: &str, subject: impl Into<audit::Subject>, detail: impl Into<String>) -> Self {
-        Self { done, audit: audit::event(action, subject, detail) }
+    pub fn audited(
+        done: Done,
+        action: &str,
+        subject: impl Into<audit::event::Subject>,
+        detail: impl Into<String>,
+    ) -> Self {
+        Self { done, audit: audit::event::event(action, subject, detail) }
     }
 
     pub fn noting(self, values: AuditValues) -> Self {
@@ -204,9 +163,9 @@ fn add_effects(txn: &mut Transaction, cause: Cause, Edited { done, audit: event 
     if let Some(command) = cause.command {
         console::end_revoked(txn, command);
     }
-    lock_nodes::reconcile(txn, cause.command, &done);
-    audit::record(txn, cause, &done, event);
-    webhook_events::capture(txn, cause);
+    lock::nodes::reconcile(txn, cause.command, &done);
+    audit::event::record(txn, cause, &done, event);
+    webhook::capture::capture(txn, cause);
     disposable_keys::delete_released(txn);
     Ok(done)
 }
@@ -217,22 +176,22 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
         return Err(Refused::NotBootstrapped);
     }
     let outcome = match command {
-        Command::Bootstrap { settings, keys } => cluster::bootstrap(txn, settings, keys),
-        Command::WrapDataKey { wrapped_data_key } => cluster::wrap_data_key(txn, wrapped_data_key),
-        Command::ReplicaUp(replica) => cluster::replica_up(txn, replica),
-        Command::ReplicaRemoved(id) => cluster::replica_removed(txn, *id),
+        Command::Bootstrap { settings, keys } => replica::bootstrap(txn, settings, keys),
+        Command::WrapDataKey { wrapped_data_key } => replica::wrap_data_key(txn, wrapped_data_key),
+        Command::ReplicaUp(replica) => replica::replica_up(txn, replica),
+        Command::ReplicaRemoved(id) => replica::replica_removed(txn, *id),
 
         Command::CreateUser { name, display_name, email, profile_pic_url } => {
-            users::create(txn, name, display_name, email, profile_pic_url)
+            user::create(txn, name, display_name, email, profile_pic_url)
         }
-        Command::RenameUser { id, name } => users::rename(txn, *id, name),
-        Command::DeleteUser { id } => users::delete(txn, *id),
-        Command::DeleteUserWithNodes { id } => users::delete_with_nodes(txn, *id),
+        Command::RenameUser { id, name } => user::rename(txn, *id, name),
+        Command::DeleteUser { id } => user::delete(txn, *id),
+        Command::DeleteUserWithNodes { id } => user::delete_with_nodes(txn, *id),
         Command::PutProviderUser(user) => provider::put(txn, user),
         Command::SetUserAccess { user, access, token, used_token } => {
             provider::set_access(txn, *user, access, token.as_ref(), used_token.as_deref())
         }
-        Command::SetUserDisabled { user, disabled } => users::set_disabled(txn, *user, *disabled),
+        Command::SetUserDisabled { user, disabled } => user::set_disabled(txn, *user, *disabled),
 
         Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration, note, preapproved } => {
             let kind = keys::PreAuthKeyKind { reusable: *reusable, ephemeral: *ephemeral, preapproved: *preapproved };
@@ -278,19 +237,19 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
             login::approve(txn, auth_id, approval)
         }
         Command::DecideLogin { auth_id, approve } => login::decide(txn, auth_id, *approve),
-        Command::Logout { node_key, machine_key } => nodes::logout(txn, node_key, machine_key),
+        Command::Logout { node_key, machine_key } => node::apply::logout(txn, node_key, machine_key),
         Command::ShortenExpiry { node_key, machine_key, expiry } => {
-            nodes::shorten_expiry(txn, node_key, machine_key, *expiry)
+            node::apply::shorten_expiry(txn, node_key, machine_key, *expiry)
         }
 
-        Command::SetNodeExpiry { id, expiry } => nodes::set_expiry_as_admin(txn, *id, *expiry),
-        Command::EnableNodeExpiry { id } => nodes::enable_expiry(txn, *id),
-        Command::ResetNodeName { id } => nodes::reset_name(txn, *id),
-        Command::SetNodeApproval { id, approved } => nodes::set_approval(txn, *id, *approved),
-        Command::RejectNode { id } => nodes::reject(txn, *id),
-        Command::SetNodeOwner { id, user } => owner::set(txn, *id, *user),
-        Command::RenameNode { id, given_name } => nodes::rename(txn, *id, given_name),
-        Command::SetTags { id, tags, policy_version } => nodes::set_tags(txn, *id, tags, *policy_version),
+        Command::SetNodeExpiry { id, expiry } => node::apply::set_expiry_as_admin(txn, *id, *expiry),
+        Command::EnableNodeExpiry { id } => node::apply::enable_expiry(txn, *id),
+        Command::ResetNodeName { id } => node::apply::reset_name(txn, *id),
+        Command::SetNodeApproval { id, approved } => node::apply::set_approval(txn, *id, *approved),
+        Command::RejectNode { id } => node::apply::reject(txn, *id),
+        Command::SetNodeOwner { id, user } => node::apply::set_owner(txn, *id, *user),
+        Command::RenameNode { id, given_name } => node::apply::rename(txn, *id, given_name),
+        Command::SetTags { id, tags, policy_version } => node::apply::set_tags(txn, *id, tags, *policy_version),
         Command::EditPostureAttributes { edit } => posture::edit(txn, edit),
         Command::RecordClientUpdate { id, from_version } => client_update::record(txn, *id, from_version),
         Command::SetApprovedRoutes { id, routes } => routes::replace_approved(txn, *id, routes),
@@ -301,39 +260,41 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
         Command::PutWireguardPeers { peers, replace, seed, policy_version } => {
             wireguard::put(txn, peers, *replace, *seed, *policy_version)
         }
-        Command::DeleteNode { id } => nodes::delete(txn, *id),
+        Command::DeleteNode { id } => node::apply::delete(txn, *id),
         Command::SetNodeAddresses { id, addresses } => fixed_addresses::assign(txn, *id, addresses),
         Command::ReserveAddresses { prefix, comment } => fixed_addresses::reserve(txn, *prefix, comment),
         Command::ReleaseAddresses { prefix } => fixed_addresses::release(txn, *prefix),
-        Command::BackfillIps { seed } => nodes::backfill_ips(txn, *seed),
+        Command::BackfillIps { seed } => node::apply::backfill_ips(txn, *seed),
 
         Command::PutPolicy { text, author, expected_version, restores } => {
             policy::put(txn, text, author, *expected_version, *restores)
         }
-        Command::StartSshCheck(check) => ssh::start(txn, check),
-        Command::DecideSshCheck { auth_id, approve, by } => ssh::decide(txn, auth_id, *approve, by),
+        Command::StartSshCheck(check) => ssh_check::start(txn, check),
+        Command::DecideSshCheck { auth_id, approve, by } => ssh_check::decide(txn, auth_id, *approve, by),
         Command::Report(reports) => Ok(Done::Reports(session::report(txn, reports))),
         Command::CloseSessionsOf { replica, incarnation } => session::close_all_of(txn, *replica, *incarnation),
         Command::SetStanding { replica, incarnation, standing } => {
-            cluster::set_standing(txn, *replica, *incarnation, *standing)
+            replica::set_standing(txn, *replica, *incarnation, *standing)
         }
         Command::Probed(probes) => routes::probed(txn, probes),
-        Command::Import { content, sealed, with_policy, author } => {
-            import::import(txn, content, &import::ImportOptions { sealed, with_policy: *with_policy, author })
-        }
-        Command::AdoptKey { key, hash } => import::adopt_key(txn, key, *hash),
+        Command::Import { content, sealed, with_policy, author } => import::apply::import(
+            txn,
+            content,
+            &import::apply::ImportOptions { sealed, with_policy: *with_policy, author },
+        ),
+        Command::AdoptKey { key, hash } => import::apply::adopt_key(txn, key, *hash),
         Command::AdvanceCertificate { id, step } => certificate::advance(txn, id, step),
         Command::AdvanceInvitation { id, step } => invitation::advance(txn, id, step),
         Command::PutAcmeChallenge { node, digest, lifetime } => acme_challenge::put(txn, *node, digest, *lifetime),
-        Command::EditDns { edit } => dns::edit(txn, edit),
-        Command::EditLock { edit } => lock::edit(txn, edit),
-        Command::EditServices { edit } => services::edit(txn, edit),
+        Command::EditDns { edit } => dns::apply::edit(txn, edit),
+        Command::EditLock { edit } => lock::apply::edit(txn, edit),
+        Command::EditServices { edit } => service::apply::edit(txn, edit),
         Command::EditSettings { edit } => settings::edit(txn, edit),
         Command::ReportFileSettings { replica, values } => settings::report_file(txn, *replica, values),
         Command::EditFunnel { edit } => funnel::edit(txn, edit),
         Command::EditClientAccess { edit } => client_access::edit(txn, edit),
         Command::EditLogStream { edit } => log_stream::edit(txn, edit),
-        Command::EditWebhooks { edit } => webhooks::edit(txn, edit),
+        Command::EditWebhooks { edit } => webhook::apply::edit(txn, edit),
         Command::RecordEvents { events } => cluster_event::record(txn, events),
         Command::Tick => tick::tick(txn),
 
@@ -348,9 +309,10 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
         Command::Wake(edit) => return edit.apply(txn),
         Command::FunnelDomain(edit) => return edit.apply(txn),
         Command::Usage(report) => return Ok(report.apply(txn)),
-        Command::DelayWebhook { id, seconds } => return Ok(webhooks::delay(txn, *id, *seconds)),
+        Command::DelayWebhook { id, seconds } => return Ok(webhook::apply::delay(txn, *id, *seconds)),
         Command::NodeNote { node, note } => {
-            let subject = audit::Subject { text: note.subject.clone(), ..audit::Subject::node(txn, *node) };
+            let subject =
+                audit::event::Subject { text: note.subject.clone(), ..audit::event::Subject::node(txn, *node) };
             return Ok(Edited::audited(Done::Nothing, &note.action, subject, &note.detail));
         }
         Command::Salted { salt, edit, .. } => {
@@ -364,7 +326,7 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
             tailnets::apply::for_each(txn, &mut |txn| client_access::withdraw(txn, *replica, withdrawal));
             client_access::withdraw(txn, *replica, withdrawal)
         }
-        Command::ReportConditions { group, begun, ended } => alerts::report(txn, *group, begun, ended),
+        Command::ReportConditions { group, begun, ended } => alert::report(txn, *group, begun, ended),
         Command::ReportProviders(report) => provider::report(txn, report),
         Command::PermitTakeover { node, permit } => login::permit_takeover(txn, *node, permit),
         Command::FlagDuplicate { session } => session::flag_duplicate(txn, *session),

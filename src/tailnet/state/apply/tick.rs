@@ -1,17 +1,16 @@
 //! Time-based expiry.
 
-use super::super::bookkeeping::Clock;
-use super::super::table::{
-    ConsoleSessions, Incarnations, Invitations, Logins, RememberedRequests, SshApprovals, SshChecks,
-};
-use super::super::*;
-use super::acme_challenge;
+use super::Transaction;
 use super::dedupe::{IDEMPOTENCY_AGE, delete_outcomes};
-use super::disposable_keys;
-use super::invitation::INVITATION_KEPT;
-use super::keys::{self, REVOKED_KEPT};
-use super::nodes;
-use super::transaction::Transaction;
+use super::hooks::Features;
+use crate::bookkeeping::Clock;
+use crate::credential::{disposable_keys, keys};
+use crate::node::posture;
+use crate::table::{ConsoleSessions, Incarnations, Invitations, Logins, RememberedRequests, SshApprovals, SshChecks};
+use crate::{
+    Done, INVITATION_KEPT, Invitation, LEADER_TICK_INTERVAL, Outcome, REVOKED_KEPT, State, Time, acme_challenge, lock,
+    node, webhook,
+};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ pub(super) fn tick(txn: &mut Transaction) -> Outcome {
         txn.edit_node(node, |node| node.expired = true)?;
     }
     while let Some((_, node)) = txn.indexes.idle.get_min().filter(|(since, _)| idle_end(txn, *since) <= now).cloned() {
-        nodes::remove(txn, node);
+        node::apply::remove(txn, node);
     }
     while let Some((_, id)) = txn.indexes.login_deadline.get_min().filter(|(time, _)| *time <= now).cloned() {
         txn.delete::<Logins>(&id);
@@ -48,8 +47,8 @@ pub(super) fn tick(txn: &mut Transaction) -> Outcome {
         keys::delete_pre_auth_key(txn, id)?;
     }
     Features::expire(txn)?;
-    super::posture::expire(txn);
-    super::lock::expire_consent(txn);
+    posture::expire(txn);
+    lock::apply::expire_consent(txn);
     let is_due = |invitation: &&Arc<Invitation>| invitation.expires + INVITATION_KEPT <= now;
     let due: Vec<String> = txn.invitations().filter(is_due).map(|invitation| invitation.id.clone()).collect();
     due.iter().for_each(|id| txn.delete::<Invitations>(id));
@@ -83,8 +82,8 @@ pub(crate) fn next_due(state: &State) -> Option<Time> {
         ix.remembered_request.get_min().map(|(at, _)| *at + IDEMPOTENCY_AGE),
         Features::next_due(state),
         state.hosted.next_due(),
-        super::lock::next_due(state),
-        super::webhook_events::next_due(state),
+        lock::apply::next_due(state),
+        webhook::capture::next_due(state),
         // There are few invitations, so a scan is cheap.
         state.invitations().map(|invitation| invitation.expires + INVITATION_KEPT).min(),
         // Regular ticks make it possible to detect periods without a leader.

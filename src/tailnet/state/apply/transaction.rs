@@ -1,15 +1,19 @@
 //! The transaction through which a command reads and writes the state.
 
-use super::super::bookkeeping::{Clock, Counters};
-use super::super::table::{
+use super::undo_log::UndoLog;
+use crate::bookkeeping::{Clock, Counters};
+use crate::node::session::session_range;
+use crate::node::{former_names, names, routes};
+use crate::table::{
     ClockTable, CountersTable, Nodes, RefreshTokens, RowKey, Sessions, Table, stored_key, stored_value,
 };
-use super::super::tailnets::{Directory, HostedChanges};
-use super::super::view::session_range;
-use super::super::write_set::WriteSet;
-use super::super::*;
-use super::undo_log::UndoLog;
-use super::{dns, routes, service_hosts};
+use crate::tailnets::{Directory, HostedChanges};
+use crate::write_set::WriteSet;
+use crate::{
+    Actor, Applied, Caller, Change, Credential, LoginDecision, Node, NodeChange, NodeId, Origin, Outcome, Owner,
+    RefreshToken, Refused, Row, SshVerdict, State, TailnetId, Time, UserId, clock, dns, lock, migrate, service,
+    settings, sharing, table,
+};
 use serde::Serialize;
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -129,8 +133,8 @@ impl<'a> Transaction<'a> {
     fn advance_clock(&mut self) {
         let format = self.command_format();
         self.put::<ClockTable>((), self.clock);
-        super::clock::record_jump(self);
-        crate::migrate::convert(self, format);
+        clock::record_jump(self);
+        migrate::convert(self, format);
     }
 
     /// Returns the cluster's time for this command.
@@ -229,7 +233,7 @@ impl<'a> Transaction<'a> {
         let mut node = Node::clone(&old);
         edit(&mut node);
         if node.given_name != old.given_name {
-            super::former_names::remember(self, &old);
+            former_names::remember(self, &old);
         }
         self.put::<Nodes>(id, node);
         Ok(())
@@ -255,11 +259,15 @@ impl<'a> Transaction<'a> {
 
     /// Returns a label for a host name that is not reserved, and that no other node, service or DNS record uses.
     pub fn choose_name(&mut self, base: &str, owner: &Owner) -> String {
-        if self.is_former_holder(base, owner) && dns::is_only_target(self, base) && self.node_by_name(base).is_none() {
+        if self.is_former_holder(base, owner)
+            && dns::apply::is_only_target(self, base)
+            && self.node_by_name(base).is_none()
+        {
             return base.into();
         }
         let mut names = std::mem::take(&mut self.state.indexes.names);
-        let is_taken = |name: &str| self.indexes.node_by_name.contains_key(name) || dns::is_unavailable(self, name);
+        let is_taken =
+            |name: &str| self.indexes.node_by_name.contains_key(name) || dns::apply::is_unavailable(self, name);
         let mut name = names.choose(base, is_taken);
         // The cached suffixes apply to all owners, so they cannot skip these names.
         if self.is_name_withheld(&name, owner) {
@@ -359,9 +367,9 @@ impl<'a> Transaction<'a> {
 
     /// Elects primary routers and service hosts, and returns all writes and changes.
     fn settle(&mut self) -> (Vec<Write>, Vec<Change>) {
-        super::derived_settings::reconcile(self);
+        settings::derived::reconcile(self);
         routes::elect(self);
-        service_hosts::reconcile(self);
+        service::approvals::reconcile(self);
         let changes = self.changes();
         let encode = |record: Option<Arc<dyn StoredRecord>>| record.map(|record| record.value());
         let write = |(key, WrittenRecord { before, now })| Write { key, before: encode(before), after: encode(now) };
@@ -382,10 +390,10 @@ impl<'a> Transaction<'a> {
         changes.extend(rest);
         changes.extend(touched.lock.then_some(Change::LockChanged));
         changes.extend(touched.postures.iter().copied().map(Change::PostureChanged));
-        changes.extend(service_hosts::changes(self));
+        changes.extend(service::approvals::changes(self));
         let changes_dns = |change| {
-            dns::depends_on(self.context_before(), change, |id| self.record_before::<Nodes>(&id))
-                || dns::depends_on(self, change, |id| self.node(id).cloned())
+            dns::apply::depends_on(self.context_before(), change, |id| self.record_before::<Nodes>(&id))
+                || dns::apply::depends_on(self, change, |id| self.node(id).cloned())
         };
         if touched.dns || changes.iter().any(changes_dns) {
             changes.push(Change::DnsChanged);
@@ -456,7 +464,7 @@ impl<'a> Transaction<'a> {
             home_derp: old.hostinfo.preferred_derp.unwrap_or(0) != new.hostinfo.preferred_derp.unwrap_or(0),
             disco_key: old.disco_key != new.disco_key,
             key: (old.node_key, old.expiry, old.expired) != (new.node_key, new.expiry, new.expired)
-                || super::lock_nodes::has_new_signature(self, id),
+                || lock::nodes::has_new_signature(self, id),
             record: !same_record(old, new)
                 || (old.awaits_approval, before.is_authorized(old)) != (new.awaits_approval, self.is_authorized(new))
                 || (old.rejected, &old.rejected_routes) != (new.rejected, &new.rejected_routes)

@@ -3,8 +3,8 @@
 //! While a clone of the state exists, every write copies its path in each tree. Avoiding a clone per command lets the
 //! commands in a batch share those copies.
 
-use super::super::State;
-use super::super::table::Table;
+use crate::table::Table;
+use crate::{State, tailnets};
 use std::cell::OnceCell;
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ impl UndoLog {
     }
 
     /// Records the hosted tailnets before they are replaced.
-    pub fn add_hosted(&mut self, old: crate::tailnets::Directory) {
+    pub fn add_hosted(&mut self, old: tailnets::Directory) {
         // The first record is undone last, so later ones would have no effect.
         if self.before.get().is_none() && !std::mem::replace(&mut self.has_hosted, true) {
             self.writes.push(Box::new(move |state| *state.hosted = old.clone()));

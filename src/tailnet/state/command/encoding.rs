@@ -1,7 +1,7 @@
 //! Stores an [`Envelope`] in the form that every release reads: its tailnet and caller are wrappers around the command,
 //! and are left out when they have their default values.
 
-use crate::*;
+use crate::{AuditValues, Caller, Command, Credential, Envelope, OperatorAccess, Proposal, TailnetId, people, table};
 use serde::de::value::{EnumAccessDeserializer, StrDeserializer};
 use serde::de::{DeserializeSeed, EnumAccess, Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -10,7 +10,7 @@ use strum::VariantNames;
 /// How a command is stored, and what is added to its own effect.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// Stored without a wrapper. Its audit entry is derived from the command, in `apply/audit.rs`.
+    /// Stored without a wrapper. Its audit entry is derived from the command, in `audit/event.rs`.
     Bare,
     /// Stored in [`Wrapper::Edit`]. Its module returns the audit entry.
     Edit,

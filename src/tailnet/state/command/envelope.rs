@@ -1,6 +1,6 @@
 //! The unit of the log: a command, the tailnet that it applies to, and its caller.
 
-use crate::*;
+use crate::{AuditAuthor, AuditValues, Command, Credential, TailnetId, people};
 
 /// A command with everything that decides whether it may be applied.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,18 +4,21 @@
 //! The matches have no wildcard arms, so a new command does not compile until it is classified.
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 
-use crate::features::people::PeopleEdit;
-use crate::features::people::access::AccessEdit;
-use crate::features::people::accounts::AccountEdit;
-use crate::features::people::directory::DirectoryEdit;
-use crate::features::people::invites::InviteEdit;
-use crate::features::sharing::ShareEdit;
-use crate::features::trash::TrashEdit;
+use crate::Urgency::{Deferrable, Revocation, Upkeep};
+use crate::people::PeopleEdit;
+use crate::people::access::AccessEdit;
+use crate::people::accounts::AccountEdit;
+use crate::people::directory::DirectoryEdit;
+use crate::people::invites::InviteEdit;
+use crate::sharing::ShareEdit;
 #[allow(clippy::disallowed_types, reason = "a command is classified in its own tailnet")]
 use crate::tailnets::AcrossTailnets;
 use crate::tailnets::TailnetEdit;
-use crate::*;
-use Urgency::{Deferrable, Revocation, Upkeep};
+use crate::trash::TrashEdit;
+use crate::{
+    Command, ConsoleSession, ConsoleSessionKind, DnsEdit, Envelope, Expiry, FederationEdit, HostDecision, Node, Owner,
+    Role, ServiceEdit, State, UserAccess, UserId, WebhookEdit, people,
+};
 
 /// The number of client reports that cost as much as one write.
 const REPORTS_PER_WRITE: usize = 32;

@@ -1,6 +1,6 @@
 //! Errors in DNS names and record values.
 
-use super::RecordData;
+use crate::RecordData;
 
 /// An invalid domain name or record value.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]

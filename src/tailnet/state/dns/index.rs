@@ -1,7 +1,7 @@
 //! Combines the stored DNS rows into one view, and tracks which names they use.
 
-use super::{DnsRecord, ManagedDns};
 use crate::ordered::OrdMap;
+use crate::{DnsRecord, ManagedDns};
 use std::sync::Arc;
 
 /// The data derived from the DNS tables.

@@ -1,7 +1,6 @@
 //! Validates changes to tailnet lock.
 
-use super::{LockConsent, LockEdit, MAX_APPENDED_ENTRIES, MAX_STAGED_SIGNATURES};
-use crate::{NodeId, Refused, State, Time};
+use crate::{LockConsent, LockEdit, MAX_APPENDED_ENTRIES, MAX_STAGED_SIGNATURES, NodeId, Refused, State, Time};
 use quorumscale_tailcfg::NodeKey;
 use quorumscale_tka::{Aum, AumHash, LockKey, Log, LogError, NodeKeySignature};
 use serde::{Deserialize, Serialize};

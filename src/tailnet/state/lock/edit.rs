@@ -1,7 +1,6 @@
 //! The commands of tailnet lock.
 
-use super::LockCredentials;
-use crate::NodeId;
+use crate::{LockCredentials, NodeId};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use quorumscale_tka::{Aum, AumHash, Disablement, NodeKeySignature};
 use serde::{Deserialize, Serialize};
@@ -14,7 +13,7 @@ pub const MAX_APPENDED_ENTRIES: usize = 2000;
 /// A change to tailnet lock. In a client's request, `node` is the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LockEdit {
-    /// Stores a [`LockConsent`](super::LockConsent), and cancels any initialization under an earlier one.
+    /// Stores a [`LockConsent`](crate::LockConsent), and cancels any initialization under an earlier one.
     AllowInit { node: Option<NodeId>, by: String },
     /// Deletes the consent, and cancels any initialization.
     RevokeInit,

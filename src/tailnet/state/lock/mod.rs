@@ -17,10 +17,12 @@
 //! Signatures have their own table, so endpoint updates don't rewrite them. They are indexed by signer, so counting the
 //! locked-out nodes needs no scan.
 
+pub(crate) mod apply;
+pub(crate) mod audit;
 mod check;
 mod edit;
 pub(crate) mod index;
-mod nodes;
+pub(crate) mod nodes;
 
 pub use check::LockRefusal;
 pub use edit::{LockEdit, MAX_APPENDED_ENTRIES, MAX_STAGED_SIGNATURES};

@@ -1,6 +1,8 @@
 //! The nodes' lock keys and signatures. They have their own tables, so that endpoint updates don't rewrite them.
 
-use crate::{Node, NodeId, State};
+use crate::apply::Transaction;
+use crate::table::{LockKeys, NodeSignatures};
+use crate::{Command, Done, Node, NodeId, State};
 use quorumscale_tka::{LockKey, NodeKeySignature};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -28,7 +30,7 @@ impl LockCredentials {
 }
 
 impl State {
-    /// Returns true if [`LockEdit::Present`](super::LockEdit::Present) would change anything.
+    /// Returns true if [`LockEdit::Present`](crate::LockEdit::Present) would change anything.
     pub fn has_new_lock_credentials(&self, node: &Node, credentials: &LockCredentials) -> bool {
         credentials.key.is_some_and(|key| self.lock_key(node.id) != Some(key))
             || credentials.signature.as_ref().is_some_and(|signature| self.accepts_own_signature(node, signature))
@@ -108,4 +110,65 @@ impl State {
     pub fn signature_count(&self, signer: &LockKey) -> usize {
         self.indexes.lock.signed_by.get(signer).map_or(0, |nodes| nodes.len())
     }
+}
+
+/// Deletes the signatures of the node keys that a command replaced, and stores the credentials of a login.
+pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: &Done) {
+    if !txn.tables.node_signatures.is_empty() {
+        for id in txn.touched_nodes() {
+            if txn.node_signature(id).map(NodeKeySignature::node_key) != txn.node(id).map(|node| node.node_key) {
+                txn.delete::<NodeSignatures>(&id);
+            }
+        }
+    }
+    match (command, done) {
+        (Some(Command::RegisterWithKey { registration, .. }), Done::Node(id)) => {
+            put_credentials(txn, *id, &registration.lock)
+        }
+        (Some(Command::ApproveLogin { auth_id, .. }), Done::Node(id)) => {
+            let credentials = txn.login(auth_id).map(|login| login.lock.clone()).unwrap_or_default();
+            put_credentials(txn, *id, &credentials);
+        }
+        _ => {}
+    }
+}
+
+/// Stores a node's own credentials. An unusable signature does not fail the login: the node joins locked out, and an
+/// admin can then sign it.
+pub(crate) fn put_credentials(txn: &mut Transaction, id: NodeId, credentials: &LockCredentials) {
+    if let Some(key) = credentials.key {
+        txn.put::<LockKeys>(id, key);
+    }
+    if let Some(signature) = &credentials.signature
+        && txn.node(id).is_some_and(|node| txn.accepts_own_signature(node, signature))
+    {
+        put_signature(txn, signature);
+    }
+}
+
+/// Stores a signature if a node has the signed key.
+pub(crate) fn put_signature(txn: &mut Transaction, signature: &NodeKeySignature) {
+    let Some(id) = txn.node_by_key(&signature.node_key()).map(|node| node.id) else { return };
+    txn.put::<NodeSignatures>(id, signature.clone());
+    txn.touch_node(id);
+}
+
+/// Deletes all signatures without notifying peers, which ignore signatures while the lock is off.
+pub(crate) fn delete_signatures(txn: &mut Transaction) {
+    for (id, _) in txn.tables.node_signatures.clone().iter() {
+        txn.delete::<NodeSignatures>(&id);
+    }
+}
+
+/// Returns true if this command gave the node a different signature.
+pub(crate) fn has_new_signature(txn: &Transaction, id: NodeId) -> bool {
+    txn.touched().signatures.contains(&id) && txn.node_signature(id).is_some()
+}
+
+/// Returns true if an existing node was locked out before this command.
+pub(crate) fn was_locked_out(txn: &Transaction, id: NodeId) -> bool {
+    if txn.touched().lock {
+        return txn.before().is_locked_out(id);
+    }
+    txn.lock_log().is_some() && !txn.record_before::<NodeSignatures>(&id).is_some_and(|old| txn.trusts_signer_of(&old))
 }

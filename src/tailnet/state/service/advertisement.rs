@@ -3,15 +3,14 @@
 //! A node's `Hostinfo` has only a hash of its services. When that hash differs from the stored one, the replica that
 //! has the node's stream requests the list (`server/services/collector.rs`).
 
-use super::{ServiceName, ServicePort};
-use crate::{Node, NodeId, Owner, State};
+use crate::{MAX_SERVICES, Node, NodeId, Owner, ServiceName, ServicePort, State};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The maximum number of services in one node's advertisement.
-pub const MAX_ADVERTISED_SERVICES: usize = super::MAX_SERVICES;
+pub const MAX_ADVERTISED_SERVICES: usize = MAX_SERVICES;
 /// The maximum number of ports or port ranges that a node advertises for one service.
 pub const MAX_ADVERTISED_PORTS: usize = 128;
 

@@ -1,7 +1,8 @@
 //! The changes that [`Command::EditServices`](crate::Command::EditServices) makes, and the reasons for rejecting them.
 
-use super::{Advertisement, MAX_SERVICE_HOSTS, MAX_SERVICES, ServiceError, ServiceName, ServiceSpec};
-use crate::{AcmeDigest, NodeId, Owner};
+use crate::{
+    AcmeDigest, Advertisement, MAX_SERVICE_HOSTS, MAX_SERVICES, NodeId, Owner, ServiceError, ServiceName, ServiceSpec,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

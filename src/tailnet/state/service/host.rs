@@ -1,7 +1,6 @@
 //! The approval and health of the nodes that host a service.
 
-use super::{Service, ServiceName};
-use crate::{NodeId, State};
+use crate::{Authorized, NodeId, Service, ServiceName, State};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -112,7 +111,7 @@ impl State {
         self.authorized(node).map_or(HostHealth::NoAccess, |host| self.health_of_approved(service, host))
     }
 
-    fn health_of_approved(&self, service: &Service, host: crate::Authorized) -> HostHealth {
+    fn health_of_approved(&self, service: &Service, host: Authorized) -> HostHealth {
         let node = host.id;
         match self.advertised_service(node, &service.name) {
             None => HostHealth::NotAdvertised,

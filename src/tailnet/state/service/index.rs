@@ -1,9 +1,9 @@
 //! The indexes of the service tables.
 
-use super::{Advertisement, Approvals, Service, ServiceName};
-use crate::NodeId;
+use super::Approvals;
 use crate::index::Indexes;
 use crate::ordered::{OrdMap, OrdSet};
+use crate::{Advertisement, NodeId, Service, ServiceName};
 use std::net::IpAddr;
 use std::ops::Range;
 

@@ -10,6 +10,8 @@
 //! | `index` | lookups by address and by node |
 
 mod advertisement;
+pub(crate) mod apply;
+pub(crate) mod approvals;
 mod edit;
 mod host;
 pub(super) mod index;
@@ -25,8 +27,8 @@ pub use name::ServiceName;
 pub use ports::{MAX_SERVICE_PORTS, ServicePort, ServicePorts};
 pub use routing::{ServiceClient, ServiceRouting};
 
-use super::{State, Tag, Time};
 use crate::ordered::OrdMap;
+use crate::{State, Tag, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -1,7 +1,8 @@
 //! Service names.
 
-use super::{ServiceError, excerpt};
-use crate::names;
+use super::excerpt;
+use crate::ServiceError;
+use crate::node::names;
 use crate::table::RowKey;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;

@@ -1,6 +1,7 @@
 //! The ports that a service requires and that a host serves.
 
-use super::{ServiceError, excerpt};
+use super::excerpt;
+use crate::ServiceError;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -14,9 +14,8 @@
 //! tables. At that limit, a host that joins only receives the clients of hosts that fail, until an admin rebalances the
 //! service, which replaces all tables with one.
 
-use super::{HostHealth, Service, ServiceName};
-use crate::addresses::mix;
-use crate::{NodeId, State};
+use crate::node::addresses::mix;
+use crate::{HostHealth, NodeId, Service, ServiceName, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;

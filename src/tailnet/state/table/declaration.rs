@@ -1,7 +1,11 @@
 //! The vocabulary of the tables' declarations.
 
-use super::*;
-use crate::apply::{Transaction, audit_detail};
+use super::{
+    ApiKeys, Directories, Logins, Nodes, PreAuthKeys, Replicas, RowKey, Services, Sessions, Table, Users, Webhooks,
+    stored_value,
+};
+use crate::apply::Transaction;
+use crate::{AuditChange, AuditTarget, NodeId, State, UserId, audit};
 use serde_json::Value;
 use std::marker::PhantomData;
 
@@ -125,7 +129,7 @@ impl<T: Table> Of<T> {
 
     /// `fields` returns an object with a row's audited fields, and without secrets.
     pub fn audited(target: fn(&T::Key) -> AuditTarget, fields: fn(&T::Key, &T::Record) -> Value) -> Option<Audit> {
-        Some(Box::new(move |txn| audit_detail::compare::<T>(txn, target, fields)))
+        Some(Box::new(move |txn| audit::changes::compare::<T>(txn, target, fields)))
     }
 
     /// Each row belongs to the parent with the same key.

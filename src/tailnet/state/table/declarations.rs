@@ -3,10 +3,35 @@
 //!
 //! These decide the outcome of commands, so a change to an existing declaration needs `State::has_current_rules`.
 
-use super::declaration::{Export::*, Of, OnDelete::*, OnMerge::*, OnNewOwner::*, OnTrash::*, Parent, Quota::*};
-use super::*;
-use crate::AuditTarget as Target;
-use crate::apply::audit_fields as fields;
+use super::declaration::Export::{Adjusted, Local, Portable};
+use super::declaration::OnDelete::{Cascade, Handled, Stays};
+use super::declaration::OnMerge::{Combined, Moved};
+use super::declaration::OnNewOwner::{Cleared, Kept};
+use super::declaration::OnTrash::{Lost, Rechecked, Restored};
+use super::declaration::Quota::{Counted, Exempt};
+use super::declaration::{Declaration, Declared, Of, Parent};
+use super::{
+    AbsenceClock, AbsentSince, Accounts, AcmeChallengeTable, Advertisements, ApiKeyOwners, ApiKeys, AttemptedAlerts,
+    AuditDetails, AuditTable, AuthKeyCreators, AuthKeyUses, Certificates, ClientUpdateTable, ClockHistoryTable,
+    ClockTable, ClusterEvents, Conditions, ConfiguredDnsNames, ConsoleSessions, CountersTable, DailyUsage, Directories,
+    DirectoryGroups, DirectoryUsers, DnsRecords, DnsTable, DuplicateSessions, FederatedIdentities, FileSettingsTable,
+    FormerLockEntries, FormerLocks, FormerNames, FormerUrlNodes, FormerUrls, ForwardingReportTable, FunnelDomains,
+    FunnelTable, Guests, HourlyUsage, IdTokenKeyTable, ImpliedRoutes, Imports, Incarnations, IngressNodes,
+    IngressReports, Invitations, Issuances, LockActivationTable, LockConsentTable, LockEntries, LockKeys,
+    LogObjectTime, LogStreamTable, LoginRetryDeadlines, Logins, NodeSignatures, Nodes, OauthClientUpdates,
+    OauthClients, OfflineAlerts, OnlineSince, Outbox, PendingLinks, People, PodReplicas, PolicyHistory, PolicyTable,
+    PostureAttributeTable, PreAuthKeys, Primaries, ProviderTable, PublicAddresses, ReceivedShares, RefreshTokens,
+    RememberedRequests, ReplicaAccessTable, Replicas, Requests, Reservations, RestorationTable, RetiredRelays,
+    RetiredTags, ServerKeysTable, ServiceApprovals, ServiceRoutings, Services, Sessions, SettingsTable,
+    SettingsVersion, Shares, SignInBuckets, SshApprovals, SshChecks, StaleMaps, StoredSettings, StrandedClients,
+    SupersededLogins, Table, TaggedNodeCreators, TailnetTable, TakeoverPermits, TrashItems, TrashLimitsTable,
+    UserApproval, UserInvites, Users, VirtualIpTable, WakeAddresses, WebhookAlerts, WebhookAttempts, WebhookEvents,
+    WebhookQueues, Webhooks, Withdrawals,
+};
+use crate::{
+    ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, audit, funnel_domains,
+    people, setting_references, sharing, trash,
+};
 use serde_json::json;
 
 macro_rules! declare {
@@ -49,7 +74,7 @@ declare! {
     HourlyUsage: Exempt, Local, unaudited(), [];
     DailyUsage: Exempt, Local, unaudited(), [];
     PodReplicas: Counted, Local, audited(|pod| feature("pod", *pod), |_, it| json!({"replica": it.replica})), [];
-    Invitations: Counted, Local, audited(|_| Target::Tailnet, fields::replica_invitation), [];
+    Invitations: Counted, Local, audited(|_| Target::Tailnet, audit::fields::replica_invitation), [];
     Certificates: Counted, Local, unaudited(), [];
     VirtualIpTable: Counted, Local, unaudited(), [];
     ClusterEvents: Counted, Local, unaudited(), [];
@@ -65,10 +90,10 @@ declare! {
     IngressReports: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
 
     // Settings, policy and DNS
-    TailnetTable: Counted, Adjusted, audited(|()| Target::Tailnet, fields::tailnet), [];
+    TailnetTable: Counted, Adjusted, audited(|()| Target::Tailnet, audit::fields::tailnet), [];
     SettingsTable: Counted, Portable,
         audited(|()| Target::Settings, |(), it| json!({"dns.base_domain": it.base_domain})), [];
-    StoredSettings: Counted, Portable, audited(|_| Target::Settings, |key, it| json!({key: fields::setting(&it.value)})), [
+    StoredSettings: Counted, Portable, audited(|_| Target::Settings, |key, it| json!({key: audit::fields::setting(&it.value)})), [
         on_merge(setting_references::follow_merge),
     ];
     SettingsVersion: Counted, Portable, unaudited(), [];
@@ -78,31 +103,31 @@ declare! {
     PolicyTable: Counted, Portable, audited(|()| Target::Policy, |(), it| json!({"version": it.version})), [];
     PolicyHistory: Exempt, Portable, unaudited(), [];
     RetiredTags: Counted, Portable, unaudited(), [];
-    DnsTable: Counted, Portable, audited(|()| Target::Settings, |(), it| fields::nameservers(it)), [];
+    DnsTable: Counted, Portable, audited(|()| Target::Settings, |(), it| audit::fields::nameservers(it)), [];
     DnsRecords: Counted, Portable, audited(|_| Target::Dns, |_, it| json!({it.name.to_string(): it.data})), [];
     ConfiguredDnsNames: Counted, Portable, unaudited(), [];
     Reservations: Counted, Portable, audited(|_| Target::Addresses, |net, it| json!({net.to_string(): it.comment})), [];
 
     // People
-    Users: Counted, Portable, audited(user, |_, it| fields::user(it)), [];
-    People: Exempt, Portable, audited(user, fields::person), [of_user(Cascade, Rechecked, Combined)];
-    Accounts: Counted, Portable, audited(user, fields::account), [of_user(Cascade, Lost, Moved)];
+    Users: Counted, Portable, audited(user, |_, it| audit::fields::user(it)), [];
+    People: Exempt, Portable, audited(user, audit::fields::person), [of_user(Cascade, Rechecked, Combined)];
+    Accounts: Counted, Portable, audited(user, audit::fields::account), [of_user(Cascade, Lost, Moved)];
     // Without its token, the identity provider could no longer end a restored user's access.
     RefreshTokens: Counted, Portable, unaudited(), [of_user(Cascade, Restored, Moved)];
-    UserInvites: Counted, Portable, audited(|_| Target::Tailnet, fields::invitation), [
+    UserInvites: Counted, Portable, audited(|_| Target::Tailnet, audit::fields::invitation), [
         refers(Parent::User, Handled, |_, it| vec![it.user]),
         names_user(Stays, |it| it.inviter.as_mut()),
     ];
     PendingLinks: Exempt, Portable, unaudited(), [];
     SignInBuckets: Exempt, Portable, unaudited(), [];
-    Directories: Counted, Portable, audited(|_| Target::Tailnet, |domain, it| fields::directory(domain, it)), [
+    Directories: Counted, Portable, audited(|_| Target::Tailnet, |domain, it| audit::fields::directory(domain, it)), [
         names_user(Stays, |it| it.creator.as_mut()),
     ];
-    DirectoryUsers: Counted, Portable, audited(user, fields::directory_user), [
+    DirectoryUsers: Counted, Portable, audited(user, audit::fields::directory_user), [
         of_user(Handled, Restored, Moved),
         refers(Parent::Directory, Handled, |_, it| vec![it.domain.clone()]),
     ];
-    DirectoryGroups: Counted, Portable, audited(|id| feature("scim-group", *id), fields::directory_group), [
+    DirectoryGroups: Counted, Portable, audited(|id| feature("scim-group", *id), audit::fields::directory_group), [
         refers(Parent::Directory, Handled, |_, it| vec![it.domain.clone()]),
     ];
 
@@ -111,16 +136,16 @@ declare! {
         refers(Parent::User, Stays, |_, it| it.people.iter().copied().collect()),
         on_merge(people::issuance::follow_merge),
     ];
-    PreAuthKeys: Counted, Portable, audited(|id| Target::AuthKey(*id), |_, it| fields::auth_key(it)), [
+    PreAuthKeys: Counted, Portable, audited(|id| Target::AuthKey(*id), |_, it| audit::fields::auth_key(it)), [
         names_user(Handled, |it| it.owner.user_mut()),
         names_user(Stays, |it| it.note.creator.as_mut()),
     ];
     AuthKeyUses: Counted, Portable, unaudited(), [part_of(Parent::AuthKey, Cascade)];
-    AuthKeyCreators: Counted, Portable, audited(|id| Target::AuthKey(AuthKeyId(*id)), fields::creator), [
+    AuthKeyCreators: Counted, Portable, audited(|id| Target::AuthKey(AuthKeyId(*id)), audit::fields::creator), [
         part_of(Parent::AuthKey, Cascade),
         names_user(Stays, |user| Some(user)),
     ];
-    ApiKeys: Counted, Portable, audited(|id| Target::ApiKey(*id), |_, it| fields::api_key(it)), [
+    ApiKeys: Counted, Portable, audited(|id| Target::ApiKey(*id), |_, it| audit::fields::api_key(it)), [
         names_user(Stays, |it| it.user.as_mut()),
     ];
     ApiKeyOwners: Counted, Portable,
@@ -128,15 +153,15 @@ declare! {
         part_of(Parent::ApiKey, Cascade),
         names_user(Stays, |user| Some(user)),
     ];
-    OauthClients: Counted, Portable, audited(|id| Target::Client(id.clone()), |_, it| fields::oauth_client(it)), [
+    OauthClients: Counted, Portable, audited(|id| Target::Client(id.clone()), |_, it| audit::fields::oauth_client(it)), [
         names_user(Stays, |it| it.note.creator.as_mut()),
     ];
     OauthClientUpdates: Counted, Portable, unaudited(), [];
     FederatedIdentities: Counted, Portable,
-        audited(|id| Target::Client(id.clone()), |_, it| fields::federated_identity(it)), [
+        audited(|id| Target::Client(id.clone()), |_, it| audit::fields::federated_identity(it)), [
         names_user(Stays, |it| it.creator.as_mut()),
     ];
-    ConsoleSessions: Exempt, Portable, audited(|id| Target::Session(id.clone()), |_, it| fields::session(it)), [
+    ConsoleSessions: Exempt, Portable, audited(|id| Target::Session(id.clone()), |_, it| audit::fields::session(it)), [
         refers(Parent::User, Handled, |_, it| match it.kind {
             ConsoleSessionKind::Member(user) => vec![user],
             ConsoleSessionKind::Link | ConsoleSessionKind::Browser => vec![],
@@ -145,16 +170,16 @@ declare! {
     IdTokenKeyTable: Counted, Portable, audited(|()| Target::Tailnet, |(), it| json!({"idTokenKey": it.id})), [];
 
     // Nodes. A merge transfers them one by one, because each needs a check.
-    Nodes: Counted, Adjusted, audited(node, |_, it| fields::node(it)), [
+    Nodes: Counted, Adjusted, audited(node, |_, it| audit::fields::node(it)), [
         refers(Parent::User, Handled, |_, it| if let Owner::User(user) = it.owner { vec![user] } else { vec![] }),
         refers(Parent::AuthKey, Handled, |_, it| Vec::from_iter(it.auth_key)),
     ];
-    TaggedNodeCreators: Counted, Portable, audited(node, fields::creator), [
+    TaggedNodeCreators: Counted, Portable, audited(node, audit::fields::creator), [
         of_node(Cascade, Restored, Kept),
         names_user(Stays, |user| Some(user)),
     ];
     // A transfer or another owner's login clears these. New tags from an admin don't.
-    PostureAttributeTable: Counted, Portable, audited(node, |_, it| fields::attributes(it)), [
+    PostureAttributeTable: Counted, Portable, audited(node, |_, it| audit::fields::attributes(it)), [
         of_node(Cascade, Rechecked, Kept),
     ];
     ImpliedRoutes: Counted, Portable, unaudited(), [of_node(Cascade, Rechecked, Kept)];
@@ -188,8 +213,8 @@ declare! {
     SshApprovals: Counted, Portable, unaudited(), [refers(Parent::Node, Stays, |(from, to), _| vec![*from, *to])];
 
     // Services
-    Services: Counted, Portable, audited(|name| Target::Service(name.clone()), |_, it| fields::service(it)), [];
-    ServiceApprovals: Counted, Portable, audited(|name| Target::Service(name.clone()), fields::hosts), [
+    Services: Counted, Portable, audited(|name| Target::Service(name.clone()), |_, it| audit::fields::service(it)), [];
+    ServiceApprovals: Counted, Portable, audited(|name| Target::Service(name.clone()), audit::fields::hosts), [
         part_of(Parent::Service, Handled),
         refers(Parent::Node, Handled, |_, hosts| hosts.keys().copied().collect()),
     ];
@@ -197,7 +222,7 @@ declare! {
     Advertisements: Counted, Portable, unaudited(), [of_node(Handled, Lost, Kept)];
 
     // Tailnet lock
-    LockConsentTable: Counted, Portable, audited(|()| Target::Tailnet, fields::lock_consent), [
+    LockConsentTable: Counted, Portable, audited(|()| Target::Tailnet, audit::fields::lock_consent), [
         decided_for(Stays, |it| Vec::from_iter(it.node), |txn, key| txn.delete::<LockConsentTable>(key)),
     ];
     LockActivationTable: Counted, Portable, audited(|()| Target::Tailnet, |(), _| json!({"lock": true})), [];
@@ -212,18 +237,18 @@ declare! {
     FormerLockEntries: Counted, Portable, unaudited(), [];
 
     // Sharing
-    Shares: Counted, Portable, audited(|id| feature("share", *id), fields::share), [
+    Shares: Counted, Portable, audited(|id| feature("share", *id), audit::fields::share), [
         decided_for(Handled, |it| vec![it.terms.node], |txn, id| sharing::revoke(txn, *id)),
         names_user(Stays, |it| it.terms.sharer.as_mut()),
     ];
-    ReceivedShares: Counted, Portable, audited(|(_, user)| Target::User(UserId(*user)), fields::received_share), [
+    ReceivedShares: Counted, Portable, audited(|(_, user)| Target::User(UserId(*user)), audit::fields::received_share), [
         refers(Parent::User, Handled, |_, it| vec![it.user]),
         on_merge(sharing::follow_merge),
     ];
     Guests: Counted, Portable, unaudited(), [];
 
     // Deliveries
-    Webhooks: Counted, Portable, audited(|id| Target::Webhook(*id), |_, it| fields::webhook(it)), [];
+    Webhooks: Counted, Portable, audited(|id| Target::Webhook(*id), |_, it| audit::fields::webhook(it)), [];
     WebhookQueues: Exempt, Portable, unaudited(), [part_of(Parent::Webhook, Cascade)];
     WebhookAttempts: Counted, Portable, unaudited(), [part_of(Parent::Webhook, Cascade)];
     AttemptedAlerts: Counted, Portable, unaudited(), [part_of(Parent::Webhook, Cascade)];
@@ -231,7 +256,7 @@ declare! {
     WebhookAlerts: Counted, Portable, unaudited(), [refers(Parent::Webhook, Handled, |(id, _), _| vec![*id])];
     Outbox: Exempt, Local, unaudited(), [];
     Conditions: Counted, Portable, unaudited(), [];
-    LogStreamTable: Counted, Adjusted, audited(|()| Target::Tailnet, fields::log_stream), [];
+    LogStreamTable: Counted, Adjusted, audited(|()| Target::Tailnet, audit::fields::log_stream), [];
     LogObjectTime: Counted, Portable, unaudited(), [];
 }
 

@@ -1,8 +1,14 @@
 //! Carries out the tables' declarations.
 
-use super::declaration::*;
-use super::*;
+use super::RowKey;
+use super::declaration::{Declaration, Link, OnDelete, OnTrash, Parent, Part};
+use super::declarations;
+use super::{
+    ApiKeys, Directories, Logins, Nodes, PreAuthKeys, Replicas, Services, Sessions, Table, Tables, Users, Webhooks,
+    kind,
+};
 use crate::apply::Transaction;
+use crate::{Owner, State, UserId, people};
 use std::sync::LazyLock;
 
 /// Sorted by number.

@@ -10,18 +10,31 @@ mod row_key;
 
 pub(crate) use row_key::RowKey;
 
-use super::bookkeeping::{Clock, Counters, Incarnation, RememberedRequest};
-use super::changed_keys::ChangedKeys;
-use super::index::{self, Indexes};
-use super::view::{LoadError, Row, State};
-use super::write_set::{self, WriteSet};
-use super::*;
+use crate::bookkeeping::{Clock, Counters, Incarnation, RememberedRequest};
+use crate::changed_keys::ChangedKeys;
+use crate::index::Indexes;
+use crate::node::{client_update, former_names, posture};
 use crate::ordered::OrdMap;
+use crate::user::provider_registry;
+use crate::write_set::WriteSet;
+use crate::{
+    AcmeChallenges, Advertisement, Alert, AlertKind, ApiKey, ApiKeyId, AuditRecord, AuthId, AuthKeyId, Certificate,
+    CertificateId, ClusterEvent, ConsoleSession, DnsRecord, FederatedIdentity, FormerLock, FunnelActivation,
+    IdTokenKey, Imported, IngressReport, Invitation, LoadError, LockActivation, LockConsent, LogStream, ManagedDns,
+    Node, NodeId, OauthClient, Outcome, PendingLogin, PodReplica, PolicyText, PreAuthKey, RefreshToken, Replica,
+    ReplicaAccess, ReplicaId, Reservation, Row, ServerKeys, Service, ServiceName, ServiceRouting, SessionId, Settings,
+    SshApproval, SshCheck, State, TakeoverPermit, Time, User, UserId, VirtualIpLease, Webhook, WebhookAttempt,
+    WebhookEvent, WebhookQueue, Withdrawal, absence, audit, clock, funnel_domains, index, joining, lock, outbox,
+    people, restoration, retired_relays, service, settings, sharing, tailnets, trash, wake, webhook, write_set,
+};
 use declaration::{Declaration, Declared};
 use ipnet::IpNet;
+use quorumscale_tka as tka;
+use quorumscale_tka;
 use quorumscale_util::id_map::IdMap;
 use quorumscale_util::small_map::SmallMap;
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::borrow::Borrow;
 use std::sync::Arc;
 
@@ -218,7 +231,7 @@ tables! {
     39 ClusterEvents cluster_events: ByKey<u64, ClusterEvent>, index::none, write_set::none;
     40 StoredSettings stored_settings: ByKey<String, settings::StoredSetting>, index::none, write_set::none;
     41 SettingsVersion settings_version: Single<(), u64>, index::none, write_set::stored_settings;
-    42 FileSettingsTable file_settings: Few<ReplicaId, settings_drift::FileReport>, index::none, write_set::none;
+    42 FileSettingsTable file_settings: Few<ReplicaId, settings::drift::FileReport>, index::none, write_set::none;
     43 LoginRetryDeadlines login_retry_deadlines: ById<NodeId, Time>, index::none, write_set::none;
     48 Webhooks webhooks: Few<u64, Webhook>, index::none, write_set::none;
     49 WebhookQueues webhook_queues: Few<u64, WebhookQueue>, index::none, write_set::none;
@@ -249,7 +262,7 @@ tables! {
     79 FunnelTable funnel: Single<(), FunnelActivation>, index::none, write_set::funnel;
     80 IngressNodes ingress_nodes: Few<ReplicaId, NodeId>, index::none, write_set::funnel;
     81 IngressReports ingress_reports: Few<ReplicaId, IngressReport>, index::none, write_set::funnel;
-    82 ClockHistoryTable clock_history: Single<(), clock_history::ClockHistory>, index::none, write_set::none;
+    82 ClockHistoryTable clock_history: Single<(), clock::ClockHistory>, index::none, write_set::none;
     83 Withdrawals withdrawals: Few<ReplicaId, Withdrawal>, index::none, write_set::replica;
     84 WebhookAlerts webhook_alerts: ByKey<(u64, u64), Alert>, index::none, write_set::none;
     85 AttemptedAlerts attempted_alerts: Few<u64, Vec<(u64, AlertKind)>>, index::none, write_set::none;
@@ -262,7 +275,7 @@ tables! {
     92 ProviderTable providers: Single<(), provider_registry::ProviderRegistry>, index::none, write_set::none;
     93 RetiredTags retired_tags: ByKey<String, AuthKeyId>, index::none, write_set::none;
     94 FormerNames former_names: ByKey<String, former_names::FormerName>, former_names::reindex, write_set::none;
-    95 AuditDetails audit_details: ByKey<u64, audit_detail::AuditDetail>, audit_detail::reindex, write_set::none;
+    95 AuditDetails audit_details: ByKey<u64, audit::detail::AuditDetail>, audit::detail::reindex, write_set::none;
     96 PublicAddresses public_addresses: ById<NodeId, std::net::IpAddr>, index::none, write_set::posture;
     97 ImpliedRoutes implied_routes: ById<NodeId, IpNet>, index::none, write_set::none;
     98 TrashItems trash: ByKey<(u64, u64), trash::TrashItem>, trash::reindex, write_set::none;

@@ -1,6 +1,6 @@
 //! The encoding of keys.
 
-use crate::*;
+use crate::{ApiKeyId, AuthId, AuthKeyId, CertificateId, NodeId, ReplicaId, SessionId, UserId};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
 /// A key with an order-preserving encoding.
@@ -149,7 +149,7 @@ impl RowKey for IpNet {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::table::stored_value;
+    use table::stored_value;
 
     fn round_trip<K: RowKey + std::fmt::Debug>(keys: &[K]) {
         let stored: Vec<Vec<u8>> = keys

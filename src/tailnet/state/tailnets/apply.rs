@@ -1,15 +1,19 @@
 //! Runs commands in hosted tailnets.
 
 use super::directory::stored_key;
-use super::{Claim, SettingScope, TailnetId};
-use crate::apply::{self, Transaction, Write};
-use crate::command::rules::{self, Reach};
-use crate::refusal::{Limit, TailnetConflict};
+use super::{Claim, Directory, SettingScope};
+use crate::apply::{Transaction, Write};
+use crate::command::rules;
+use crate::command::rules::Reach;
+use crate::table::Logins;
 use crate::table::declaration::Quota;
-use crate::table::{self, Logins};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
-use crate::*;
+use crate::{
+    AuthId, Caller, Change, Command, Done, Envelope, LOGINS_PER_SOURCE_BOUND, Limit, LockCredentials, MAX_LOGINS,
+    Outcome, PendingLogin, Proposal, Refused, Removal, State, TailnetConflict, TailnetId, Time, apply, clock,
+    funnel_domains, login, previous_release, setting_names, sharing, table, tailnets,
+};
 
 /// The number of tailnets that one tick reaches. The others stay due.
 const TAILNETS_PER_TICK: usize = 256;
@@ -98,21 +102,21 @@ pub(super) fn missing(id: TailnetId) -> Refused {
     Refused::Missing(format!("tailnet {id} not found: see \"quorumscale tailnets list\""))
 }
 
-type Change<'a> = &'a mut dyn FnMut(&mut Transaction) -> Outcome;
+type Step<'a> = &'a mut dyn FnMut(&mut Transaction) -> Outcome;
 
 /// The records that a transaction wrote, and its notifications.
-pub(super) type Writes = (Vec<Write>, Vec<crate::Change>);
+pub(super) type Writes = (Vec<Write>, Vec<Change>);
 
 /// Runs `change` on a copy of a hosted state, at the root's index and time.
 pub(super) fn prepare(
     root: &mut Transaction,
     mut state: State,
-    change: Change,
+    change: Step,
 ) -> Result<(Done, State, Writes), Refused> {
     let mut txn = Transaction::begin(&mut state, root.index(), root.now(), root.command_format());
     // An idle tailnet cannot distinguish a clock jump from a gap between its commands.
     if let Some(history) = root.tables.clock_history.get(&()) {
-        txn.put::<table::ClockHistoryTable>((), clock_history::ClockHistory::clone(history));
+        txn.put::<table::ClockHistoryTable>((), clock::ClockHistory::clone(history));
     }
     let done = change(&mut txn)?;
     root.share_events.append(&mut txn.share_events);
@@ -127,7 +131,7 @@ pub(super) fn commit(
     state: Option<State>,
     (writes, changes): Writes,
 ) -> Result<(), Refused> {
-    let mut directory = super::Directory::clone(&root.hosted);
+    let mut directory = Directory::clone(&root.hosted);
     for claim in directory.replace(id, state, &writes) {
         if let Claim::Domain(domain) = &claim {
             check_domain(root, id, domain)?;
@@ -159,7 +163,7 @@ fn check_domain(root: &State, id: TailnetId, domain: &str) -> Result<(), Refused
 }
 
 /// Runs `change` in any tailnet, as part of the root's transaction.
-pub(crate) fn within(root: &mut Transaction, id: TailnetId, change: Change) -> Outcome {
+pub(crate) fn within(root: &mut Transaction, id: TailnetId, change: Step) -> Outcome {
     if id.is_default() {
         return change(root);
     }
@@ -170,7 +174,7 @@ pub(crate) fn within(root: &mut Transaction, id: TailnetId, change: Change) -> O
 }
 
 /// Runs `change` in each hosted tailnet. A refusal in one doesn't affect the others.
-pub(crate) fn for_each(root: &mut Transaction, change: Change) {
+pub(crate) fn for_each(root: &mut Transaction, change: Step) {
     let ids: Vec<_> = root.all_hosted().map(|state| state.tailnet_id()).collect();
     ids.into_iter().for_each(|id| _ = within(root, id, change));
 }
@@ -190,7 +194,7 @@ pub(crate) fn follow(root: &mut Transaction, command: &Command) {
             for id in root.hosted.due(now).take(TAILNETS_PER_TICK).collect::<Vec<_>>() {
                 _ = within(root, id, &mut repeat);
                 if root.hosted(id).and_then(|state| state.purge_time()).is_some_and(|time| time <= now) {
-                    super::edit::purge(root, id);
+                    tailnets::edit::purge(root, id);
                 }
             }
         }
@@ -226,7 +230,7 @@ pub(crate) fn move_login(root: &mut Transaction, id: &AuthId, to: TailnetId) -> 
     let from = root.claimant(&Claim::Request(id.clone())).ok_or(Refused::LoginNotFound)?;
     let mut moved = None;
     within(root, from, &mut |txn| {
-        moved = Some(apply::login::waiting(txn, id)?);
+        moved = Some(login::waiting(txn, id)?);
         txn.delete::<Logins>(id);
         Ok(Done::Nothing)
     })?;

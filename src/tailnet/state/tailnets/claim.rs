@@ -1,8 +1,11 @@
 //! The values that are unique across tailnets. A request is routed to the tailnet that has claimed its credential.
 
-use crate::refusal::TailnetConflict;
-use crate::table;
-use crate::*;
+use crate::table::RowKey;
+use crate::table::{
+    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Logins, Nodes, OauthClients, PreAuthKeys,
+    SettingsTable, SshChecks, Table, TailnetTable,
+};
+use crate::{AuthId, Refused, SecretHash, State, TailnetConflict, people};
 use quorumscale_tailcfg::NodeKey;
 
 /// A name or key that belongs to one tailnet.
@@ -34,7 +37,7 @@ impl Claim {
             let record = T::get(&state.tables, &key)?;
             claim(key, record)
         }
-        use table::*;
+
         let mut name = None;
         let claim = match key[0] {
             // Several tailnets may use the same public WireGuard server, which never connects to this one.

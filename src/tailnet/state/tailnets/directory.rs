@@ -2,11 +2,11 @@
 //!
 //! A hosted record is stored under [`ROW_PREFIX`], the tailnet's ID, and the key that it would have in the root.
 
-use super::{Claim, TailnetId};
+use super::Claim;
 use crate::apply::Write;
 use crate::ordered::{OrdMap, OrdSet};
-use crate::table::{self, Nodes, PolicyTable, RowKey, Table, Tables};
-use crate::*;
+use crate::table::{Nodes, PolicyTable, RowKey, Table, Tables};
+use crate::{Node, NodeId, ReplicaId, Row, State, TailnetId, Time, table, tailnets};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -86,7 +86,7 @@ impl Directory {
             self.reindex_row(id, &old.state, &new, &write.key);
         }
         let stored_bytes = old.stored_bytes.saturating_add_signed(writes.iter().map(Write::growth).sum());
-        let counted = writes.iter().filter(|write| super::apply::is_counted(write)).map(Write::growth);
+        let counted = writes.iter().filter(|write| tailnets::apply::is_counted(write)).map(Write::growth);
         self.reindex(id, &old, &new, stored_bytes, old.counted_bytes.saturating_add_signed(counted.sum()));
         if !is_kept {
             self.tailnets.remove(&id);

@@ -1,13 +1,18 @@
 //! The commands with which cluster operators manage tailnets.
 
 use super::apply::{commit, missing, prepare, within};
-use super::{DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, SettingScope, Tailnet, TailnetId};
-use crate::apply::{self, Edited, Transaction, Write};
-use crate::refusal::{Limit, TailnetConflict, TrashConflict};
+use super::{Claim, DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, SettingScope, Tailnet, export, usage};
+use crate::apply::{Edited, Transaction, Write};
+use crate::credential::oauth;
+use crate::node::session;
 use crate::table::{Replicas, SettingsTable, StoredSettings, TailnetTable, Withdrawals};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
-use crate::*;
+use crate::{
+    Allocation, AuditValues, Change, DnsName, Done, KeyNote, Limit, OauthClient, Origin, Outcome, Refused, Replica,
+    ReplicaId, SecretHash, Settings, State, TailnetConflict, TailnetId, Time, TrashConflict, Withdrawal, audit,
+    joining, restoration, setting_rules, sharing, trash,
+};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -117,11 +122,11 @@ fn check_name(name: &str) -> Result<(), Refused> {
         && !name.ends_with('-')
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     if name == DEFAULT_NAME {
-        Err(super::Claim::Name(name.into()).conflict())
+        Err(Claim::Name(name.into()).conflict())
     } else if is_valid {
         Ok(())
     } else {
-        Err(TailnetConflict::InvalidName { name: apply::audit::sanitize(name), limit: MAX_NAME }.into())
+        Err(TailnetConflict::InvalidName { name: audit::event::sanitize(name), limit: MAX_NAME }.into())
     }
 }
 
@@ -187,7 +192,7 @@ fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused
         record(txn, &tailnet, "tailnet.create", &format!("domain {}", settings.base_domain));
         let Some((id, hash)) = new.client.clone() else { return Ok(Done::Nothing) };
         let (scopes, tags, note) = ("all".parse().into_iter().collect(), Default::default(), KeyNote::default());
-        apply::oauth::create(txn, OauthClient { id, hash: hash.into(), scopes, tags, created: txn.now(), note })
+        oauth::create(txn, OauthClient { id, hash: hash.into(), scopes, tags, created: txn.now(), note })
     })?;
     commit(root, id, Some(state), writes)?;
     Ok(id)
@@ -214,8 +219,8 @@ fn store(root: &mut Transaction, tailnet: &Tailnet, action: &str, detail: &str) 
 }
 
 fn record(txn: &mut Transaction, tailnet: &Tailnet, action: &str, detail: &str) {
-    let event = apply::audit::event(action, &tailnet.name, detail);
-    apply::audit::record_event(txn, Origin::new("a cluster operator", "the cluster"), event);
+    let event = audit::event::event(action, &tailnet.name, detail);
+    audit::event::record_event(txn, Origin::new("a cluster operator", "the cluster"), event);
 }
 
 /// Returns the tailnet's ID and the time of its data.
@@ -242,8 +247,8 @@ fn import(
     check_room(root)?;
     let (copy_replicas, replica) = (replica_copier(root), root.replicas().next().map_or(ReplicaId(0), |it| it.id));
     let tailnet = Tailnet { name, deletion: None, sealed_key: sealed_key.into(), ..tailnet };
-    let exported = super::export::detached(&exported, root.index())
-        .and_then(|state| super::export::rebased(&state, root.index()))
+    let exported = export::detached(&exported, root.index())
+        .and_then(|state| export::rebased(&state, root.index()))
         .map_err(|e| Refused::ImportInvalid(e.to_string()))?;
     let others = State::clone(root);
     let (_, state, (_, mut changes)) = prepare(root, exported, &mut |txn| {
@@ -253,7 +258,7 @@ fn import(
             txn.delete::<Withdrawals>(id);
         });
         copy_replicas(txn);
-        apply::session::close_where(txn, |_| true);
+        session::close_where(txn, |_| true);
         existing.iter().for_each(|replaced| keep_from(replaced, txn));
         sharing::match_other_sides(txn, &others, existing.as_deref());
         txn.touch_all_nodes();
@@ -301,8 +306,8 @@ pub(super) fn purge(root: &mut Transaction, id: TailnetId) {
     let events = root.hosted(id).map(|state| sharing::end_all(state)).unwrap_or_default();
     root.share_events.extend(events);
     if let Some(state) = root.hosted(id).cloned() {
-        crate::joining::stale_maps::inherit(root, &state);
-        super::usage::forget(root, id);
+        joining::stale_maps::inherit(root, &state);
+        usage::forget(root, id);
     }
     remove(root, id);
 }
@@ -325,7 +330,7 @@ fn deleted(root: &State, target: Option<&str>) -> Result<Vec<Tailnet>, Refused> 
     match target {
         Some(text) if found.is_empty() => Err(Refused::Missing(format!(
             "the trash has no tailnet {:?}: see \"quorumscale trash list\"",
-            apply::audit::sanitize(text)
+            audit::event::sanitize(text)
         ))),
         _ => Ok(found),
     }

@@ -1,9 +1,9 @@
 //! The portable form of a hosted tailnet.
 
-use super::{ROW_PREFIX, TailnetId};
+use super::ROW_PREFIX;
 use crate::table::declaration::Export;
-use crate::table::{self, AuditDetails, AuditTable, ClockTable, LogStreamTable, Nodes, OnlineSince, Table};
-use crate::*;
+use crate::table::{AuditDetails, AuditTable, ClockTable, LogStreamTable, Nodes, OnlineSince, Table};
+use crate::{AuditRecord, DnsValueError, LoadError, Node, Row, State, TailnetId, bookkeeping, outbox, people, table};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};

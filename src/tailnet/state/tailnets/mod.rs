@@ -33,8 +33,7 @@ pub use edit::{NewTailnet, TailnetEdit};
 pub(crate) use edit::{purge_deleted, restore_deleted};
 pub use export::{ExportError, PackedTailnet};
 
-use crate::refusal::{Limit, TailnetConflict};
-use crate::{Change, NodeId, State, Time, UserId};
+use crate::{Change, Limit, NodeId, Refused, State, StoredValue, TailnetConflict, Time, UserId, outbox, trash};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::time::Duration;
@@ -139,7 +138,7 @@ impl Default for Quotas {
 
 impl Tailnet {
     /// Names the quota that caused a refusal, if one did.
-    pub fn exceeded_quota(&self, refused: &crate::Refused) -> Option<&'static str> {
+    pub fn exceeded_quota(&self, refused: &Refused) -> Option<&'static str> {
         let (name, quotas) = (&self.name, self.quotas);
         let limits = [
             ("tailnet nodes", Limit::TailnetNodes { name: name.into(), limit: quotas.nodes }),
@@ -213,7 +212,7 @@ impl SettingScope {
     }
 
     /// Checks that a caller may change a setting of a hosted tailnet.
-    pub fn check(key: &str, is_operator: bool) -> Result<(), crate::Refused> {
+    pub fn check(key: &str, is_operator: bool) -> Result<(), Refused> {
         match Self::of(key) {
             Self::Operator if !is_operator => Err(TailnetConflict::OperatorSetting(key.into()).into()),
             Self::Cluster => Err(TailnetConflict::ClusterSetting(key.into()).into()),
@@ -268,13 +267,12 @@ impl State {
     /// tailnet's tasks stop when it is idle, so every task that waits for a timer needs a condition here.
     pub fn has_background_work(&self) -> bool {
         use crate::setting_names::{NODE_CLEANUP_OWNERS, NODE_OFFLINE_ALERTS_NODES};
-        let has_entries =
-            |key| matches!(self.stored_setting(key), Some(crate::settings::StoredValue::Json(list)) if list != "[]");
+        let has_entries = |key| matches!(self.stored_setting(key), Some(StoredValue::Json(list)) if list != "[]");
         self.is_active()
             && (self.webhooks_including_deleted().any(|webhook| self.webhook_queue(webhook.id).pending() > 0)
                 || self.pending_log_entries().next().is_some()
                 || self.refresh_tokens().next().is_some()
-                || crate::outbox::waiting(self).next().is_some()
+                || outbox::waiting(self).next().is_some()
                 || self.challenged_names().next().is_some()
                 || [NODE_OFFLINE_ALERTS_NODES, NODE_CLEANUP_OWNERS].into_iter().any(has_entries))
     }
@@ -282,6 +280,6 @@ impl State {
     /// Returns when this tailnet is purged, if it is in the trash.
     pub fn purge_time(&self) -> Option<Time> {
         let deletion = self.tailnet()?.deletion.as_ref()?;
-        Some(crate::trash::end_of(self, deletion.time, deletion.retention))
+        Some(trash::end_of(self, deletion.time, deletion.retention))
     }
 }

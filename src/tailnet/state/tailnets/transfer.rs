@@ -1,10 +1,10 @@
 //! Removes the decisions of cluster operators from a tailnet that moves. An export goes to the tailnet's owner, and
 //! whoever has the file can edit it.
 
-use super::{Quotas, SettingScope, Tailnet};
+use super::{ExportError, Quotas, SettingScope, Tailnet};
 use crate::table::{SettingsTable, StoredSettings, Table, TailnetTable, TrashLimitsTable};
-use crate::trash::{self, TrashLimits};
-use crate::{DnsName, Settings, State};
+use crate::trash::TrashLimits;
+use crate::{DnsName, Settings, State, trash};
 use std::sync::Arc;
 
 /// Returns the stored settings that the tailnet's own admins cannot change.
@@ -36,17 +36,12 @@ pub struct Terms {
 
 impl Terms {
     /// Returns the state to pack, and the omitted parts. A tailnet that is `replaced` keeps its own terms.
-    pub fn apply(
-        &self,
-        exported: &State,
-        replaced: Option<&State>,
-    ) -> Result<(State, Vec<String>), super::ExportError> {
-        let (tailnet, settings) =
-            exported.tailnet().zip(exported.settings()).ok_or(super::ExportError::NotOneTailnet)?;
+    pub fn apply(&self, exported: &State, replaced: Option<&State>) -> Result<(State, Vec<String>), ExportError> {
+        let (tailnet, settings) = exported.tailnet().zip(exported.settings()).ok_or(ExportError::NotOneTailnet)?;
         let chosen = self.domain.as_ref().map(|text| text.parse::<DnsName>()).transpose()?;
         let base_domain = match (replaced.map(State::base_domain), chosen) {
             (Some(own), Some(other)) if own != other.as_str() => {
-                return Err(super::ExportError::OtherDomain(own.into()));
+                return Err(ExportError::OtherDomain(own.into()));
             }
             (Some(own), _) => own.into(),
             (None, Some(domain)) => domain.to_string(),

@@ -1,10 +1,10 @@
 //! Each hosted tailnet's usage history across all replicas. The default tailnet stores it, so it is not part of
 //! an export, and an import doesn't roll it back.
 
-#[allow(clippy::disallowed_types, reason = "implements tailnets")]
-use super::AcrossTailnets;
 use crate::apply::{Edited, Transaction};
 use crate::table::{DailyUsage, HourlyUsage};
+#[allow(clippy::disallowed_types, reason = "implements tailnets")]
+use crate::tailnets::AcrossTailnets;
 use crate::{State, TailnetId, Time};
 use quorumscale_util::work::Usage;
 use serde::{Deserialize, Serialize};

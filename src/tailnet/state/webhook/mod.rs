@@ -3,7 +3,9 @@
 //! A command adds its events to the queues in the transaction that causes them, so no event depends on the audit log or
 //! on which replica was the leader. An event leaves its queue when the leader records its delivery.
 
-mod alert;
+pub(crate) mod alert;
+pub(crate) mod apply;
+pub(crate) mod capture;
 mod event;
 mod subscription;
 
@@ -11,7 +13,7 @@ pub use alert::{Alert, AlertData, AlertKind, ConditionGroup, MAX_CONDITIONS, Que
 pub use event::{WebhookEvent, WebhookEventKind, WebhookSubject};
 pub use subscription::{WebhookSubscription, WebhookSubscriptionError};
 
-use super::{NodeId, ReplicaId, State, Time};
+use crate::{NodeId, ReplicaId, State, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;

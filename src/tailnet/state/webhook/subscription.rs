@@ -1,7 +1,7 @@
 //! The names that an endpoint can subscribe to.
 
-use super::WebhookEventKind;
 use super::alert::{APPROVALS, AlertKind, CLUSTER_HEALTH};
+use crate::WebhookEventKind;
 use serde::{Deserialize, Serialize};
 
 const TAILNET_MANAGEMENT: &str = "categoryTailnetManagement";

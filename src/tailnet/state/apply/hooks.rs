@@ -1,0 +1,66 @@
+//! Calls the resources that follow other commands, have timers, or adjust to a clock correction.
+
+use super::{Cause, Transaction};
+use crate::ordered::OrdSet;
+use crate::{
+    Done, Refused, State, Time, UserId, absence, funnel_domains, joining, outbox, people, restoration, retired_relays,
+    setting_references, sharing, table, trash,
+};
+
+/// The indexes of the features' tables.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FeatureIndexes {
+    pub trash: trash::TrashIndex,
+    pub joining: joining::JoiningIndex,
+    pub outbox: outbox::OutboxIndex,
+    /// Each user's next end date or expiring access request.
+    pub access_end: OrdSet<(Time, UserId)>,
+    pub guest_addresses: OrdSet<std::net::IpAddr>,
+}
+
+/// The points at which the state machine calls the features.
+pub(crate) struct Features;
+
+impl Features {
+    /// Follows the records that a command has written, whichever command it was.
+    pub fn reconcile(txn: &mut Transaction, cause: Cause, done: &Done) -> Result<(), Refused> {
+        people::reconcile(txn, cause.command, done);
+        people::issuance::reconcile(txn, cause.command)?;
+        trash::capture(txn, cause);
+        restoration::reconcile(txn, cause.command);
+        sharing::reconcile(txn);
+        table::lifecycle::follow_owners(txn);
+        retired_relays::reconcile(txn);
+        absence::reconcile(txn);
+        funnel_domains::reconcile(txn);
+        setting_references::reconcile(txn);
+        joining::stale_maps::reconcile(txn, cause.command);
+        Ok(())
+    }
+
+    /// Returns the earliest time at which [`Self::expire`] has work.
+    pub fn next_due(state: &State) -> Option<Time> {
+        let access_end = state.indexes.features.access_end.get_min().map(|(time, _)| *time);
+        let links = (!state.tables.pending_links.is_empty()).then(|| state.clock());
+        [trash::next_due(state), outbox::next_due(state), retired_relays::next_due(state), access_end, links]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    pub fn expire(txn: &mut Transaction) -> Result<(), Refused> {
+        trash::expire(txn);
+        outbox::expire(txn);
+        retired_relays::expire(txn, txn.now());
+        people::expire(txn)
+    }
+
+    /// Adjusts stored times after cluster time was moved back. `expiry` corrects an expiry, given when it was issued.
+    pub fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time) {
+        restoration::rewind(txn);
+        retired_relays::expire(txn, Time(i64::MAX));
+        sharing::rewind(txn);
+        outbox::end_delays(txn);
+        people::rewind(txn, expiry);
+    }
+}

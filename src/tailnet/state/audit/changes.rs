@@ -1,0 +1,141 @@
+//! Compares the records before and after a command. The results are stored, so existing fields must keep their form.
+//!
+//! # Size
+//!
+//! The log keeps 16 MiB of `changes` and of text beyond 200 characters. Above that size, the oldest entries of the
+//! actor who uses the most space are shortened. The text of entries by members and nodes is always limited to 200
+//! characters.
+
+use super::detail::AuditDetail;
+use super::fields::user_and_tags;
+use crate::apply::{Cause, Transaction};
+use crate::table::{
+    ApiKeys, AuditDetails, DnsRecords, DnsTable, FederatedIdentities, Nodes, OauthClients, PolicyTable,
+    PostureAttributeTable, PreAuthKeys, Reservations, Services, SettingsTable, Shares, StoredSettings, Table, Users,
+    Webhooks, lifecycle,
+};
+use crate::{
+    Actor, AuditAuthor, AuditChange, AuditResource, AuditTarget, AuditValues, Command, Expiry, Origin, State, audit,
+};
+use serde_json::{Value, json};
+
+/// The tables whose changes an entry lists first, in this order.
+const FIRST: [u8; 16] = [
+    Users::NUMBER,
+    Nodes::NUMBER,
+    PostureAttributeTable::NUMBER,
+    PreAuthKeys::NUMBER,
+    ApiKeys::NUMBER,
+    OauthClients::NUMBER,
+    FederatedIdentities::NUMBER,
+    Services::NUMBER,
+    Webhooks::NUMBER,
+    PolicyTable::NUMBER,
+    DnsRecords::NUMBER,
+    Reservations::NUMBER,
+    StoredSettings::NUMBER,
+    DnsTable::NUMBER,
+    SettingsTable::NUMBER,
+    Shares::NUMBER,
+];
+
+/// Stores the details of this command's entry.
+pub(crate) fn store(
+    txn: &mut Transaction,
+    Cause { origin, command }: Cause,
+    actor: Actor,
+    resource: Option<AuditResource>,
+    values: Option<AuditValues>,
+    text: Option<(String, String)>,
+) {
+    let author = txn.caller.author().unwrap_or_else(|| implied_author(origin, command));
+    let expiry = expiry(txn, command);
+    let (changes, unchanged) = (changes(txn, command), unchanged(txn, command));
+    txn.put::<AuditDetails>(
+        txn.index(),
+        AuditDetail { actor, author, expiry, resource, values, text, changes, unchanged },
+    );
+    while let Some(oldest) = txn.indexes.audit_details.excess()
+        && let Some(shortened) = txn.tables.audit_details.get(&oldest).map(|detail| detail.shortened())
+    {
+        txn.put::<AuditDetails>(oldest, shortened);
+    }
+}
+
+/// Returns the author of a command that has no credential.
+fn implied_author(origin: Option<&Origin>, command: Option<&Command>) -> AuditAuthor {
+    match (origin.and_then(|origin| origin.actor.as_ref()), command) {
+        (_, Some(Command::StartConsoleSession { session, .. })) if !session.is_link() => AuditAuthor::Session,
+        (Some(Actor::Operator(_)), _) => AuditAuthor::Socket,
+        // A node's writes have its owner as the actor. Registration requests have no actor yet.
+        (Some(Actor::Member(_) | Actor::Tagged(_)), _)
+        | (None, Some(Command::RegisterWithKey { .. } | Command::Logout { .. } | Command::ShortenExpiry { .. })) => {
+            AuditAuthor::Node
+        }
+        (None, _) => AuditAuthor::Cluster,
+    }
+}
+
+fn expiry(txn: &Transaction, command: Option<&Command>) -> Option<Expiry> {
+    match command {
+        Some(Command::SetNodeExpiry { expiry, .. }) => Some(*expiry),
+        Some(Command::ShortenExpiry { node_key, expiry, .. }) => {
+            Some(if txn.node_by_key(node_key)?.expired { Expiry::Now } else { Expiry::At(*expiry) })
+        }
+        _ => None,
+    }
+}
+
+/// Returns the value that a command set, if it is the same as before. Log streams report that value too.
+fn unchanged(txn: &Transaction, command: Option<&Command>) -> Option<Value> {
+    let value = |state: &State| match command {
+        Some(Command::RenameUser { id, .. }) => Some(json!(state.user(*id)?.name)),
+        Some(Command::RenameNode { id, .. } | Command::ResetNodeName { id }) => {
+            Some(json!(state.node(*id)?.given_name))
+        }
+        Some(Command::SetTags { id, .. }) => Some(json!(user_and_tags(&state.node(*id)?.owner).1)),
+        Some(Command::SetApprovedRoutes { id, .. }) => Some(json!(state.node(*id)?.approved_routes)),
+        _ => None,
+    };
+    value(txn).filter(|after| value(txn.before()).as_ref() == Some(after))
+}
+
+/// Returns the changes to all audited records, whichever command wrote them.
+fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
+    // These are too large or too frequent, and their text describes them fully.
+    if matches!(command, Some(Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. })) {
+        return Vec::new();
+    }
+    let later = lifecycle::DECLARATIONS.iter().filter(|table| !FIRST.contains(&table.number));
+    // Only `dns set-domain` changes the base domain without also storing it as a setting.
+    let is_repeated = |number| number == SettingsTable::NUMBER && !matches!(command, Some(Command::EditDns { .. }));
+    let tables = FIRST.into_iter().filter(|number| !is_repeated(*number)).filter_map(lifecycle::of).chain(later);
+    let changes = tables.filter_map(|table| table.audit.as_ref()).flat_map(|compare| compare(txn));
+    changes.chain(audit::policy::changes(txn)).collect()
+}
+
+/// Returns the changes to a table's written records. `fields` returns the audited fields of a record as an object.
+pub(crate) fn compare<T: Table>(
+    txn: &Transaction,
+    target: fn(&T::Key) -> AuditTarget,
+    fields: fn(&T::Key, &T::Record) -> Value,
+) -> Vec<AuditChange> {
+    let of_key = |key: T::Key| {
+        let records = [txn.record_before::<T>(&key), T::get(&txn.tables, &key).cloned()];
+        let [before, after] = records.map(|record| record.map(|record| fields(&key, &record)).unwrap_or_default());
+        differences(&target(&key), &before, &after)
+    };
+    txn.written_keys::<T>().flat_map(of_key).collect()
+}
+
+fn differences(target: &AuditTarget, before: &Value, after: &Value) -> Vec<AuditChange> {
+    let names = [before, after].into_iter().filter_map(Value::as_object).flat_map(|fields| fields.keys());
+    let names: std::collections::BTreeSet<_> = names.filter(|name| before[name] != after[name]).collect();
+    let change = |name: &String| AuditChange {
+        target: target.clone(),
+        field: name.clone(),
+        before: before[name].clone(),
+        after: after[name].clone(),
+    };
+    names.into_iter().map(change).collect()
+}

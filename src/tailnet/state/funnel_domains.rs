@@ -1,0 +1,105 @@
+//! Custom domains for Funnel, each with a node and its standbys.
+
+use crate::apply::{Edited, Transaction};
+use crate::table::FunnelDomains;
+use crate::{DnsName, Done, Limit, Node, NodeId, Owner, Refused, State, TailnetConflict, UserId};
+use serde::{Deserialize, Serialize};
+
+const MAX_DOMAINS: usize = 200;
+
+/// A host can get the domain's certificate, so it counts only while it has the owner that the admin chose it with.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DomainHost {
+    pub node: NodeId,
+    /// `None` once the node has had another owner.
+    owner: Option<Owner>,
+}
+
+/// Replaces a domain's hosts, or deletes the domain if there are none.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SetFunnelDomain {
+    pub domain: DnsName,
+    pub nodes: Vec<NodeId>,
+}
+
+impl DomainHost {
+    /// Returns `None` if the node is deleted, belongs to another user, or has lost a tag.
+    pub fn resolve<'s>(&self, state: &'s State) -> Option<&'s Node> {
+        let owner = self.owner.as_ref()?;
+        state.node(self.node).map(AsRef::as_ref).filter(|node| match (owner, &node.owner) {
+            (Owner::Tags(then), Owner::Tags(now)) => then.is_subset(now),
+            (then, now) => then == now,
+        })
+    }
+}
+
+pub fn all(state: &State) -> impl Iterator<Item = (&String, &[DomainHost])> {
+    state.tables.funnel_domains.iter().map(|(domain, hosts)| (domain, &hosts[..]))
+}
+
+/// Returns the hosts of a lowercase name, in order of preference.
+pub fn hosts<'s>(state: &'s State, domain: &str) -> &'s [DomainHost] {
+    state.tables.funnel_domains.get(domain).map_or(&[], |hosts| hosts)
+}
+
+impl SetFunnelDomain {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        let domain = self.domain.to_string();
+        if self.nodes.is_empty() {
+            hosts(txn, &domain).first().ok_or_else(|| Refused::Missing(format!("{domain} is not a Funnel domain")))?;
+            txn.delete::<FunnelDomains>(&domain);
+            return Ok(Edited::audited(Done::Nothing, "funnel_domain.delete", domain, ""));
+        }
+        txn.hosted.domains().try_for_each(|(other, _)| check_outside(&domain, other))?;
+        let hosts =
+            self.nodes.iter().map(|id| Some(DomainHost { node: *id, owner: Some(txn.node(*id)?.owner.clone()) }));
+        let hosts = hosts.collect::<Option<_>>().ok_or(Refused::NodeNotFound)?;
+        txn.put::<FunnelDomains>(domain.clone(), hosts);
+        if txn.tables.funnel_domains.len() > MAX_DOMAINS {
+            return Err(Limit::FunnelDomains(MAX_DOMAINS).into());
+        }
+        Ok(Edited::audited(Done::Nothing, "funnel_domain.set", domain, ""))
+    }
+}
+
+/// Refuses a name in a tailnet's domain, whose nodes could get its certificate.
+pub(crate) fn check_outside(name: &str, domain: &str) -> Result<(), Refused> {
+    match name.strip_suffix(domain).is_some_and(|labels| labels.is_empty() || labels.ends_with('.')) {
+        true => Err(TailnetConflict::FunnelInDomain { name: name.into(), domain: domain.into() }.into()),
+        false => Ok(()),
+    }
+}
+
+/// Returns the domains that a node serves.
+pub fn of_node(state: &State, node: NodeId) -> impl Iterator<Item = &String> {
+    let serves = move |host: &DomainHost| host.node == node && host.resolve(state).is_some();
+    all(state).filter(move |(_, hosts)| hosts.iter().any(serves)).map(|(domain, _)| domain)
+}
+
+/// Keeps a node that has changed hands from serving again when it returns to its first owner.
+pub(super) fn reconcile(txn: &mut Transaction) {
+    let has_changed =
+        |id: &NodeId| txn.before().node(*id).zip(txn.node(*id)).is_some_and(|(old, new)| old.owner != new.owner);
+    if txn.tables.funnel_domains.is_empty() || !txn.touched().nodes.iter().any(has_changed) {
+        return;
+    }
+    for (domain, hosts) in txn.tables.funnel_domains.clone().iter() {
+        let mut hosts = hosts.to_vec();
+        hosts
+            .iter_mut()
+            .filter(|host| txn.node(host.node).is_some() && host.resolve(txn).is_none())
+            .for_each(|host| host.owner = None);
+        txn.put::<FunnelDomains>(domain.clone(), hosts);
+    }
+}
+
+pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
+    for (domain, hosts) in txn.tables.funnel_domains.clone().iter() {
+        let mut hosts = hosts.to_vec();
+        hosts
+            .iter_mut()
+            .filter(|host| host.owner == Some(Owner::User(from)))
+            .for_each(|host| host.owner = Some(Owner::User(into)));
+        txn.put::<FunnelDomains>(domain.clone(), hosts);
+    }
+}

@@ -1,0 +1,263 @@
+//! The users and groups that identity providers provision through SCIM.
+
+pub mod deleted;
+mod group_edits;
+
+mod profile;
+mod user_edits;
+
+pub(crate) use user_edits::{Memberships, memberships, restore};
+pub(super) use user_edits::{detach, forget, keep_disabled};
+
+use super::{addresses, assets, identity, issuance, update_groups};
+use crate::apply::{Edited, Transaction};
+use crate::table::{Directories, DirectoryGroups, DirectoryUsers};
+use crate::{Done, Limit, Refused, SecretHash, State, Time, UserConflict, UserId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+const MAX_DIRECTORIES: usize = 10;
+
+/// A SCIM client, stored under the domain in the names of its groups.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Directory {
+    /// `None` after the token was revoked.
+    pub token: Option<SecretHash>,
+    /// The OpenID provider whose logins belong to these users. Empty if there is none.
+    pub issuer: String,
+    pub link_by: LinkBy,
+    pub creator: Option<UserId>,
+    /// Nothing confirms that this is the issuer's own directory, so it is trusted only with addresses in its domain.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_confined: bool,
+}
+
+/// How a login is matched with a provisioned user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "kebab-case")]
+pub enum LinkBy {
+    /// The verified email address equals the primary one.
+    Email,
+    /// The subject equals `externalId`.
+    ExternalId,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resource<T> {
+    pub domain: String,
+    /// The index of the log entry that created it. Unlike a user's ID, this survives a merge.
+    pub id: u64,
+    pub version: u64,
+    pub created: Time,
+    pub modified: Time,
+    /// The client's JSON, which it expects back unchanged.
+    pub attributes: String,
+    /// `userName`, or a group's `displayName`.
+    pub name: String,
+    pub external_id: String,
+    pub content: T,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Profile {
+    pub display_name: String,
+    pub email: String,
+    pub is_active: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Provisioned {
+    pub profile: Profile,
+    /// SCIM can undo only its own deactivations.
+    pub was_disabled_here: bool,
+    /// The `externalId` is from an earlier provider, so it could be someone else's subject now.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_stale_id: bool,
+    /// The address has changed while the user was in use without a login.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_readdressed: bool,
+}
+
+pub type DirectoryUser = Resource<Provisioned>;
+/// A group with the resource IDs of its members.
+pub type DirectoryGroup = Resource<BTreeSet<u64>>;
+
+/// A new version of a resource.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Revision {
+    /// The ID and version that it replaces.
+    pub replaces: Option<(u64, u64)>,
+    pub attributes: String,
+    pub name: String,
+    pub external_id: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Provision {
+    PutUser(Revision, Profile),
+    PutGroup(Revision, BTreeSet<u64>),
+    DeleteUser(u64),
+    DeleteGroup(u64),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum DirectoryEdit {
+    Connect(String, Directory),
+    /// Removes the groups, and keeps the users.
+    Disconnect(String),
+    Provision {
+        token: SecretHash,
+        change: Box<Provision>,
+    },
+}
+
+pub fn all(state: &State) -> impl Iterator<Item = (&str, &Directory)> {
+    state.tables.directories.iter().map(|(domain, directory)| (domain.as_str(), &**directory))
+}
+
+/// Returns false if a directory is confined to its domain, and the address is in another.
+pub(super) fn may_name(state: &State, domain: &str, address: &str) -> bool {
+    addresses::is_in(address, domain) || state.tables.directories.get(domain).is_none_or(|it| !it.is_confined)
+}
+
+/// Returns the domain that a token provisions.
+pub fn authenticate(state: &State, token: SecretHash) -> Option<&str> {
+    all(state).find(|(_, directory)| directory.token == Some(token)).map(|(domain, _)| domain)
+}
+
+pub fn user(state: &State, id: UserId) -> Option<&DirectoryUser> {
+    state.tables.directory_users.get(&id).map(AsRef::as_ref)
+}
+
+pub fn users<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = (UserId, &'s DirectoryUser)> {
+    state.tables.directory_users.iter().map(|(id, user)| (id, &**user)).filter(move |(_, user)| user.domain == domain)
+}
+
+pub fn groups<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = &'s DirectoryGroup> {
+    state.tables.directory_groups.values().map(AsRef::as_ref).filter(move |group| group.domain == domain)
+}
+
+impl DirectoryGroup {
+    pub fn policy_name(&self) -> String {
+        format!("group:{}@{}", self.name.to_lowercase(), self.domain)
+    }
+}
+
+pub(super) fn groups_of(state: &State, id: UserId) -> impl Iterator<Item = String> {
+    let of_user = |user: &'_ DirectoryUser| -> Vec<_> {
+        groups(state, &user.domain)
+            .filter(|group| group.content.contains(&user.id))
+            .map(Resource::policy_name)
+            .collect()
+    };
+    user(state, id).into_iter().flat_map(of_user)
+}
+
+impl DirectoryEdit {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        match self {
+            Self::Connect(domain, directory) => {
+                txn.put::<Directories>(domain.clone(), directory.clone());
+                if txn.tables.directories.len() > MAX_DIRECTORIES {
+                    return Err(Limit::Directories(MAX_DIRECTORIES).into());
+                }
+                issuance::store(txn, &assets::AssetId::ScimToken(domain.clone()), issuance::Issuance::by_caller(txn).0);
+                identity::link_all(txn, domain)?;
+                Ok(Edited::audited(Done::Nothing, "scim.connect", domain, &directory.issuer))
+            }
+            Self::Disconnect(domain) => {
+                let missing =
+                    || Refused::Missing(format!("{domain:?} is not connected: see \"quorumscale scim list\""));
+                txn.tables.directories.get(domain).ok_or_else(missing)?;
+                txn.delete::<Directories>(domain);
+                for id in groups(txn, domain).map(|group| group.id).collect::<Vec<_>>() {
+                    txn.delete::<DirectoryGroups>(&id);
+                }
+                for id in users(txn, domain).map(|(id, _)| id).collect::<Vec<_>>() {
+                    user_edits::remember(txn, id);
+                    txn.delete::<DirectoryUsers>(&id);
+                    update_groups(txn, id);
+                }
+                Ok(Edited::audited(Done::Nothing, "scim.disconnect", domain, ""))
+            }
+            Self::Provision { token, change } => {
+                let domain = authenticate(txn, *token).ok_or(Refused::CredentialRevoked)?.to_owned();
+                if let Some(edited) = deleted::follow(txn, &domain, change) {
+                    return edited;
+                }
+                change.apply(txn, &domain)
+            }
+        }
+    }
+}
+
+impl Provision {
+    pub(crate) fn only_removes(&self, state: &State) -> bool {
+        match self {
+            Self::PutUser(revision, profile) => revision.replaces.is_some() && !profile.is_active,
+            Self::PutGroup(revision, members) => {
+                let old = revision.replaces.and_then(|(id, _)| state.tables.directory_groups.get(&id));
+                old.is_some_and(|old| members.len() < old.content.len() && members.is_subset(&old.content))
+            }
+            Self::DeleteUser(_) | Self::DeleteGroup(_) => true,
+        }
+    }
+
+    fn apply(&self, txn: &mut Transaction, domain: &str) -> Result<Edited, Refused> {
+        match self {
+            Self::PutUser(revision, profile) => user_edits::put(txn, domain, revision, profile),
+            Self::PutGroup(revision, members) => group_edits::put(txn, domain, revision, members),
+            Self::DeleteUser(id) => user_edits::delete(txn, domain, *id),
+            Self::DeleteGroup(id) => group_edits::delete(txn, domain, *id),
+        }
+    }
+}
+
+impl Revision {
+    /// Checks the revision against the domain's resources of its kind, and returns the new resource.
+    fn check<'s, T: 's>(
+        &self,
+        txn: &Transaction,
+        domain: &str,
+        existing: impl Iterator<Item = &'s Resource<T>>,
+        content: T,
+    ) -> Result<Resource<T>, Refused> {
+        let (Self { replaces, attributes, name, external_id }, mut created) = (self.clone(), None);
+        let is_taken =
+            |id| txn.tables.directory_groups.contains_key(&id) || users(txn, domain).any(|(_, user)| user.id == id);
+        let (id, version) = (replaces.map_or_else(|| txn.new_id(is_taken), |(id, _)| id), txn.serial());
+        for other in existing {
+            if replaces == Some((other.id, other.version)) {
+                created = Some(other.created);
+            } else if other.id != id && is_same_name(&other.name, &name) {
+                return Err(UserConflict::DuplicateResource { name: name.clone(), id: other.id }.into());
+            }
+        }
+        let created = created.or(replaces.is_none().then(|| txn.now())).ok_or(Refused::Stale)?;
+        Ok(Resource {
+            domain: domain.into(),
+            id,
+            version,
+            created,
+            modified: txn.now(),
+            attributes,
+            name,
+            external_id,
+            content,
+        })
+    }
+}
+
+fn is_same_name(a: &str, b: &str) -> bool {
+    a.chars().flat_map(char::to_lowercase).eq(b.chars().flat_map(char::to_lowercase))
+}
+
+/// Returns a resource's ID to the client. Clients resend unchanged resources regularly, and auditing those requests would
+/// evict the entries that matter.
+fn stored(id: u64, subject: &str, change: Option<String>) -> Result<Edited, Refused> {
+    let done = Done::Provisioned(id);
+    Ok(match change {
+        Some(change) => Edited::audited(done, "scim.update", subject, change),
+        None => Edited { done, ..Edited::UNAUDITED },
+    })
+}

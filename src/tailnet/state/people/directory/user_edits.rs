@@ -1,0 +1,246 @@
+//! Creates, updates and deletes provisioned users.
+
+use super::{
+    DirectoryUser, Profile, Provisioned, Resource, Revision, groups, is_same_name, profile, stored, user, users,
+};
+use crate::apply::{Edited, Transaction};
+use crate::people::assets::AssetId;
+use crate::people::{
+    Person, addresses, admission, assets, audited, directory, edit_person, end_date, find, identity, person,
+    update_groups,
+};
+use crate::table::{DirectoryGroups, DirectoryUsers, Users};
+use crate::user::{create, delete_with_nodes, set_disabled, validate};
+use crate::{Limit, Refused, State, Time, TrashConflict, User, UserId, node, people};
+
+const MAX_USERS: usize = 50_000;
+
+pub(super) fn put(
+    txn: &mut Transaction,
+    domain: &str,
+    revision: &Revision,
+    profile: &Profile,
+) -> Result<Edited, Refused> {
+    let content =
+        Provisioned { profile: profile.clone(), was_disabled_here: false, has_stale_id: false, was_readdressed: false };
+    let mut record = revision.check(txn, domain, users(txn, domain).map(|(_, user)| user), content)?;
+    let found = users(txn, domain).find(|(_, old)| old.id == record.id).map(|(id, old)| (id, old.clone()));
+    let (known, old) = found.unzip();
+    record.content.has_stale_id =
+        old.as_ref().is_some_and(|it| it.content.has_stale_id && it.external_id == record.external_id);
+    if let Some((user, old)) =
+        known.and_then(|id| txn.user(id)).zip(old.as_ref()).filter(|(it, _)| it.provider_id.is_empty())
+    {
+        let has_changed =
+            !old.content.profile.email.is_empty() && !old.content.profile.email.eq_ignore_ascii_case(&profile.email);
+        record.content.was_readdressed = old.content.was_readdressed || has_changed && identity::is_in_use(txn, user);
+    }
+    let known = recognize(txn, known, &record)?;
+    let is_same = |user: &User, other: Option<&_>| {
+        is_same_person(&record, user, other) || identity::has_subject(txn, &record, user)
+    };
+    let inherited = known.is_none().then(|| admission::Inherited::from(txn, &is_same));
+    let may_copy = profile::claim(txn, known, &record, old.as_ref())?;
+    let id = known.map_or_else(|| add(txn, &record), Ok)?;
+    if let Some(inherited) = inherited {
+        edit_person(txn, id, |person| person.end = inherited.end);
+        set_disabled(txn, id, inherited.is_barred)?;
+    }
+    let before = find(txn, id)?;
+    let Person { needs_approval, former_record, .. } = person(txn, id);
+    if may_copy {
+        profile::copy(txn, &before, old.as_ref().or(former_record.as_ref()), &record);
+    }
+    // Provisioning takes the place of an admin's approval.
+    let was_waiting =
+        needs_approval || former_record.as_ref().is_some_and(|it| it.content.was_disabled_here && it.domain == domain);
+    let may_enable = user(txn, id).map_or(was_waiting, |stored| stored.content.was_disabled_here);
+    if former_record.is_some() {
+        edit_person(txn, id, |person| person.former_record = None);
+    }
+    if !profile.is_active {
+        record.content.was_disabled_here = may_enable || !before.suspended;
+        edit_person(txn, id, |person| person.needs_approval = false);
+        end_date::keep_disabled(txn, id);
+        set_disabled(txn, id, true)?;
+    } else if may_enable {
+        admission::set_suspended(txn, id, false)?;
+    }
+    let after = find(txn, id)?;
+    let change = match (old.map(|old| old.attributes == record.attributes), before.suspended, after.suspended) {
+        (None, _, false) => Some("added"),
+        (None, _, true) => Some("added, but disabled"),
+        (_, false, true) => Some("deactivated"),
+        (_, true, false) => Some("reactivated"),
+        (Some(true), ..) if before == after && txn.merged.is_empty() => None,
+        (Some(_), ..) => Some("updated"),
+    };
+    let merged = txn.merged.first().map(|other| format!(", and merged with user {other}")).unwrap_or_default();
+    let resource = record.id;
+    txn.put::<DirectoryUsers>(id, record);
+    stored(resource, &after.name, change.map(|change| format!("{change}{merged}")))
+}
+
+/// Returns the existing user whom a record belongs to. `current` had its previous version.
+fn recognize(
+    txn: &mut Transaction,
+    current: Option<UserId>,
+    record: &DirectoryUser,
+) -> Result<Option<UserId>, Refused> {
+    if current.is_none() && txn.tables.directory_users.len() >= MAX_USERS {
+        return Err(Limit::DirectoryUsers(MAX_USERS).into());
+    }
+
+    if current.is_none() {
+        identity::free_login(txn, record)?;
+    }
+    let is_former = |(user, person): &(&User, &Person)| {
+        person.former_record.as_ref().is_some_and(|former| {
+            let has_ids = !former.external_id.is_empty() && !record.external_id.is_empty();
+            let is_same = if has_ids {
+                former.external_id == record.external_id
+            } else {
+                is_same_name(&former.name, &record.name)
+            };
+            // With another subject, the address may have been given to a new person.
+            let has_address =
+                user.has_label(&record.content.profile.email) && !identity::is_successor(txn, record, user);
+            former.domain == record.domain && (is_same || has_address)
+        }) && directory::user(txn, user.id).is_none()
+    };
+    match current.or_else(|| people::all(txn).find(is_former).map(|(user, _)| user.id)) {
+        Some(id) if !find(txn, id)?.provider_id.is_empty() => {
+            identity::follow_subject(txn, &find(txn, id)?, record).map(|()| Some(id))
+        }
+        Some(id) => identity::Logins::of(txn, &record.domain).link(txn, id, record).map(Some),
+        None => Ok(identity::Logins::of(txn, &record.domain).find(txn, record).map(|user| user.id)),
+    }
+}
+
+fn is_same_person(record: &DirectoryUser, user: &User, other: Option<&DirectoryUser>) -> bool {
+    let has_same_id = |other: &DirectoryUser| other.domain == record.domain && other.external_id == record.external_id;
+    [&record.name, &record.content.profile.email].iter().any(|it| it.contains('@') && user.has_label(it))
+        || !record.external_id.is_empty() && other.is_some_and(has_same_id)
+}
+
+fn add(txn: &mut Transaction, record: &DirectoryUser) -> Result<UserId, Refused> {
+    // The numbered name leaves it to an admin to merge the two.
+    let is_usable = validate(&record.name).is_ok() && !txn.users().any(|other| other.has_label(&record.name));
+    let name = if is_usable { record.name.clone() } else { format!("scim-{}", record.id) };
+    create(txn, &name, "", "", "")?;
+    Ok(txn.user_by_name(&name).ok_or(Refused::UserNotFound)?.id)
+}
+
+pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Result<Edited, Refused> {
+    let (id, record) = users(txn, domain).find(|(_, user)| user.id == resource).ok_or(Refused::Stale)?;
+    // A login whose merge was left to an admin must not outlast its record.
+    let login = identity::Logins::of(txn, domain).find(txn, record).filter(|it| identity::has_subject(txn, record, it));
+    if let Some(login) = login.map(|login| login.id) {
+        set_disabled(txn, login, true)?;
+    }
+    let user = find(txn, id)?;
+    if admission::of(txn, id) == Err(admission::Exclusion::Admin) {
+        txn.nodes_of_user(id)
+            .map(|node| node.id)
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|node| node::apply::remove(txn, node));
+        remember(txn, id);
+        forget(txn, id);
+        update_groups(txn, id);
+        return audited("scim.delete", &user, "the user remains, because an admin has disabled them");
+    }
+    delete_with_nodes(txn, id)?;
+    profile::pass_on(txn, domain, id, &user.email);
+    // A deleted user cannot be offboarded, so this is the only list of what they have left behind.
+    let assets = assets::owned(txn, &user).into_iter().map(|asset| asset.id);
+    let remaining: Vec<_> = assets.filter(|id| !matches!(id, AssetId::ApiKey(_))).map(|id| id.to_string()).collect();
+    let detail = if remaining.is_empty() { String::new() } else { format!("still valid: {}", remaining.join(", ")) };
+    audited("user.delete", &user, detail)
+}
+
+/// Undoes a wrong link: moves a user's record to a new user, with its address, its groups and its deactivation.
+pub(in crate::people) fn detach(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
+    let (Some(record), mut login) = (user(txn, id).cloned(), find(txn, id)?) else { return Ok(()) };
+    if [&record.name, &record.content.profile.email].contains(&&login.name) {
+        login.name = addresses::numbered_name(txn, id);
+    }
+    if login.email.eq_ignore_ascii_case(&record.content.profile.email) {
+        login.email.clear();
+    }
+    txn.put::<Users>(id, login.clone());
+    txn.delete::<DirectoryUsers>(&id);
+    edit_person(txn, id, |person| {
+        (person.needs_approval, person.keeps_name) = (record.content.was_disabled_here, false)
+    });
+    let new = add(txn, &record)?;
+    set_disabled(txn, new, login.suspended)?;
+    profile::copy(txn, &find(txn, new)?, None, &record);
+    txn.put::<DirectoryUsers>(new, record);
+    Ok(())
+}
+
+/// Keeps what identifies a user's record, which is about to be deleted.
+pub(super) fn remember(txn: &mut Transaction, id: UserId) {
+    let Some(record) = user(txn, id).cloned() else { return };
+    edit_person(txn, id, |person| person.former_record = Some(Resource { attributes: String::new(), ..record }));
+}
+
+/// Handles a deleted user.
+pub(in crate::people) fn forget(txn: &mut Transaction, id: UserId) {
+    let Some(record) = user(txn, id).cloned() else { return };
+    txn.delete::<DirectoryUsers>(&id);
+    for mut group in
+        groups(txn, &record.domain).filter(|group| group.content.contains(&record.id)).cloned().collect::<Vec<_>>()
+    {
+        group.content.remove(&record.id);
+        txn.put::<DirectoryGroups>(group.id, Resource { version: txn.serial(), ..group });
+    }
+}
+
+/// Prevents the client from enabling a user.
+pub(in crate::people) fn keep_disabled(txn: &mut Transaction, id: UserId) {
+    if let Some(mut record) = user(txn, id).cloned() {
+        record.content.was_disabled_here = false;
+        txn.put::<DirectoryUsers>(id, record);
+    }
+    if let Some(mut former) = person(txn, id).former_record {
+        former.content.was_disabled_here = false;
+        edit_person(txn, id, |person| person.former_record = Some(former));
+    }
+}
+
+/// The groups of a deleted user, each with the time at which the directory had last written it.
+pub(crate) type Memberships = Vec<(u64, Time)>;
+
+pub(crate) fn memberships(state: &State, id: UserId) -> Memberships {
+    let Some(record) = user(state, id) else { return Vec::new() };
+    groups(state, &record.domain).filter(|it| it.content.contains(&record.id)).map(|it| (it.id, it.modified)).collect()
+}
+
+/// Completes the link of a user who came back from the trash. They rejoin only the groups that the directory has not
+/// written since, because any such write may have been meant to remove them.
+pub(crate) fn restore(txn: &mut Transaction, id: UserId, memberships: &Memberships) -> Result<(), Refused> {
+    let Some(record) = user(txn, id).cloned() else { return Ok(()) };
+    let is_same = |other: &DirectoryUser| {
+        is_same_name(&other.name, &record.name)
+            || !record.external_id.is_empty() && other.external_id == record.external_id
+    };
+    if let Some((id, _)) = users(txn, &record.domain).find(|(other_id, other)| *other_id != id && is_same(other)) {
+        return Err(TrashConflict::UserReplaced { id, remedy: "delete".into() }.into());
+    }
+    // The person has logged in since, and the directory could not reach that second user.
+    if let Some(other) = identity::Logins::of(txn, &record.domain).find(txn, &record) {
+        return Err(TrashConflict::UserReplaced { id: other.id, remedy: "delete".into() }.into());
+    }
+    if !txn.tables.directories.contains_key(&record.domain) {
+        remember(txn, id);
+        txn.delete::<DirectoryUsers>(&id);
+    }
+    let unchanged = groups(txn, &record.domain).filter(|group| memberships.contains(&(group.id, group.modified)));
+    for mut group in unchanged.cloned().collect::<Vec<_>>() {
+        group.content.insert(record.id);
+        txn.put::<DirectoryGroups>(group.id, Resource { version: txn.serial(), ..group });
+    }
+    Ok(())
+}

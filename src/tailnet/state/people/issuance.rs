@@ -1,0 +1,408 @@
+//! Decides whose credential something is.
+//!
+//! The person and the issuing credential are stored at creation, so a later name or label changes nothing. API keys,
+//! sessions and invitations work only while everyone in their chain is admitted. The others belong to the tailnet's
+//! infrastructure, and last until an admin decides about them while offboarding.
+
+use super::assets::AssetId;
+use super::{Person, admission, assets, directory, edit_person, person};
+use crate::apply::{Edited, Transaction};
+use crate::credential::{console, keys};
+use crate::table::{
+    ApiKeyOwners, ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Issuances, OauthClients,
+    People, PreAuthKeys, Shares, Table, UserInvites, Users, Webhooks,
+};
+use crate::{
+    ApiKeyId, AuditTarget, Command, Credential, Done, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit,
+    audit, user,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// Bounds the chain of a key that is rotated with its predecessor.
+const MAX_ISSUERS: usize = 32;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Issuance {
+    /// The person whom the credential belongs to.
+    pub person: Option<UserId>,
+    /// That person, and those behind the issuers. Any of them may know the secret.
+    pub people: BTreeSet<UserId>,
+    /// The rows of the credentials that this one was created with, nearest last.
+    pub issuers: Vec<String>,
+    /// Whether the label is the address of someone who has no user yet.
+    pub awaits_owner: bool,
+    /// The people who have been demoted since. The credential has at most their current roles.
+    pub demoted: BTreeSet<UserId>,
+}
+
+macro_rules! credentials {
+    ($($Table:ident: $Kind:ident, $is_reissued:expr;)*) => {
+        const TABLES: &[u8] = &[$($Table::NUMBER),*];
+
+        fn created(txn: &Transaction) -> Vec<AssetId> {
+            let mut all = Vec::new();
+            $(
+                let is_new = |key: &_| txn.record_before::<$Table>(key).is_none() && $Table::get(&txn.tables, key).is_some();
+                all.extend(txn.written_keys::<$Table>().filter(is_new).map(AssetId::$Kind));
+            )*
+            all
+        }
+
+        fn reissued(txn: &Transaction) -> Vec<AssetId> {
+            let mut all = Vec::new();
+            $(
+                let is_reissued: IsReissued<<$Table as Table>::Record> = $is_reissued;
+                for key in txn.written_keys::<$Table>() {
+                    let records = txn.record_before::<$Table>(&key).zip($Table::get(&txn.tables, &key));
+                    if records.is_some_and(|(old, new)| is_reissued(&old, new)) {
+                        all.push(AssetId::$Kind(key));
+                    }
+                }
+            )*
+            all
+        }
+    };
+}
+
+/// Returns true if an edit can give its author access, just as creating the credential would.
+type IsReissued<Record> = fn(old: &Record, new: &Record) -> bool;
+
+fn never<Record>(_: &Record, _: &Record) -> bool {
+    false
+}
+
+credentials! {
+    ApiKeys: ApiKey, never;
+    PreAuthKeys: AuthKey, never;
+    OauthClients: OauthClient, |old, new| !new.scopes.is_subset(&old.scopes) || !new.tags.is_subset(&old.tags);
+    FederatedIdentities: FederatedIdentity, |old, new| {
+        old.trust != new.trust
+            || !new.settings.scopes.is_subset(&old.settings.scopes)
+            || !new.settings.tags.is_subset(&old.settings.tags)
+    };
+    Webhooks: Webhook, |old, new| old.secret_salt != new.secret_salt;
+    // A new token replaces the whole issuance.
+    Directories: ScimToken, never;
+    UserInvites: Invitation, never;
+    Invitations: ReplicaInvitation, never;
+    Shares: Share, never;
+    ConsoleSessions: Session, never;
+}
+
+pub(crate) fn of<'s>(state: &'s State, id: &AssetId) -> Option<&'s Issuance> {
+    state.tables.issuances.get(&id.row()).map(AsRef::as_ref)
+}
+
+/// Returns the highest role that the people behind a credential allow, or `None` if one of them is not admitted.
+pub(crate) fn role_limit(state: &State, id: &AssetId) -> Option<Role> {
+    let Some(issuance) = of(state, id) else { return Some(Role::Admin) };
+    issuance.people.iter().try_fold(Role::Admin, |limit, user| match admission::of(state, *user) {
+        // An admin who changes the provider needs their key to move the users. Keys from a provider's session do end.
+        Err(exclusion) if exclusion != admission::Exclusion::ProviderRemoved => None,
+        _ if issuance.demoted.contains(user) => Some(limit.min(state.user(*user)?.access.role)),
+        _ => Some(limit),
+    })
+}
+
+/// Returns the person who acts through a credential.
+pub fn person_behind(state: &State, credential: &Issuer) -> Option<UserId> {
+    match credential {
+        Issuer::Socket => None,
+        Issuer::ApiKey(id) => state.api_key(*id).and_then(|key| key.user.or_else(|| state.key_owner(key))),
+        Issuer::Session(id) => {
+            let session = state.console_session(id)?;
+            state
+                .session_authority(session, state.clock())?
+                .user
+                .or_else(|| of(state, &AssetId::Session(id.clone()))?.person)
+        }
+    }
+}
+
+impl Issuance {
+    fn with_person(mut self, person: Option<UserId>) -> Self {
+        self.person = person.or(self.person);
+        self.people.extend(person);
+        self
+    }
+
+    fn shared_with(mut self, editor: Self) -> Self {
+        self.people.extend(editor.people);
+        self.demoted.extend(editor.demoted);
+        editor.issuers.into_iter().for_each(|row| self.add_issuer(row));
+        self
+    }
+
+    fn add_issuer(&mut self, row: String) {
+        self.issuers.retain(|other| *other != row);
+        if self.issuers.len() == MAX_ISSUERS {
+            self.issuers.remove(MAX_ISSUERS / 2);
+        }
+        self.issuers.push(row);
+    }
+
+    fn below(state: &State, issuer: AssetId) -> Self {
+        let mut child = Self { awaits_owner: false, ..of(state, &issuer).cloned().unwrap_or_default() };
+        child.add_issuer(issuer.row());
+        child
+    }
+
+    /// Returns what a new credential inherits from this one, and this one's label.
+    fn by<'s>(state: &'s State, issuer: &Issuer) -> (Self, Option<&'s str>) {
+        let (id, label) = match issuer {
+            Issuer::Socket => return Default::default(),
+            Issuer::ApiKey(id) => (AssetId::ApiKey(*id), state.api_key(*id).map(|key| &*key.owner)),
+            Issuer::Session(id) => (AssetId::Session(id.clone()), state.console_session(id).map(|it| &*it.owner)),
+        };
+        (Self::below(state, id).with_person(person_behind(state, issuer)), label)
+    }
+
+    pub(super) fn by_caller<'t>(txn: &'t Transaction) -> (Self, Option<&'t str>) {
+        match &txn.caller.credential {
+            Some(Credential::ApiKey(id, _)) => Self::by(txn, &Issuer::ApiKey(*id)),
+            Some(Credential::Session(id, _)) => Self::by(txn, &Issuer::Session(id.clone())),
+            Some(Credential::Token(token, _)) => {
+                let id = token.client.clone();
+                let (creator, id) = match txn.oauth_client(&id) {
+                    Some(client) => (client.note.creator, AssetId::OauthClient(id)),
+                    None => (txn.federated_identity(&id).and_then(|it| it.creator), AssetId::FederatedIdentity(id)),
+                };
+                (Self::below(txn, id).with_person(creator), None)
+            }
+            Some(Credential::Verified(_)) | None => Default::default(),
+        }
+    }
+
+    /// Assigns a new credential to the person whom its label names. A label that is only passed on names no one new.
+    fn labeled(state: &State, (inherited, issuer_label): (Self, Option<&str>), label: &str) -> Self {
+        if issuer_label == Some(label) {
+            return inherited;
+        }
+        let person = named(state, label).map(|user| user.id);
+        Self { awaits_owner: person.is_none() && label.contains('@'), ..inherited.with_person(person) }
+    }
+}
+
+pub(crate) fn named<'s>(state: &'s State, label: &str) -> Option<&'s User> {
+    let users = || state.users().filter(|user| user.has_label(label)).min_by_key(|user| !user.provider_id.is_empty());
+    state.user_by_name(label).or_else(users).map(AsRef::as_ref)
+}
+
+/// Returns true if a label is a user's verified address, or a name that an admin gave them.
+pub(crate) fn is_assigned(state: &State, user: &User, label: &str) -> bool {
+    let was_provisioned =
+        || directory::user(state, user.id).is_some() || person(state, user.id).former_record.is_some();
+    user.has_label(label) && (user.provider_id.is_empty() && !was_provisioned() || label.contains('@'))
+}
+
+pub(super) fn store(txn: &mut Transaction, id: &AssetId, issuance: Issuance) {
+    let admin_until = match id {
+        AssetId::ApiKey(key) => {
+            issuance.person.inspect(|person| txn.put::<ApiKeyOwners>(key.0, *person));
+            txn.api_key(*key).filter(|it| it.role == Role::Admin).map(|it| it.expiration.unwrap_or(Time(i64::MAX)))
+        }
+        AssetId::Session(id) => txn.console_session(id).filter(|it| it.role == Role::Admin).map(|it| it.expires),
+        _ => None,
+    };
+    for user in &issuance.people {
+        if txn.user(*user).is_some() && person(txn, *user).admin_until < admin_until {
+            edit_person(txn, *user, |person| person.admin_until = admin_until);
+        }
+    }
+    if issuance == Issuance::default() {
+        txn.delete::<Issuances>(&id.row())
+    } else {
+        txn.put::<Issuances>(id.row(), issuance)
+    }
+}
+
+/// Records the credentials that a command has created, and follows the users that it has changed.
+pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Result<(), Refused> {
+    // Imported secrets are hashed, so the admin who imports them doesn't learn them.
+    if txn.has_written(TABLES) && !matches!(command, Some(Command::Import { .. })) {
+        for id in created(txn) {
+            let issuance = of_new(txn, &id, command);
+            if let (AssetId::ApiKey(_) | AssetId::Session(_), Some(person)) = (&id, issuance.person) {
+                user::check_enabled(txn, person)?;
+            }
+            store(txn, &id, issuance);
+        }
+        for id in reissued(txn) {
+            let issuance = of(txn, &id).cloned().unwrap_or_default().shared_with(Issuance::by_caller(txn).0);
+            store(txn, &id, issuance);
+        }
+    }
+    let mut has_revoked = false;
+    for id in txn.touched_users() {
+        has_revoked |= follow_user(txn, id)?;
+    }
+    if has_revoked {
+        console::end_invalid(txn);
+    }
+    Ok(())
+}
+
+fn of_new(txn: &Transaction, id: &AssetId, command: Option<&Command>) -> Issuance {
+    match (id, command) {
+        (AssetId::Session(_), Some(Command::StartConsoleSession { link: Some(link), .. })) => txn
+            .record_before::<Issuances>(&AssetId::Session(link.clone()).row())
+            .as_deref()
+            .cloned()
+            .unwrap_or_default(),
+        (AssetId::Session(id), _) => {
+            let session = &txn.tables.console_sessions[id];
+            let by = |issuer| Issuance::labeled(txn, Issuance::by(txn, issuer), &session.owner);
+            session.issuer.as_ref().map(by).unwrap_or_default()
+        }
+        (AssetId::ApiKey(id), _) => Issuance::labeled(txn, Issuance::by_caller(txn), &txn.tables.api_keys[id].owner),
+        (_, Some(Command::EditWebhooks { edit: WebhookEdit::Create { creator, .. } }))
+            if txn.caller.credential.is_none() =>
+        {
+            Issuance::labeled(txn, Default::default(), creator)
+        }
+        _ => Issuance::by_caller(txn).0,
+    }
+}
+
+/// Returns true if the user has lost any rights.
+fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
+    let (before, after) = (txn.record_before::<Users>(&id), txn.user(id).cloned());
+    // A key can be created for someone before their first login.
+    if let Some(user) =
+        after.as_ref().filter(|new| before.as_ref().is_none_or(|old| old.email != new.email || old.name != new.name))
+    {
+        bind_labels(txn, &|state, label, _| is_assigned(state, user, label).then_some(id));
+    }
+    let Some(before) = before.filter(|_| !txn.merged.contains(&id)) else { return Ok(false) };
+    // A removed provider grants no roles, but that is not a decision about this person.
+    let is_decided = admission::of(txn, id) != Err(admission::Exclusion::ProviderRemoved);
+    if is_decided && after.as_ref().is_some_and(|user| user.access.role < before.access.role) {
+        mark_demoted(txn, id);
+    }
+    let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
+    let (old, new) = (role(&before), after.as_deref().and_then(role));
+    if after.is_some() && new >= old {
+        return Ok(false);
+    }
+    if txn.offboarded == Some(id) || new.is_some() && old != Some(Role::Admin) {
+        return Ok(true);
+    }
+    let person = txn.record_before::<People>(&id).filter(|_| old.is_some()).unwrap_or_default();
+    revoke_known(txn, &before, &person).map(|()| true)
+}
+
+/// Restricts a user's credentials before a merge lowers their role.
+pub(super) fn demote(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
+    mark_demoted(txn, user.id);
+    if user.access.role == Role::Admin {
+        let person = person(txn, user.id);
+        revoke_known(txn, user, &person)?;
+    }
+    Ok(())
+}
+
+fn mark_demoted(txn: &mut Transaction, id: UserId) {
+    for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&id)) {
+        let demoted = issuance.demoted.iter().copied().chain([id]).collect();
+        txn.put::<Issuances>(key.clone(), Issuance { demoted, ..Issuance::clone(issuance) });
+    }
+}
+
+/// Revokes the secrets that would give a user their former rights back.
+fn revoke_known(txn: &mut Transaction, before: &User, person: &Person) -> Result<(), Refused> {
+    let is_deleted = txn.user(before.id).is_none();
+    let new_rows: Vec<_> = created(txn).iter().map(AssetId::row).collect();
+    let ends = |asset: &assets::Asset| match asset.id {
+        AssetId::ReplicaInvitation(_) | AssetId::Invitation(_) => true,
+        // Restoring a user doesn't bring back their credentials.
+        AssetId::ApiKey(_) => is_deleted,
+        _ => false,
+    };
+    for asset in assets::owned(txn, before).into_iter().filter(ends).chain(assets::readable(txn, before, person)) {
+        if !new_rows.contains(&asset.id.row()) {
+            asset.id.revoke(txn)?;
+        }
+    }
+    Ok(())
+}
+
+/// Finds the user whom a label from a given time names.
+type Resolver<'a> = &'a dyn Fn(&State, &str, Time) -> Option<UserId>;
+
+/// Assigns the credentials that have no person yet, with everything that was created with them.
+pub(crate) fn bind_labels(txn: &mut Transaction, resolve: Resolver) {
+    let keys = txn.api_keys().map(|it| (AssetId::ApiKey(it.id), &it.owner, it.created, txn.key_owner(it)));
+    let sessions = txn.console_sessions().filter(|it| it.issuer.is_some());
+    let sessions = sessions.map(|it| (AssetId::Session(it.id.clone()), &it.owner, it.created, None));
+    let webhooks = txn.webhooks().map(|it| (AssetId::Webhook(it.id), &it.creator, it.created, None));
+    let mut found = Vec::new();
+    for (id, label, created, known) in keys.chain(sessions).chain(webhooks) {
+        let user = match of(txn, &id) {
+            Some(issuance) if issuance.person.is_some() && !issuance.awaits_owner => None,
+            Some(_) => resolve(txn, label, created),
+            None => known.or_else(|| resolve(txn, label, created)),
+        };
+        found.extend(user.map(|user| (id, user)));
+    }
+    for (id, user) in found {
+        let (row, issuance) = (id.row(), of(txn, &id).cloned().unwrap_or_default());
+        store(txn, &id, Issuance { awaits_owner: false, ..issuance.with_person(Some(user)) });
+        for (key, child) in txn.tables.issuances.clone().iter().filter(|(_, child)| child.issuers.contains(&row)) {
+            let person = child.person.or(Some(user));
+            txn.put::<Issuances>(key.clone(), Issuance { person, ..Issuance::clone(child).with_person(Some(user)) });
+        }
+    }
+}
+
+/// Deletes the issuance of a deleted row.
+pub(crate) fn forget(txn: &mut Transaction, table: u8, key: &dyn Fn() -> Vec<u8>) {
+    if TABLES.contains(&table) {
+        txn.delete::<Issuances>(&hex::encode([vec![table], key()].concat()));
+    }
+}
+
+fn replace(issuance: &Issuance, from: UserId, to: UserId) -> Issuance {
+    let follow = |user| if user == from { to } else { user };
+    let [people, demoted] = [&issuance.people, &issuance.demoted].map(|all| all.iter().copied().map(follow).collect());
+    Issuance { person: issuance.person.map(follow), people, demoted, ..issuance.clone() }
+}
+
+pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: UserId) {
+    if let Some(issuance) = of(txn, id).map(|issuance| replace(issuance, from, to)) {
+        store(txn, id, issuance);
+    }
+}
+
+pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
+    for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&from)) {
+        txn.put::<Issuances>(key.clone(), replace(issuance, from, into));
+    }
+}
+
+/// Expires an API key, and revokes everything that was created with it, directly or not.
+pub(super) fn revoke_with_descendants(txn: &mut Transaction, key: ApiKeyId) -> Result<Edited, Refused> {
+    let (mut rows, mut results) = (BTreeSet::from([AssetId::ApiKey(key).row()]), Vec::new());
+    let descends = |rows: &BTreeSet<_>, issuance: &Issuance| issuance.issuers.iter().any(|row| rows.contains(row));
+    // A long chain is stored in overlapping parts.
+    let mut known = 0;
+    while std::mem::replace(&mut known, rows.len()) < rows.len() {
+        for (row, issuance) in txn.tables.issuances.iter() {
+            if descends(&rows, issuance) {
+                rows.insert(row.clone());
+            }
+        }
+    }
+    // A leaked key has often been deleted already.
+    if txn.api_key(key).is_some() || rows.len() == 1 {
+        keys::expire_api_key(txn, key)?;
+    }
+    for assets::Asset { id, name } in assets::select(txn, None, &|issuance| descends(&rows, issuance)) {
+        id.revoke(txn)?;
+        results.push(format!("Revoked {id} ({name})"));
+    }
+    console::end_invalid(txn);
+    let prefix = &txn.api_key(key).map_or(key.to_string(), |key| key.prefix.clone());
+    let subject = audit::event::Subject::new(prefix, AuditTarget::ApiKey(key), Some(prefix));
+    Ok(Edited::audited(Done::Changes(results.clone()), "apikey.expire", subject, results.join("; ")))
+}

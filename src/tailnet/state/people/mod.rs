@@ -1,0 +1,261 @@
+//! How people sign in, and how they gain and lose access.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | Who is this? | [`identity`] |
+//! | Who owns this address? | [`addresses`] |
+//! | Is this person admitted? | [`admission`] |
+//! | Whose credential is this? | [`issuance`] |
+
+pub mod access;
+pub mod accounts;
+pub mod addresses;
+pub mod admission;
+pub mod assets;
+pub mod creators;
+pub mod directory;
+pub mod end_date;
+pub mod identity;
+pub mod invites;
+pub mod issuance;
+pub mod moving;
+pub mod offboarding;
+pub mod provider_id;
+pub mod renaming;
+pub mod throttle;
+
+mod merge;
+
+use crate::apply::{Edited, Transaction};
+use crate::index::Indexes;
+use crate::table::{People, UserApproval, Users};
+use crate::webhook::alert;
+use crate::{Alert, AlertKind, ApiKeyId, AuditTarget, Command, Done, Refused, Role, State, Time, User, UserId, audit};
+use serde::{Deserialize, Serialize};
+
+/// The properties of a user that maps and policies do not need.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Person {
+    /// Oldest first.
+    pub requests: Vec<access::AccessRequest>,
+    /// When the user will be disabled.
+    pub end: Option<Time>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passed_end: Option<end_date::PassedEnd>,
+    /// The user is disabled until an admin enables them for the first time.
+    pub needs_approval: bool,
+    /// The user existed before they were linked to an identity provider, so policies use their earlier name.
+    pub keeps_name: bool,
+    /// An address that the provider vouches for, but that belongs to another user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub withheld_address: Option<String>,
+    /// The issuer whose first login with the user's address becomes their identity.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moves_to: Option<String>,
+    /// When the last of the user's API keys and sign-in links with the admin role expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admin_until: Option<Time>,
+    /// The directory's last record of the user, by which a new one is recognized.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_record: Option<directory::DirectoryUser>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
+pub enum PeopleEdit {
+    Invite(invites::InviteEdit),
+    Account(Box<accounts::AccountEdit>),
+    Access(access::AccessEdit),
+    Directory(directory::DirectoryEdit),
+    /// Counts a password attempt before the password is checked.
+    CountAttempt(Vec<throttle::Bucket>),
+    Merge {
+        from: UserId,
+        into: UserId,
+    },
+    Offboard(offboarding::Offboarding),
+    /// Stores `users.approval`. Only logs of format 11 contain this.
+    RequireApproval(bool),
+    MoveProvider(moving::ProviderMove),
+    /// Renames a user in the policy too.
+    Rename {
+        user: UserId,
+        name: String,
+        author: String,
+    },
+    /// Expires an API key, and revokes everything that was created with it.
+    RevokeChain(ApiKeyId),
+}
+
+impl PeopleEdit {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        match self {
+            Self::Invite(edit) => return edit.apply(txn),
+            Self::Account(edit) => return edit.apply(txn),
+            Self::Access(edit) => return edit.apply(txn),
+            Self::Directory(edit) => return edit.apply(txn),
+            Self::Merge { from, into } => return merge::merge(txn, *from, *into),
+            Self::Offboard(offboarding) => return offboarding.apply(txn),
+            Self::MoveProvider(change) => return change.apply(txn),
+            Self::Rename { user, name, author } => return renaming::rename(txn, *user, name, author),
+            Self::RevokeChain(key) => return issuance::revoke_with_descendants(txn, *key),
+            Self::CountAttempt(buckets) => throttle::count(txn, buckets)?,
+            Self::RequireApproval(true) => txn.put::<UserApproval>((), ()),
+            Self::RequireApproval(false) => txn.delete::<UserApproval>(&()),
+        }
+        Ok(Edited::UNAUDITED)
+    }
+}
+
+pub fn person(state: &State, user: UserId) -> Person {
+    state.tables.people.get(&user).map(|person| Person::clone(person)).unwrap_or_default()
+}
+
+/// Returns the users that have a [`Person`] other than the default.
+pub fn all(state: &State) -> impl Iterator<Item = (&User, &Person)> {
+    state.tables.people.iter().filter_map(|(id, person)| Some((&**state.user(id)?, &**person)))
+}
+
+pub fn requires_approval(state: &State) -> bool {
+    !state.tables.user_approval.is_empty()
+}
+
+/// Returns true for groups from access requests and SCIM. Those from a login end in a provider's name, which has no dot.
+pub fn is_assigned_group(group: &str) -> bool {
+    group.rsplit_once('@').is_none_or(|(_, suffix)| suffix.contains('.'))
+}
+
+fn find(state: &State, user: UserId) -> Result<User, Refused> {
+    state.user(user).map(|user| User::clone(user)).ok_or(Refused::UserNotFound)
+}
+
+fn audited(action: &str, user: &User, detail: impl Into<String>) -> Result<Edited, Refused> {
+    Ok(Edited::audited(Done::Nothing, action, subject(user), detail))
+}
+
+fn subject(user: &User) -> audit::event::Subject {
+    audit::event::Subject::new(&user.name, AuditTarget::User(user.id), Some(&user.name))
+}
+
+fn edit_person(txn: &mut Transaction, user: UserId, edit: impl FnOnce(&mut Person)) {
+    let mut record = person(txn, user);
+    edit(&mut record);
+    if record == Person::default() {
+        txn.delete::<People>(&user)
+    } else {
+        txn.put::<People>(user, record)
+    }
+    update_groups(txn, user);
+}
+
+/// Copies a user's assigned groups to the record that policies read.
+fn update_groups(txn: &mut Transaction, id: UserId) {
+    let Ok(mut user) = find(txn, id) else { return };
+    user.access.groups.retain(|group| !is_assigned_group(group));
+    user.access.groups.extend(access::granted_groups(txn, id).chain(directory::groups_of(txn, id)));
+    txn.put::<Users>(id, user);
+}
+
+/// Handles a user who was just created by a login at an identity provider.
+pub(crate) fn admit(txn: &mut Transaction, user: &mut User, inherited: admission::Inherited) {
+    user.suspended = inherited.is_barred || inherited.needs_approval || requires_approval(txn);
+    edit_person(txn, user.id, |person| person.end = inherited.end);
+    if user.suspended && !inherited.is_barred {
+        edit_person(txn, user.id, |person| person.needs_approval = true);
+        alert(txn, AlertKind::UserNeedsApproval, user);
+    }
+}
+
+fn alert(txn: &mut Transaction, kind: AlertKind, user: &User) {
+    alert::publish(txn, &Alert::new(txn.now(), kind, &[("user", &user.name)]));
+}
+
+/// Updates the records that depend on what a command has changed.
+pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: &Done) {
+    creators::record(txn, command, done);
+    // This changes no record if the user is already disabled, but the admin's decision must outlast the first cause.
+    if let Some(Command::SetUserDisabled { user, disabled }) = command {
+        if *disabled {
+            edit_person(txn, *user, |person| person.needs_approval = false);
+        }
+        directory::keep_disabled(txn, *user);
+        end_date::keep_disabled(txn, *user);
+    }
+    for id in txn.touched_users() {
+        match find(txn, id) {
+            Ok(user) => follow_user(txn, &user),
+            Err(_) => forget_user(txn, id),
+        }
+    }
+}
+
+fn follow_user(txn: &mut Transaction, user: &User) {
+    let id = user.id;
+    if let Some(before) = txn.record_before::<Users>(&id).filter(|before| before.name != user.name) {
+        assets::move_webhooks(txn, &before, &user.name);
+    }
+    if has_lost_admin_role(txn, id) {
+        invites::revoke_from(txn, id);
+    }
+    if txn.record_before::<Users>(&id).is_some_and(|it| !it.email.eq_ignore_ascii_case(&user.email)) {
+        invites::revoke_emailed(txn, id);
+    }
+    if user.is_disabled() {
+        invites::revoke_all(txn, id);
+    } else if person(txn, id).needs_approval {
+        edit_person(txn, id, |person| person.needs_approval = false);
+        alert(txn, AlertKind::UserApproved, user);
+    }
+    update_groups(txn, id);
+}
+
+fn forget_user(txn: &mut Transaction, id: UserId) {
+    invites::revoke_all(txn, id);
+    directory::forget(txn, id);
+}
+
+fn has_lost_admin_role(txn: &Transaction, id: UserId) -> bool {
+    let is_admin = |user: &User| user.access.role == Role::Admin;
+    txn.record_before::<Users>(&id).is_some_and(|user| is_admin(&user))
+        && !txn.user(id).is_some_and(|user| is_admin(user))
+}
+
+pub(crate) fn reindex(ix: &mut Indexes, user: &UserId, old: Option<&Person>, new: Option<&Person>) {
+    let due = |person: &Person| {
+        let ends = person.requests.iter().filter_map(access::AccessRequest::end).chain(person.end);
+        ends.min().map(|end| (end, *user))
+    };
+    if let Some(old) = old.and_then(due) {
+        ix.features.access_end.remove(&old);
+    }
+    ix.features.access_end.extend(new.and_then(due));
+}
+
+/// Expires the access requests and end dates that are due.
+pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
+    let mut expired = Vec::new();
+    while let Some((_, user)) = txn.indexes.features.access_end.get_min().filter(|(end, _)| *end <= txn.now()).copied()
+    {
+        expired.extend(access::expire(txn, user)?);
+        expired.extend(end_date::expire(txn, user)?);
+    }
+    if !expired.is_empty() {
+        audit::event::record_timer(txn, "access.expire", expired.join(", "));
+        return Ok(());
+    }
+    identity::link_pending(txn);
+    Ok(())
+}
+
+/// Maps a time of issue and an expiry to the expiry after a clock correction.
+type Rewind<'a> = &'a dyn Fn(Time, Time) -> Time;
+
+/// Adjusts stored times after cluster time was moved back.
+pub(crate) fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time) {
+    for user in txn.tables.people.clone().keys() {
+        access::rewind(txn, user, expiry);
+        end_date::rewind(txn, user, expiry);
+    }
+    invites::rewind(txn, expiry);
+    accounts::rewind(txn);
+    throttle::clear(txn);
+}

@@ -1,0 +1,120 @@
+//! Revokes or transfers everything that a person owns or created.
+
+use super::assets::{Asset, AssetId};
+use super::{Person, accounts, assets, creators, directory, edit_person, find, person};
+use crate::apply::{Edited, Transaction};
+use crate::{Done, Node, Owner, Refused, State, User, UserConflict, UserId, funnel_domains, people, user};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Offboarding {
+    pub user: UserId,
+    /// The new owner, and the IDs of the assets that they receive. All others are revoked.
+    pub transfer: Option<(UserId, BTreeSet<String>)>,
+    /// The IDs of the [`tagged_nodes`] to delete. All others keep working.
+    pub revoke: BTreeSet<String>,
+}
+
+/// Returns everything that a user owns, created or could read, except for [`tagged_nodes`] and [`lock_keys`].
+pub fn assets(state: &State, user: &User) -> Vec<Asset> {
+    let mut all = assets::owned(state, user);
+    let owned: BTreeSet<_> = all.iter().map(|asset| asset.id.row()).collect();
+    all.extend(
+        assets::readable(state, user, &person(state, user.id)).into_iter().filter(|it| !owned.contains(&it.id.row())),
+    );
+    all
+}
+
+/// Returns the tagged nodes that a user has added or used to own. They are often servers that others depend on.
+pub fn tagged_nodes(state: &State, user: UserId) -> Vec<Asset> {
+    let asset = |node: &Node| Asset { id: AssetId::Node(node.id), name: node.given_name.clone() };
+    creators::tagged_nodes(state, user).map(asset).collect()
+}
+
+/// Returns the trusted tailnet lock keys on a user's nodes. Only a signing node can remove them.
+pub fn lock_keys(state: &State, user: UserId) -> BTreeSet<String> {
+    let is_trusted = |key: &_| state.lock_log().is_some_and(|log| log.keys().any(|trusted| trusted.public == *key));
+    state
+        .nodes_of_user(user)
+        .map(AsRef::<Node>::as_ref)
+        .chain(creators::tagged_nodes(state, user))
+        .filter_map(|node| state.lock_key(node.id))
+        .filter(is_trusted)
+        .map(|key| key.to_string())
+        .collect()
+}
+
+impl Offboarding {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        let user = find(txn, self.user)?;
+        let (mut assets, mut tagged) = (assets(txn, &user), tagged_nodes(txn, user.id));
+        let lock_keys = lock_keys(txn, user.id);
+        txn.offboarded = Some(user.id);
+        user::set_disabled(txn, user.id, true)?;
+        let mut results = self.transfer(txn, &user, &mut assets)?;
+        for id in &self.revoke {
+            assets.push(take(&mut tagged, id, &user)?);
+        }
+        for Asset { id, name } in assets {
+            id.revoke(txn)?;
+            results.push(format!("Revoked {id} ({name})"));
+        }
+        results.extend(tagged.iter().map(|Asset { id, name }| format!("Kept {id} ({name}), which is tagged")));
+        results.extend(
+            lock_keys.iter().map(|key| format!("Still trusted: run \"tailscale lock remove {key}\" on a signing node")),
+        );
+        accounts::delete(txn, user.id);
+        directory::keep_disabled(txn, user.id);
+        edit_person(txn, user.id, |person| {
+            let Person { keeps_name, moves_to, former_record, .. } = person.clone();
+            *person = Person { keeps_name, moves_to, former_record, ..Person::default() };
+        });
+        Ok(Edited::audited(Done::Changes(results.clone()), "user.offboard", people::subject(&user), results.join("; ")))
+    }
+
+    /// Returns true for the share of a node that this deletes or gives another owner.
+    fn ends_with_node(&self, state: &State, asset: &AssetId) -> bool {
+        let AssetId::Share(id) = asset else { return false };
+        state.share(*id).and_then(|share| state.node(share.terms.node)).is_some_and(|node| {
+            node.owner == Owner::User(self.user) || self.revoke.contains(&AssetId::Node(node.id).to_string())
+        })
+    }
+
+    /// Transfers the selected assets, removes them from the list, and describes the results.
+    fn transfer(&self, txn: &mut Transaction, user: &User, assets: &mut Vec<Asset>) -> Result<Vec<String>, Refused> {
+        let Some((recipient, ids)) = &self.transfer else { return Ok(Vec::new()) };
+        let recipient = find(txn, *recipient)?;
+        if recipient.is_disabled() {
+            return Err(UserConflict::DisabledRecipient(recipient.name.clone()).into());
+        }
+        let mut results = Vec::new();
+        for id in ids {
+            let asset = take(assets, id, user)?;
+            if self.ends_with_node(txn.before(), &asset.id) {
+                results.push(format!(
+                    "{id} cannot outlast its node or that node's owner: run \"quorumscale shares create\" again"
+                ));
+                assets.push(asset);
+                continue;
+            }
+            if let AssetId::Node(node) = asset.id {
+                let domains = funnel_domains::of_node(txn, node);
+                results.extend(
+                    domains
+                        .map(|it| format!("{id} no longer serves {it}: run \"quorumscale funnel domains set\" again")),
+                );
+            }
+            asset.id.transfer(txn, user.id, &recipient)?;
+            results.push(format!("Transferred {id} ({}) to {}", asset.name, recipient.name));
+        }
+        Ok(results)
+    }
+}
+
+fn take(assets: &mut Vec<Asset>, id: &str, user: &User) -> Result<Asset, Refused> {
+    match assets.iter().position(|asset| asset.id.to_string() == id) {
+        Some(position) => Ok(assets.remove(position)),
+        None => Err(UserConflict::UnknownAsset { id: id.into(), user: user.name.clone() }.into()),
+    }
+}

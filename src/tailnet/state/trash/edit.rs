@@ -1,0 +1,258 @@
+//! Restores and purges items.
+
+use super::{Deleted, DeletedNode, DeletedUser, ItemKey, TrashItem, TrashLimits, decisions, items, set_limits};
+use crate::apply::{Edited, Transaction};
+use crate::credential::keys;
+use crate::node::fixed_addresses;
+use crate::table::declaration::Parent;
+use crate::table::{
+    ImpliedRoutes, LockKeys, NodeSignatures, Nodes, People, PostureAttributeTable, Services, SshApprovals, TrashItems,
+    Users, lifecycle,
+};
+#[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
+use crate::tailnets::AcrossTailnets;
+use crate::{
+    Done, MAX_SERVICES, Node, NodeId, Owner, Refused, Service, ServiceConflict, State, Time, TrashConflict, User, dns,
+    people, service, tailnets,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The number of conflicts that an error lists.
+const MAX_LISTED: usize = 10;
+
+/// A change to the trash. A target is a deletion's ID, a name, `node:ID`, `node:NAME`, `user:ID`, `user:NAME`,
+/// `tailnet:ID` or `tailnet:NAME`. A user includes the nodes that were deleted with them.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum TrashEdit {
+    /// Restores the latest item for each target, or nothing if any of them has a conflict.
+    Restore(Vec<String>),
+    /// Erases every item that matches a target.
+    Purge(Vec<String>),
+    Empty,
+    SetLimits(TrashLimits),
+}
+
+type Items = BTreeMap<ItemKey, Arc<TrashItem>>;
+
+/// Returns the IDs or names of the tailnets among the targets, and the other targets.
+fn split_tailnets(targets: &[String]) -> (Vec<&str>, Vec<String>) {
+    const PREFIX: &str = "tailnet:";
+    let others = targets.iter().filter(|target| !target.starts_with(PREFIX)).cloned().collect();
+    (targets.iter().filter_map(|target| target.strip_prefix(PREFIX)).collect(), others)
+}
+
+impl TrashEdit {
+    pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        let mut labels = Vec::new();
+        let (action, items) = match self {
+            Self::Restore(targets) => {
+                let (tailnets, targets) = split_tailnets(targets);
+                for target in tailnets {
+                    labels.extend(tailnets::restore_deleted(txn, target)?);
+                }
+                let items = select(txn, &targets, 1)?;
+                restore(txn, &items)?;
+                ("trash.restore", items)
+            }
+            Self::Purge(targets) => {
+                let (tailnets, targets) = split_tailnets(targets);
+                for target in tailnets {
+                    labels.extend(tailnets::purge_deleted(txn, Some(target))?);
+                }
+                ("trash.purge", select(txn, &targets, usize::MAX)?)
+            }
+            Self::Empty => {
+                labels = tailnets::purge_deleted(txn, None)?;
+                ("trash.purge", txn.tables.trash.iter().map(|(key, item)| (*key, item.clone())).collect())
+            }
+            Self::SetLimits(limits) => {
+                set_limits(txn, *limits);
+                return Ok(Edited::UNAUDITED);
+            }
+        };
+        items.keys().for_each(|key| txn.delete::<TrashItems>(key));
+        labels.extend(items.values().map(|item| label(&item.content)));
+        let (subject, detail) = match &labels[..] {
+            [only] => (only.clone(), String::new()),
+            all => (format!("{} items", all.len()), all.join(", ")),
+        };
+        Ok(Edited::audited(Done::Changes(labels), action, subject, detail))
+    }
+}
+
+fn label(content: &Deleted) -> String {
+    format!("{} {}", content.kind(), content.name())
+}
+
+/// Returns the items that the targets select, with at most `per_name` of the latest ones for each name.
+fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, Refused> {
+    let all = &state.tables.trash;
+    let mut named = BTreeMap::<String, Vec<(ItemKey, &str)>>::new();
+    for (key, item) in all.iter().rev() {
+        let (kind, name) = (item.content.kind(), item.content.name());
+        let mut names = BTreeSet::from([item.content.target()]);
+        // A number always means an ID.
+        if name.parse::<u64>().is_err() {
+            names.extend([format!("{kind}:{name}"), name.strip_prefix("svc:").unwrap_or(name).into()]);
+        }
+        names.into_iter().for_each(|name| named.entry(name).or_default().push((*key, kind)));
+    }
+    let ids =
+        |found: &[(ItemKey, &str)]| found.iter().map(|(key, _)| all[key].content.target()).collect::<BTreeSet<_>>();
+    let mut items = Items::new();
+    for target in targets.iter().collect::<BTreeSet<_>>() {
+        let whole = |deletion| (deletion, 0)..=(deletion, u64::MAX);
+        let ranges: Vec<_> = match (target.parse(), named.get(target)) {
+            (Ok(deletion), _) if all.range(whole(deletion)).next().is_some() => vec![whole(deletion)],
+            (_, Some(found)) if found.iter().any(|(_, kind)| *kind != found[0].1) => {
+                return Err(TrashConflict::AmbiguousKind(target.into()).into());
+            }
+            (_, Some(found)) if per_name == 1 && ids(found).len() > 1 => {
+                let ids: Vec<_> = ids(found).into_iter().take(MAX_LISTED).collect();
+                return Err(TrashConflict::AmbiguousName { target: target.into(), choices: ids.join(" or ") }.into());
+            }
+            (_, Some(found)) => found
+                .iter()
+                .take(per_name)
+                .map(|&(key, kind)| if kind == "user" { whole(key.0) } else { key..=key })
+                .collect(),
+            (_, None) if state.all_hosted().any(|it| it.purge_time().is_some() && it.tailnet_name() == target) => {
+                return Err(Refused::Missing(format!("{target} is a tailnet: use tailnet:{target}")));
+            }
+            (_, None) => {
+                return Err(Refused::Missing(format!(
+                    "{target:?} is not in the trash: see \"quorumscale trash list\""
+                )));
+            }
+        };
+        items.extend(ranges.into_iter().flat_map(|range| all.range(range)).map(|(key, item)| (*key, item.clone())));
+    }
+    Ok(items)
+}
+
+fn restore(txn: &mut Transaction, items: &Items) -> Result<(), Refused> {
+    // Undoing the latest deletion first brings back the users and services that earlier items refer to.
+    let mut ordered: Vec<_> = items.keys().collect();
+    ordered.sort_by_key(|(deletion, _)| std::cmp::Reverse(*deletion));
+    let mut conflicts = Vec::new();
+    for key in ordered {
+        // Restoring a service can change the items of its hosts.
+        let Some(item) = &txn.tables.trash.get(key).cloned() else { continue };
+        if let Err(reason) = restore_item(txn, item) {
+            conflicts.push(format!("{}: {reason}", label(&item.content)));
+            if matches!(item.content, Deleted::User(_)) || conflicts.len() == MAX_LISTED {
+                break;
+            }
+        }
+    }
+    match conflicts.is_empty() {
+        true => Ok(()),
+        false => Err(TrashConflict::NothingRestored(conflicts.join("; ")).into()),
+    }
+}
+
+fn restore_item(txn: &mut Transaction, TrashItem { content, deleted: time, .. }: &TrashItem) -> Result<(), Refused> {
+    for address in content.addresses() {
+        // An address outside the current ranges is fine, because existing nodes keep theirs too.
+        if txn.node_by_ip(address).is_some() || txn.service_by_ip(address).is_some() {
+            fixed_addresses::check_available(txn, address, None)?;
+        }
+    }
+    match content {
+        Deleted::User(deleted) => restore_user(txn, deleted, *time),
+        Deleted::Node(deleted) => restore_node(txn, deleted),
+        Deleted::Service(service, approvals) => {
+            if txn.service_count() >= MAX_SERVICES {
+                return Err(ServiceConflict::TooMany.into());
+            }
+            service::apply::check_name(txn, &service.name)?;
+            txn.put::<Services>(service.name.clone(), Service { version: txn.serial(), ..service.clone() });
+            decisions::restore_all(txn, &service.name, approvals);
+            Ok(())
+        }
+    }
+}
+
+fn restore_user(
+    txn: &mut Transaction,
+    DeletedUser { user, person, parts, memberships }: &DeletedUser,
+    deleted: Time,
+) -> Result<(), Refused> {
+    let is_local = user.provider_id.is_empty();
+    // A login and a local user can have shared an address all along.
+    let took_address = |other: &User| {
+        [&user.name, &user.email].iter().any(|it| it.contains('@') && other.has_label(it))
+            && (other.created >= deleted || other.provider_id.is_empty() == is_local)
+    };
+    let collides = |other: &&Arc<User>| {
+        took_address(other)
+            || other.name == user.name && other.provider_id.is_empty() == is_local
+            || !is_local && (other.provider_id == user.provider_id || other.holds_provider_address(&user.email))
+    };
+    if let Some(other) = txn.users().find(collides) {
+        let remedy = if is_local { "rename or delete" } else { "delete" };
+        return Err(TrashConflict::UserReplaced { id: other.id, remedy: remedy.into() }.into());
+    }
+    // These keys stopped working only because their user was missing.
+    for key in txn.api_keys().filter(|key| key.user == Some(user.id)).map(|key| key.id).collect::<Vec<_>>() {
+        keys::expire_api_key(txn, key)?;
+    }
+    // The next tick would disable the user too, but their nodes would have access until then.
+    let has_ended = person.as_ref().and_then(|person| person.end).is_some_and(|end| end <= txn.now());
+    txn.put::<Users>(user.id, User { suspended: user.suspended || has_ended, ..user.clone() });
+    if let Some(person) = person {
+        txn.put::<People>(user.id, person.clone());
+    }
+    lifecycle::restore(txn, Parent::User, user.id.0, parts);
+    people::directory::restore(txn, user.id, memberships)
+}
+
+fn restore_node(txn: &mut Transaction, deleted: &DeletedNode) -> Result<(), Refused> {
+    let DeletedNode { node, attributes, lock_key, signature, approvals, implied_route, parts } = deleted;
+    check_node(txn, node)?;
+    let (id, now) = (node.id, txn.now());
+    let auth_key = node.auth_key.filter(|key| txn.pre_auth_key(*key).is_some());
+    txn.put::<Nodes>(id, Node { auth_key, expired: node.is_expired(now), silent_in: None, ..node.clone() });
+    lifecycle::restore(txn, Parent::Node, id.0, parts);
+    let mut attributes = attributes.clone();
+    attributes.retain(|_, attribute| attribute.expiry.is_none_or(|expiry| expiry > now));
+    if !attributes.is_empty() {
+        txn.put::<PostureAttributeTable>(id, attributes);
+    }
+    if let Some(route) = implied_route {
+        txn.put::<ImpliedRoutes>(id, *route);
+    }
+    if let Some(key) = lock_key {
+        txn.put::<LockKeys>(id, *key);
+    }
+    if let Some(signature) = signature.as_ref().filter(|signature| txn.trusts_signer_of(signature)) {
+        txn.put::<NodeSignatures>(id, signature.clone());
+    }
+    approvals.iter().for_each(|(name, approval)| decisions::restore(txn, name, id, *approval));
+    let checks = txn.tables.ssh_approvals.clone();
+    checks.range((id, NodeId(0))..=(id, NodeId(u64::MAX))).for_each(|(key, _)| txn.delete::<SshApprovals>(key));
+    Ok(())
+}
+
+fn check_node(txn: &Transaction, node: &Node) -> Result<(), Refused> {
+    let of_machine =
+        txn.nodes_of_machine(&node.machine_key).find(|other| node.wireguard.is_none() && other.owner == node.owner);
+    let problem = if let Some(other) = txn.node_by_key(&node.node_key).or(of_machine) {
+        TrashConflict::MachineRejoined { other: other.id, id: node.id }.into()
+    } else if let Some(other) = txn.node_by_name(&node.given_name) {
+        TrashConflict::NameTaken(other.id).into()
+    } else if let Owner::User(user) = node.owner
+        && txn.user(user).is_none()
+    {
+        let is_owner = |content: &Deleted| matches!(content, Deleted::User(deleted) if deleted.user.id == user);
+        match items(txn).any(|(_, item)| is_owner(&item.content)) {
+            true => TrashConflict::UserDeleted(user).into(),
+            false => TrashConflict::UserPurged(user).into(),
+        }
+    } else {
+        return dns::apply::check_name(txn, &node.given_name, None);
+    };
+    Err(problem)
+}

@@ -1,0 +1,82 @@
+//! User groups and roles.
+
+use crate::{Node, Owner, Role, State, Time, UserId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A user's groups, role and status.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UserAccess {
+    /// The groups at the identity provider, as policies name them: `group:NAME@PROVIDER`.
+    pub groups: BTreeSet<String>,
+    pub role: Role,
+    /// Whether the identity provider has rejected the user. If so, their personal nodes have no access.
+    pub disabled: bool,
+}
+
+impl UserAccess {
+    /// Returns true for an enabled member without groups.
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// The token that the leader uses to revalidate a user with the identity provider.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefreshToken {
+    pub issuer: String,
+    /// The user's identifier at the provider.
+    pub subject: String,
+    /// The token, encrypted under the cluster's data key.
+    pub sealed: String,
+    /// When the user's claims were last refreshed.
+    pub refreshed: Time,
+    /// The `oidc.client_id` that the token was issued to. Releases before 0.3.0 did not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_id: Option<String>,
+    /// Set while a user who was rejected by the provider still has access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grace: Option<GracePeriod>,
+}
+
+/// The period in which a user can log in again after a rejection that may be unrelated to their account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GracePeriod {
+    /// When the provider first rejected the user.
+    pub started: Time,
+    /// A rejection after this time disables the user.
+    pub deadline: Time,
+    /// When the provider last rejected the user.
+    pub last_refused: Time,
+    /// Whether the provider rejected many users at the same time.
+    pub mass_refusal: bool,
+}
+
+impl State {
+    /// Returns the deadline for a user in a [`GracePeriod`] to log in again. The deadline may be in the past, because
+    /// users are not disabled while the provider is down or is rejecting most users.
+    pub fn login_deadline(&self, user: UserId) -> Option<Time> {
+        let grace = self.refresh_token(user)?.grace?;
+        (!self.user(user)?.is_disabled()).then_some(grace.deadline)
+    }
+
+    /// Returns the [login deadline](Self::login_deadline) of the node's user. Tagged nodes have none.
+    pub fn node_login_deadline(&self, node: &Node) -> Option<Time> {
+        match node.owner {
+            Owner::User(user) => self.login_deadline(user),
+            Owner::Tags(_) => None,
+        }
+    }
+}
+
+impl State {
+    pub fn refresh_token(&self, user: UserId) -> Option<&Arc<RefreshToken>> {
+        self.tables.refresh_tokens.get(&user)
+    }
+
+    /// Returns all refresh tokens, sorted by user ID.
+    pub fn refresh_tokens(&self) -> impl Iterator<Item = (UserId, &Arc<RefreshToken>)> + '_ {
+        self.tables.refresh_tokens.iter().map(|(user, token)| (*user, token))
+    }
+}
