@@ -116,8 +116,7 @@ pub(crate) fn event(action: &str, subject: impl Into<Subject>, detail: impl Into
     })
 }
 
-/// Describes a command, or returns `None` if it changed nothing or is not audited. The match is exhaustive so that
-/// every new command needs an explicit decision.
+/// Describes a bare command, or returns `None` if it changed nothing or is not audited.
 #[allow(clippy::too_many_lines)] // One arm per command.
 fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
     match command {
@@ -317,52 +316,8 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         Command::EditServices { edit } => service::apply::describe(txn, edit),
         Command::EditSettings { edit } => settings::describe(txn.before(), edit),
 
-        // Internal commands and client reports are not audited. A pending login is recorded when it is decided.
-        Command::Bootstrap { .. }
-        | Command::WrapDataKey { .. }
-        | Command::ReplicaUp(_)
-        | Command::ReplicaRemoved(_)
-        | Command::StartLogin(_)
-        | Command::StartBoundedLogin { .. }
-        | Command::ApproveRoutes { .. }
-        | Command::StartSshCheck(_)
-        | Command::UseApiKeys(_)
-        | Command::AdoptKey { .. }
-        | Command::Report(_)
-        | Command::CloseSessionsOf { .. }
-        | Command::SetStanding { .. }
-        | Command::Probed(_)
-        | Command::AdvanceCertificate { .. }
-        | Command::PutAcmeChallenge { .. }
-        | Command::ReportFileSettings { .. }
-        | Command::EditClientAccess { .. }
-        | Command::RecordEvents { .. }
-        | Command::Tick
-        | Command::CorrectClock { .. }
-        | Command::SetWithdrawal { .. }
-        | Command::ReportConditions { .. }
-        | Command::FlagDuplicate { .. }
-        | Command::RecordLoginUrl { .. }
-        | Command::PermitTakeover { .. }
-        | Command::ReportProviders(_)
-        | Command::RecordPublicAddresses(_)
-        | Command::MoveLogin { .. } => None,
-
-        // These return their own entries.
-        Command::Trash(_)
-        | Command::Restoration(_)
-        | Command::People(_)
-        | Command::Tailnet(_)
-        | Command::Share(_)
-        | Command::Joining(_)
-        | Command::Usage(_)
-        | Command::Outbox(_)
-        | Command::FunnelDomain(_)
-        | Command::Wake(_)
-        | Command::Absence(_)
-        | Command::DelayWebhook { .. }
-        | Command::NodeNote { .. }
-        | Command::Salted { .. } => None,
+        // The others return their own entries, or are not audited. A pending login is recorded when it is decided.
+        _ => None,
     }
 }
 

@@ -12,7 +12,7 @@ use strum::VariantNames;
 pub(crate) enum Form {
     /// Stored without a wrapper. Its audit entry is derived from the command, in `audit/event.rs`.
     Bare,
-    /// Stored in [`Wrapper::Edit`]. Its module returns the audit entry.
+    /// Stored in [`Wrapper::Edit`]. Its module returns the audit entry. New commands have this form.
     Edit,
     /// Stored without a wrapper. It has no caller, audit entry or idempotency key, and no rules follow its writes.
     Observation,
@@ -32,20 +32,83 @@ impl Command {
     pub(crate) fn form(&self) -> Form {
         use Command::*;
         match self {
-            Trash(_)
-            | Restoration(_)
-            | People(_)
-            | Tailnet(_)
-            | Share(_)
-            | Joining(_)
-            | Usage(_)
-            | Outbox(_)
-            | FunnelDomain(_)
-            | Wake(_)
-            | Absence(_)
-            | DelayWebhook { .. }
-            | NodeNote { .. }
-            | Salted { .. } => Form::Edit,
+            Bootstrap { .. }
+            | WrapDataKey { .. }
+            | ReplicaUp(_)
+            | ReplicaRemoved(_)
+            | AssignReplicaId(_)
+            | CreateUser { .. }
+            | RenameUser { .. }
+            | DeleteUser { .. }
+            | DeleteUserWithNodes { .. }
+            | PutProviderUser(_)
+            | SetUserAccess { .. }
+            | SetUserDisabled { .. }
+            | CreatePreAuthKey { .. }
+            | ExpirePreAuthKey { .. }
+            | RevokePreAuthKey { .. }
+            | DeletePreAuthKey { .. }
+            | CreateApiKey { .. }
+            | ExpireApiKey { .. }
+            | DeleteApiKey { .. }
+            | StartConsoleSession { .. }
+            | EndConsoleSession { .. }
+            | CreateOauthClient { .. }
+            | DeleteOauthClient { .. }
+            | UpdateOauthClient { .. }
+            | EditFederatedIdentity { .. }
+            | PutIdTokenKey { .. }
+            | UseApiKeys(_)
+            | Note(_)
+            | RegisterWithKey { .. }
+            | StartLogin(_)
+            | StartBoundedLogin { .. }
+            | ApproveLogin { .. }
+            | DecideLogin { .. }
+            | Logout { .. }
+            | ShortenExpiry { .. }
+            | SetNodeExpiry { .. }
+            | EnableNodeExpiry { .. }
+            | ResetNodeName { .. }
+            | SetNodeApproval { .. }
+            | RejectNode { .. }
+            | SetNodeOwner { .. }
+            | RenameNode { .. }
+            | SetTags { .. }
+            | EditPostureAttributes { .. }
+            | RecordClientUpdate { .. }
+            | SetApprovedRoutes { .. }
+            | DecideRoutes { .. }
+            | ApproveRoutes { .. }
+            | PutWireguardPeers { .. }
+            | DeleteNode { .. }
+            | SetNodeAddresses { .. }
+            | ReserveAddresses { .. }
+            | ReleaseAddresses { .. }
+            | BackfillIps { .. }
+            | PutPolicy { .. }
+            | StartSshCheck(_)
+            | DecideSshCheck { .. }
+            | Report(_)
+            | CloseSessionsOf { .. }
+            | SetStanding { .. }
+            | Probed(_)
+            | Import { .. }
+            | AdoptKey { .. }
+            | AdvanceCertificate { .. }
+            | AdvanceInvitation { .. }
+            | PutAcmeChallenge { .. }
+            | EditDns { .. }
+            | EditLock { .. }
+            | EditServices { .. }
+            | EditSettings { .. }
+            | ReportFileSettings { .. }
+            | EditFunnel { .. }
+            | EditClientAccess { .. }
+            | EditLogStream { .. }
+            | EditWebhooks { .. }
+            | RecordEvents { .. }
+            | Tick => Form::Bare,
             CorrectClock { .. }
             | SetWithdrawal { .. }
             | ReportConditions { .. }
@@ -55,7 +118,7 @@ impl Command {
             | ReportProviders(_)
             | RecordPublicAddresses(_)
             | MoveLogin { .. } => Form::Observation,
-            _ => Form::Bare,
+            _ => Form::Edit,
         }
     }
 }

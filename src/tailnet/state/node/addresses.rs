@@ -138,7 +138,7 @@ pub(crate) fn mix(seed: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use NodeId;
+    use crate::NodeId;
     use std::time::Duration;
 
     fn settings(allocation: Allocation) -> Settings {

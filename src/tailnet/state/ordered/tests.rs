@@ -1,4 +1,5 @@
 use super::OrdMap;
+use crate::changed_keys::ChangedKeys;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};

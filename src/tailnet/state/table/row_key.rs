@@ -149,7 +149,7 @@ impl RowKey for IpNet {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use table::stored_value;
+    use crate::table::stored_value;
 
     fn round_trip<K: RowKey + std::fmt::Debug>(keys: &[K]) {
         let stored: Vec<Vec<u8>> = keys
