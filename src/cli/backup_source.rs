@@ -4,7 +4,8 @@ use super::context::Context;
 use super::error::Error;
 use super::s3::S3Args;
 use quorumscale_cluster::archive::{RecoveryError, Storage, recover};
-use quorumscale_cluster::backup::{Backup, EncryptionKey, RemoteBackup, S3Location};
+use quorumscale_cluster::backup::{Backup, EncryptionKey, RemoteBackup};
+use quorumscale_s3::S3Target;
 use quorumscale_state::Time;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -26,7 +27,7 @@ pub(super) struct SourceArgs {
 
 pub(super) struct Source {
     name: String,
-    location: Option<S3Location>,
+    location: Option<S3Target>,
     until: Option<Time>,
     cluster: Option<String>,
 }
@@ -42,12 +43,7 @@ impl SourceArgs {
         // Other schemes are reported as invalid S3 URLs rather than as missing files.
         let location = self.s3.location(context, argument, name.filter(|name| name.contains("://")))?;
         let until = self.until.as_deref().map(parse_time).transpose()?;
-        let source = name.map(|name| Source {
-            name: name.into(),
-            location: location.map(Into::into),
-            until,
-            cluster: self.cluster.clone(),
-        });
+        let source = name.map(|name| Source { name: name.into(), location, until, cluster: self.cluster.clone() });
         if let Some(flag) = until.map(|_| "--until").or(self.cluster.as_ref().map(|_| "--cluster"))
             && !source.as_ref().is_some_and(Source::may_have_history)
         {

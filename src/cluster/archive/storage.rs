@@ -3,7 +3,7 @@
 use crate::backup::BackupError;
 use crate::backup::keeper::{on_disk, prepare};
 use bytes::Bytes;
-use quorumscale_s3::{S3Client, S3Location, S3Url};
+use quorumscale_s3::{S3Client, S3Target, S3Url};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
@@ -22,8 +22,8 @@ pub enum Storage {
 }
 
 impl Storage {
-    pub fn bucket(location: &S3Location) -> Result<Self, BackupError> {
-        Ok(Self::Bucket(Arc::new(S3Client::new(location)?), location.url.clone()))
+    pub fn bucket(location: &S3Target) -> Result<Self, BackupError> {
+        Ok(Self::Bucket(Arc::new(location.client()?), location.url.clone()))
     }
 
     pub(super) fn changes(&self) -> Self {

@@ -6,7 +6,7 @@ use super::file::{self, Decoded};
 use super::names::{self, BackupNames};
 use super::{BackupError, EncryptionKey};
 use bytes::{Buf, Bytes};
-use quorumscale_s3::{S3Client, S3Location, S3Url};
+use quorumscale_s3::{S3Client, S3Target, S3Url};
 use quorumscale_util::boxed;
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -32,8 +32,8 @@ pub struct BackupBucket {
 }
 
 impl BackupBucket {
-    pub fn new(location: &S3Location, names: BackupNames) -> Result<Self, BackupError> {
-        let client = S3Client::new(location)?;
+    pub fn new(location: &S3Target, names: BackupNames) -> Result<Self, BackupError> {
+        let client = location.client()?;
         Ok(Self { client, prefix: location.url.clone(), names, checked: BTreeMap::new(), key: None })
     }
 

@@ -30,9 +30,6 @@ mod tests;
 pub use envelope::EncryptionKey;
 pub use file::{BackupWriter, inspect};
 pub use quorumscale_cluster_types::backup::BackupError;
-pub use quorumscale_s3::{
-    InvalidS3Location, S3Client, S3Credentials, S3Endpoint, S3Error, S3Location, S3Region, S3Url,
-};
 pub use remote::RemoteBackup;
 pub use report::{BackupFailure, BackupStatus, LastBackup};
 pub use restore::{Backup, Restore, RestoreTarget};

@@ -2,7 +2,7 @@
 
 use super::bucket::read_object;
 use super::{Backup, BackupError, EncryptionKey, names};
-use quorumscale_s3::{S3Client, S3Location, S3Url};
+use quorumscale_s3::{S3Client, S3Target, S3Url};
 use quorumscale_state::Time;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,8 +20,8 @@ pub struct RemoteBackup {
 impl RemoteBackup {
     /// Returns the newest scheduled backup under the location's path. If there is none, the path
     /// is taken as the key of an object.
-    pub async fn find(location: &S3Location) -> Result<Self, BackupError> {
-        let (client, url) = (S3Client::new(location)?, &location.url);
+    pub async fn find(location: &S3Target) -> Result<Self, BackupError> {
+        let (client, url) = (location.client()?, &location.url);
         // Reading one object must not require the permission to list the bucket.
         let is_object = url.key().ends_with(".snapshot");
         let listed = if is_object { Vec::new() } else { client.list(url, names::PREFIX).await? };

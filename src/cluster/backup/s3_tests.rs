@@ -8,6 +8,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode, Uri};
+use quorumscale_s3::{AddressingStyle, S3Credentials, S3Identity, S3Region, S3Target};
 use quorumscale_state::Time;
 use quorumscale_util::sensitive::Sensitive;
 use std::collections::BTreeMap;
@@ -84,7 +85,7 @@ fn list(storage: &Storage, uri: &Uri) -> String {
 
 struct Fixture {
     storage: Arc<Mutex<Storage>>,
-    location: S3Location,
+    location: S3Target,
     backup: tempfile::TempDir,
 }
 
@@ -92,15 +93,16 @@ impl Fixture {
     async fn start() -> Self {
         let storage = Arc::<Mutex<Storage>>::default();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let location = S3Location {
+        let location = S3Target {
             url: "s3://bucket/vpn".parse().unwrap(),
             endpoint: format!("http://{}", listener.local_addr().unwrap()).parse().ok(),
             region: S3Region::default(),
-            credentials: S3Credentials {
+            addressing: AddressingStyle::Auto,
+            identity: S3Identity::AccessKey(S3Credentials {
                 access_key_id: "id".into(),
                 secret_access_key: Sensitive::new("hunter2".into()),
                 session_token: None,
-            },
+            }),
         };
         assert!(location.endpoint.is_some());
         let router = axum::Router::new().fallback(respond).with_state(storage.clone());
@@ -232,7 +234,6 @@ async fn any_one_request_may_fail_on_a_bucket_that_forbids_overwrites() {
             run((request, status)).await;
         }
     }
-    let other =
-        S3Client::new(&fixture.location).unwrap().put(&fixture.location.url, &name("a", 2), "other".into()).await;
+    let other = fixture.location.client().unwrap().put(&fixture.location.url, &name("a", 2), "other".into()).await;
     assert!(other.is_err(), "an object with other content is not a successful upload");
 }

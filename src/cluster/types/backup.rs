@@ -1,6 +1,6 @@
 //! The schedule, keys and errors of backups.
 
-use quorumscale_s3::{S3Error, S3Location, S3Url};
+use quorumscale_s3::{S3Error, S3Target, S3Url};
 use quorumscale_util::sensitive::Sensitive;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ pub struct BackupSchedule {
     pub keep: usize,
     pub key: KeySource,
     pub directory: Option<PathBuf>,
-    pub s3: Option<S3Location>,
+    pub s3: Option<S3Target>,
 }
 
 /// The source of the key that encrypts scheduled backups.

@@ -59,7 +59,7 @@ pub(super) fn backup(reader: &mut Reader, data_dir: &Path) -> Option<BackupSched
         ));
     }
     let directory = directory.or_else(|| s3.is_none().then(|| data_dir.join("backups")));
-    Some(BackupSchedule { interval, keep, key: key?, directory, s3: s3.map(Into::into) })
+    Some(BackupSchedule { interval, keep, key: key?, directory, s3 })
 }
 
 fn key(reader: &mut Reader) -> Option<KeySource> {
@@ -119,7 +119,7 @@ pub(super) fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, 
 mod tests {
     use crate::{Environment, LoadError, load};
     use quorumscale_cluster_types::backup::{BackupSchedule, KeySource};
-    use quorumscale_s3::{AddressingStyle, S3Identity, S3Target};
+    use quorumscale_s3::{AddressingStyle, S3Identity};
 
     const S3: &str = "url: 's3://backups/vpn', access_key_id: id, secret_access_key: hunter2";
 
@@ -132,10 +132,10 @@ mod tests {
     }
 
     #[test]
-    fn released_location_keeps_the_role_and_addressing_style() {
+    fn target_has_the_role_and_addressing_style() {
         let target = |s3: &str| {
             let schedule = schedule(&format!("key_path: /k, s3: {{{s3}}}")).unwrap().unwrap();
-            S3Target::from(&schedule.s3.unwrap())
+            schedule.s3.unwrap()
         };
         let (key, role) = (target(S3), target("url: 's3://backups/vpn', use_role: true, addressing_style: path"));
         assert!(matches!(key.identity, S3Identity::AccessKey(key) if key.access_key_id == "id"));

@@ -12,7 +12,6 @@ mod client;
 mod error;
 mod location;
 mod payload;
-mod released;
 mod role;
 
 pub use client::S3Client;
@@ -20,4 +19,3 @@ pub use error::S3Error;
 pub use location::{
     AddressingStyle, InvalidS3Location, S3Credentials, S3Endpoint, S3Identity, S3Region, S3Target, S3Url,
 };
-pub use released::S3Location;

@@ -42,8 +42,6 @@ pub struct S3Url {
     bucket: String,
     /// Has no leading or trailing slash, and may be empty.
     path: String,
-    /// Set only inside a released [`crate::S3Location`].
-    pub(super) extras: crate::released::Extras,
 }
 
 /// Where a request names the bucket.
@@ -148,7 +146,7 @@ impl S3Url {
     /// Returns the URL of the object `name` under this prefix.
     pub fn join(&self, name: &str) -> Self {
         let path = if self.path.is_empty() { name.to_owned() } else { format!("{}/{name}", self.path) };
-        Self { bucket: self.bucket.clone(), path, extras: self.extras }
+        Self { bucket: self.bucket.clone(), path }
     }
 }
 
@@ -172,7 +170,7 @@ impl FromStr for S3Url {
         if has_bad_segment || path.len() > MAX_PATH || path.contains(char::is_control) {
             return Err(InvalidS3Location::Path);
         }
-        Ok(Self { bucket: bucket.into(), path: path.into(), extras: Default::default() })
+        Ok(Self { bucket: bucket.into(), path: path.into() })
     }
 }
 
