@@ -33,7 +33,7 @@ fn files_and_standard_input_may_have_a_byte_order_mark_or_be_utf_16() {
     };
     for (line, text, sent) in [
         ("policy set -f", "{} // Müller\n", "Müller"),
-        ("settings set dns.base_domain -f", "example.org\n", "example.org"),
+        ("settings set dns.search_domains -f", "example.org\n", "example.org"),
         ("nodes add-wireguard -u alice -f", &wg_quick(), PUBLIC),
     ] {
         let expected = bodies(&|fake| with_file(fake, line, "file", text));
@@ -42,9 +42,11 @@ fn files_and_standard_input_may_have_a_byte_order_mark_or_be_utf_16() {
             assert_eq!(bodies(&|fake| with_file(fake, line, "file", &bytes)), expected, "{line}");
         }
     }
-    let piped = |bytes: &[u8]| bodies(&|fake| call("settings set dns.base_domain -f -").with_input(bytes).at(fake));
+    let piped = |bytes: &[u8]| bodies(&|fake| call("settings set dns.search_domains -f -").with_input(bytes).at(fake));
+    let expected = piped(b"example.org\n");
+    assert!(expected.contains("example.org"), "{expected}");
     for bytes in encodings("example.org\n") {
-        assert_eq!(piped(&bytes), piped(b"example.org\n"));
+        assert_eq!(piped(&bytes), expected);
     }
     let confirmed = bodies(&|fake| call("cluster upgrade finish").with_input("\u{feff}y\r\n").at(fake));
     assert!(confirmed.contains("upgrade.hold_format"), "{confirmed}");
