@@ -77,7 +77,7 @@ pub use status::{
 };
 pub use status::{PodStatus, Rejoin};
 pub use store::{StoreError, has_data};
-pub use write::request_context::RequestContext;
+pub use write::context::WriteContext;
 
 use futures::future::BoxFuture;
 use membership::MembershipChange;
@@ -191,16 +191,16 @@ impl Cluster {
     /// Applies a command. When this returns, [`Cluster::view`] on this replica contains the change.
     /// After any failure and retry, the command is applied at most once.
     pub async fn write(&self, command: Command) -> Result<Done, WriteError> {
-        self.submit(RequestContext::default(), command).await
+        self.submit(WriteContext::default(), command).await
     }
 
     /// Applies a command like [`Cluster::write`], in this handle's tailnet and as its caller. The context may carry an
     /// `Idempotency-Key`, and the command is added to the audit log if the context has an origin.
-    pub fn submit(&self, ctx: RequestContext, command: Command) -> BoxFuture<'_, Result<Done, WriteError>> {
+    pub fn submit(&self, ctx: WriteContext, command: Command) -> BoxFuture<'_, Result<Done, WriteError>> {
         self.send(self.envelope(&ctx, command), ctx)
     }
 
-    fn send(&self, envelope: Envelope, ctx: RequestContext) -> BoxFuture<'_, Result<Done, WriteError>> {
+    fn send(&self, envelope: Envelope, ctx: WriteContext) -> BoxFuture<'_, Result<Done, WriteError>> {
         Box::pin(async move {
             let started_at = tokio::time::Instant::now();
             let permit = self.wait_for_quota(&envelope).await?;
@@ -369,7 +369,7 @@ impl Cluster {
     /// Creates an invitation for one new replica. See [`invite`].
     pub fn invite(
         &self,
-        ctx: RequestContext,
+        ctx: WriteContext,
         request: invite::InvitationRequest,
     ) -> BoxFuture<'_, Result<invite::IssuedInvitation, MembershipError>> {
         Box::pin(self.replica.issuer.invite(self.clone(), ctx, request))

@@ -8,7 +8,7 @@
 //! stays expired.
 
 use super::clock_skew::PeerClocks;
-use crate::RequestContext;
+use crate::WriteContext;
 use crate::raft::node::RaftNode;
 use crate::write::Writer;
 use quorumscale_state::{CLOCK_PULSE, CLOCK_TOLERANCE, Command, State, Time};
@@ -50,7 +50,7 @@ impl ClockKeeper {
         loop {
             self.node.metronome().tick(CHECK_INTERVAL).await;
             if let Some(command) = self.due()
-                && let Err(error) = self.writer.write(RequestContext::default(), command).await
+                && let Err(error) = self.writer.write(WriteContext::default(), command).await
             {
                 tracing::debug!(%error, "cannot update cluster time yet");
             }

@@ -7,7 +7,7 @@ use crate::read::Reader;
 use crate::store::{RecordCheck, RecordChecker};
 use crate::wire::{self, digest_response};
 use crate::write::Writer;
-use crate::{RequestContext, Unavailable, Verification, VerifiedReplica};
+use crate::{Unavailable, Verification, VerifiedReplica, WriteContext};
 use futures::future::join_all;
 use quorumscale_state::{Command, ReplicaId, Row, State};
 use quorumscale_util::boxed::{self, SpawnBoxed};
@@ -108,8 +108,7 @@ impl Verifier {
             if missing == 0 {
                 return;
             }
-            let ticks =
-                (0..missing.min(NOOP_BATCH)).map(|_| self.writer.write(RequestContext::default(), Command::Tick));
+            let ticks = (0..missing.min(NOOP_BATCH)).map(|_| self.writer.write(WriteContext::default(), Command::Tick));
             if join_all(ticks).await.into_iter().all(|tick| tick.is_err()) {
                 return;
             }

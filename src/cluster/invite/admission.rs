@@ -6,7 +6,7 @@ use crate::peer_monitor::Prober;
 use crate::raft::node::RaftNode;
 use crate::status::notes::Notes;
 use crate::write::Writer;
-use crate::{Concern, RequestContext};
+use crate::{Concern, WriteContext};
 use quorumscale_state::{Admission, Command, Invitation, InvitationStep, ReplicaId};
 use std::sync::Arc;
 use std::time::Duration;
@@ -164,7 +164,7 @@ impl Admitter {
 
     async fn settle_invitation(&self, id: &str) {
         let settle = Command::AdvanceInvitation { id: id.to_owned(), step: InvitationStep::Settle };
-        if let Err(error) = self.writer.write(RequestContext::default(), settle).await {
+        if let Err(error) = self.writer.write(WriteContext::default(), settle).await {
             tracing::warn!("cannot close invitation {id} yet: {error}");
         }
     }

@@ -7,7 +7,7 @@ use crate::peer_monitor::Prober;
 use crate::raft::node::RaftNode;
 use crate::read::Reader;
 use crate::write::Writer;
-use crate::{MembershipError, RequestContext, Unavailable, WriteError};
+use crate::{MembershipError, Unavailable, WriteContext, WriteError};
 use quorumscale_state::{Command, InvitationStep, ReplicaId, SecretHash, Time};
 use quorumscale_util::boxed::SpawnBoxed;
 use quorumscale_util::sensitive::Sensitive;
@@ -72,7 +72,7 @@ impl Issuer {
     pub async fn invite(
         self: &Arc<Self>,
         handle: crate::Cluster,
-        ctx: RequestContext,
+        ctx: WriteContext,
         request: InvitationRequest,
     ) -> Result<IssuedInvitation, MembershipError> {
         if self.node.options().stateful_set.is_some() {
@@ -87,7 +87,7 @@ impl Issuer {
     async fn issue_invitation(
         &self,
         handle: crate::Cluster,
-        ctx: RequestContext,
+        ctx: WriteContext,
         request: InvitationRequest,
     ) -> Result<IssuedInvitation, MembershipError> {
         if self.node.options().listen_addr.is_none() {

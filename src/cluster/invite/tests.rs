@@ -5,7 +5,7 @@ use super::reception::proof;
 use super::rejection::Rejection;
 use super::*;
 use crate::tests::{TestReplicas, create, eventually};
-use crate::{ClusterStatus, MembershipError, RequestContext};
+use crate::{ClusterStatus, MembershipError, WriteContext};
 use quorumscale_state::{COMMAND_FORMAT, ReplicaId, Time};
 use quorumscale_util::sensitive::Sensitive;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use std::time::Duration;
 
 impl TestReplicas {
     async fn invite(&self, id: u64) -> Token {
-        let issued = self.at(id).invite(RequestContext::default(), InvitationRequest::default()).await;
+        let issued = self.at(id).invite(WriteContext::default(), InvitationRequest::default()).await;
         // Uses the printed form of the token, which an administrator would copy.
         issued.unwrap().token.to_string().parse().unwrap()
     }
@@ -238,7 +238,7 @@ async fn invite_without_peer_port_gives_remedy() {
     let replicas = TestReplicas::new(1, 1);
     let options = crate::Options { listen_addr: None, peers: Vec::new(), ..replicas.options(1) };
     let cluster = replicas.try_start(options).await.unwrap();
-    let refused = cluster.invite(RequestContext::default(), InvitationRequest::default()).await;
+    let refused = cluster.invite(WriteContext::default(), InvitationRequest::default()).await;
     let Err(MembershipError::Refused(error_message)) = refused else { panic!("{refused:?}") };
     assert!(
         error_message.contains("listen_addr: 0.0.0.0:7946") && error_message.contains("restart the replica"),

@@ -12,7 +12,7 @@ use crate::peer_monitor::{ProbeResults, Prober};
 use crate::raft::node::RaftNode;
 use crate::read::Reader;
 use crate::write::Writer;
-use crate::{MembershipError, RequestContext, Rotation, Unavailable, WriteError};
+use crate::{MembershipError, Rotation, Unavailable, WriteContext, WriteError};
 use quorumscale_state::Command;
 use quorumscale_util::boxed::SpawnBoxed;
 use std::sync::Arc;
@@ -74,7 +74,7 @@ impl SecretRotation {
         if slot == SecretSlot::Previous {
             check_all_accept(&new, &self.prober.probe_all().await).map_err(MembershipError::refused)?;
             let wrapped_data_key = keyring.wrap(self.keys.secrets().current(), &keys.cluster_id);
-            self.writer.write(RequestContext::default(), Command::WrapDataKey { wrapped_data_key }).await.map_err(
+            self.writer.write(WriteContext::default(), Command::WrapDataKey { wrapped_data_key }).await.map_err(
                 |error| match error {
                     WriteError::Unavailable(unavailable) => unavailable.into(),
                     WriteError::Refused(refused) => MembershipError::Refused(refused.to_string()),

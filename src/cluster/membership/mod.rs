@@ -15,7 +15,7 @@ use crate::raft::types::{Metrics, TypeConfig};
 use crate::wire::{self, ErrorCode};
 use crate::write::Writer;
 use crate::write::release_gate::ReleaseGate;
-use crate::{MembershipError, RequestContext, Unavailable};
+use crate::{MembershipError, Unavailable, WriteContext};
 use futures::future::BoxFuture;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{BasicNode, ChangeMembers, ServerState};
@@ -361,7 +361,7 @@ impl MembershipChanges {
     }
 
     async fn record_removed(&self, id: ReplicaId) -> MembershipOutcome {
-        match self.writer.write(RequestContext::default(), Command::ReplicaRemoved(id)).await {
+        match self.writer.write(WriteContext::default(), Command::ReplicaRemoved(id)).await {
             Ok(_) => Ok(Ok(id)),
             Err(error) => Err(Refusal::RemovalNotRecorded { id, error }),
         }

@@ -8,7 +8,7 @@ use crate::raft::node::RaftNode;
 use crate::replica::initial_state::remove_bootstrap_marker;
 use crate::wire::{self, ErrorCode};
 use crate::write::Writer;
-use crate::{InitialState, RequestContext, StartError, WriteError};
+use crate::{InitialState, StartError, WriteContext, WriteError};
 use futures::future::join_all;
 use openraft::BasicNode;
 use openraft::errors::{InitializeError, RaftError};
@@ -257,7 +257,7 @@ impl Bootstrap {
         let noise = path.and_then(|path| keys::import_noise_key(path).ok().flatten());
         let (_, keys) = Keyring::generate(self.keys.secrets().get(self.keys.tls().presented()), noise);
         let command = Command::Bootstrap { settings: self.node.options().settings.clone(), keys };
-        match self.writer.write(RequestContext::default(), command).await {
+        match self.writer.write(WriteContext::default(), command).await {
             Ok(_) => tracing::info!("the cluster is initialized"),
             Err(WriteError::Refused(Refused::Bootstrapped)) => {}
             Err(error) => tracing::warn!("cannot initialize the cluster yet: {error}"),

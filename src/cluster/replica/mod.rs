@@ -16,7 +16,7 @@ pub mod initial_state;
 pub mod runtime;
 pub mod start;
 
-use crate::RequestContext;
+use crate::WriteContext;
 use crate::backup::{BackupScheduler, BackupSource, ScheduledBackups};
 use crate::c2n::LocalNodes;
 use crate::calls::CallHandlers;
@@ -263,7 +263,7 @@ impl Replica {
         let announcement =
             Command::SetStanding { replica: self.node.id(), incarnation: self.node.incarnation(), standing };
         let time_limit = self.node.timing().allow(LEAVE_TIMEOUT, 3);
-        match tokio::time::timeout(time_limit, self.writer.write(RequestContext::default(), announcement)).await {
+        match tokio::time::timeout(time_limit, self.writer.write(WriteContext::default(), announcement)).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => tracing::info!("stopping without notifying the other replicas: {error}"),
             Err(_) => tracing::info!("stopping without notifying the other replicas: the request timed out"),

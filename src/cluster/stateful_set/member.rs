@@ -11,7 +11,7 @@ use crate::read::Reader;
 use crate::replica::Replica;
 use crate::status::notes::Notes;
 use crate::write::Writer;
-use crate::{Concern, RequestContext, StartError, Unavailable, WriteError, wire};
+use crate::{Concern, StartError, Unavailable, WriteContext, WriteError, wire};
 use quorumscale_state::{Command, Origin, ReplicaId};
 use quorumscale_util::boxed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,7 +116,7 @@ impl Member {
             // The replica that created the cluster never claimed its ID. It cannot be replaced before a second replica
             // has joined, so this is early enough to record it.
             if view.pod_replica(id.pod_ordinal()).is_none() {
-                self.writer.write(RequestContext::default(), Command::AssignReplicaId(id)).await?;
+                self.writer.write(WriteContext::default(), Command::AssignReplicaId(id)).await?;
             }
         }
         if replica != self.describe().next_id(ordinal) {

@@ -15,7 +15,7 @@ pub use feed::HostedEvent;
 pub(crate) use feed::{HostedFeeds, Scope};
 pub use invitations::Offer;
 
-use crate::{Cluster, ClusterStatus, RequestContext, WriteError};
+use crate::{Cluster, ClusterStatus, WriteContext, WriteError};
 use futures::future::BoxFuture;
 use quorumscale_state::Refused;
 use quorumscale_state::joining::superseded;
@@ -98,7 +98,7 @@ impl Cluster {
             if from == self.tailnet() {
                 return Ok(Done::Nothing);
             }
-            self.replica.writer.write(RequestContext::default(), command).await
+            self.replica.writer.write(WriteContext::default(), command).await
         })
     }
 
@@ -108,13 +108,13 @@ impl Cluster {
     }
 
     /// Moves this tailnet to the trash.
-    pub fn delete_own_tailnet(&self, ctx: RequestContext, by: String) -> BoxFuture<'_, Result<Done, WriteError>> {
+    pub fn delete_own_tailnet(&self, ctx: WriteContext, by: String) -> BoxFuture<'_, Result<Done, WriteError>> {
         let edit = Command::Tailnet(TailnetEdit::Delete { id: self.tailnet(), by });
         // The default tailnet cannot check this tailnet's credentials.
         let operator = self.caller.as_ref().and_then(|caller| caller.operator.clone()?.credential);
         let caller = operator.or(self.author().map(Credential::Verified)).map(Caller::from).unwrap_or_default();
         // The key would be remembered in the default tailnet, whose principals are different ones.
-        self.replica.writer.write(RequestContext { idempotency_key: None, ..ctx }, Envelope { caller, ..edit.into() })
+        self.replica.writer.write(WriteContext { idempotency_key: None, ..ctx }, Envelope { caller, ..edit.into() })
     }
 
     /// Returns the status that a hosted tailnet's admins may see. It has their own problems, and omits the replicas.

@@ -2,7 +2,7 @@
 
 use super::Tailnets;
 use crate::calls::Call;
-use crate::{Cluster, RequestContext, Unavailable, WriteError};
+use crate::{Cluster, Unavailable, WriteContext, WriteError};
 use futures::future::{BoxFuture, join_all};
 use quorumscale_state::tailnets::usage::UsageReport;
 use quorumscale_state::{Command, TailnetId};
@@ -144,7 +144,7 @@ impl Tailnets {
             let report = UsageReport(part.iter().map(|(id, _)| (*id, ledger.take(*id))).collect());
             // After any other error, the report may have been applied, and no one must be billed twice.
             if let Err(WriteError::Unavailable(Unavailable::Refused(_))) =
-                cluster.submit(RequestContext::default(), Command::Usage(report.clone())).await
+                cluster.submit(WriteContext::default(), Command::Usage(report.clone())).await
             {
                 report.0.iter().for_each(|(id, usage)| _ = ledger.add(*id, usage));
             }

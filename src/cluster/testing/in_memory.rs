@@ -6,7 +6,7 @@ use crate::replica::runtime::OwnRuntime;
 use crate::replica::{Replica, ShutdownHandles, start};
 use crate::store::simulated::SimDisk;
 use crate::store::{Disk, Store};
-use crate::{Autopilot, Cluster, InitialState, Options, RequestContext, RunningReplica, WriteError};
+use crate::{Autopilot, Cluster, InitialState, Options, RunningReplica, WriteContext, WriteError};
 use quorumscale_state::{Command, Done, ReplicaId, Settings};
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
@@ -40,7 +40,7 @@ impl Cluster {
     /// Applies a command, and blocks the caller's thread until it is applied.
     pub fn write_now(&self, command: Command) -> Result<Done, WriteError> {
         let cluster = self.clone();
-        self.block_on(|_| async move { cluster.submit(RequestContext::default(), command).await })
+        self.block_on(|_| async move { cluster.submit(WriteContext::default(), command).await })
     }
 
     /// Adds a member that cannot be reached.

@@ -1,6 +1,6 @@
 //! Runs several replicas in one process, with real sockets, TLS and disks.
 
-use crate::{Cluster, ClusterStatus, Options, RequestContext, StartError, WriteError};
+use crate::{Cluster, ClusterStatus, Options, StartError, WriteContext, WriteError};
 use quorumscale_state::testing::replica;
 use quorumscale_state::{Allocation, Command, Replica as Record, ReplicaId, Settings};
 use std::path::PathBuf;
@@ -176,7 +176,7 @@ pub async fn create(cluster: &Cluster, name: &str) {
     let started_at = Instant::now();
     loop {
         match cluster
-            .submit(RequestContext { idempotency_key: Some(format!("key-{name}")), origin: None }, user(name))
+            .submit(WriteContext { idempotency_key: Some(format!("key-{name}")), origin: None }, user(name))
             .await
         {
             Ok(_) => return,

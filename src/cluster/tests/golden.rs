@@ -408,7 +408,7 @@ fn replica_starts_from_old_data_dir() {
             // Two days later, the same key belongs to a new request.
             replicas.set_clock(1, view.clock() + Duration::from_secs(48 * 60 * 60));
             create(replicas.at(1), "user0-afterwards").await;
-            let ctx = RequestContext { idempotency_key: Some("key-user0".into()), origin: None };
+            let ctx = WriteContext { idempotency_key: Some("key-user0".into()), origin: None };
             let again = replicas.at(1).submit(ctx, user("user0")).await;
             assert!(matches!(again, Err(WriteError::Refused(Refused::UserExists))), "{again:?}");
 

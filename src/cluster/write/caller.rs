@@ -1,7 +1,7 @@
 //! Handles that write on behalf of a caller. A request gets only such a handle, so neither a handler nor a task that it
 //! spawns can write without the request's credential.
 
-use crate::{Cluster, RequestContext};
+use crate::{Cluster, WriteContext};
 use quorumscale_state::{AuditAuthor, AuditValues, Caller, Command, Credential, Envelope};
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,7 @@ impl Cluster {
         self.caller.as_ref()?.author()
     }
 
-    pub(crate) fn envelope(&self, ctx: &RequestContext, command: Command) -> Envelope {
+    pub(crate) fn envelope(&self, ctx: &WriteContext, command: Command) -> Envelope {
         let mut caller = self.caller.as_deref().cloned().unwrap_or_default();
         caller.credential = caller.credential.and_then(|credential| match command {
             _ if command.is_observation() || command.is_bare() && ctx.origin.is_none() => None,

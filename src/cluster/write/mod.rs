@@ -24,10 +24,10 @@
 
 pub mod attempt;
 mod caller;
+pub mod context;
 mod forward;
 pub mod optimistic;
 pub mod release_gate;
-pub mod request_context;
 mod request_ids;
 
 use crate::health::LocalHealth;
@@ -41,7 +41,7 @@ use crate::write::attempt::WriteAttempt;
 use crate::write::forward::Forwarder;
 use crate::write::release_gate::ReleaseGate;
 use crate::write::request_ids::RequestIds;
-use crate::{RequestContext, Unavailable, WriteError, wire};
+use crate::{Unavailable, WriteContext, WriteError, wire};
 use futures::StreamExt;
 use futures::future::{BoxFuture, join_all};
 use openraft::errors::ClientWriteError;
@@ -124,13 +124,13 @@ impl Writer {
     /// Applies a command. The write continues if the caller is canceled.
     pub fn write(
         self: &Arc<Self>,
-        ctx: RequestContext,
+        ctx: WriteContext,
         command: impl Into<Envelope>,
     ) -> BoxFuture<'_, Result<Done, WriteError>> {
         Box::pin(self.spawn(ctx, command.into()))
     }
 
-    async fn spawn(self: &Arc<Self>, ctx: RequestContext, command: Envelope) -> Result<Done, WriteError> {
+    async fn spawn(self: &Arc<Self>, ctx: WriteContext, command: Envelope) -> Result<Done, WriteError> {
         // A spawned task does not inherit the trace ID.
         let (this, trace) = (self.clone(), TraceId::current());
         let task = async move {
@@ -149,7 +149,7 @@ impl Writer {
 
     async fn write_now(
         &self,
-        ctx: RequestContext,
+        ctx: WriteContext,
         command: Envelope,
         trace: Option<TraceId>,
     ) -> Result<Done, WriteError> {
@@ -168,7 +168,7 @@ impl Writer {
         self.release_gate.check_known(&command.command)?;
         let request = self.requests.begin();
         // The leader sets the time, the deadline and the final format.
-        let RequestContext { idempotency_key, origin } = ctx;
+        let WriteContext { idempotency_key, origin } = ctx;
         let (time, format) = (Time::default(), PREVIOUS_FORMAT);
         let proposal =
             Proposal { format, request: request.id, deadline: time, time, idempotency_key, origin, envelope: command };

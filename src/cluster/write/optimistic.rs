@@ -1,6 +1,6 @@
 //! Writes that depend on a state which may have changed before they are applied.
 
-use crate::{Cluster, RequestContext, Unavailable, WriteError};
+use crate::{Cluster, Unavailable, WriteContext, WriteError};
 use quorumscale_state::{Command, Done, Refused, State};
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ impl Cluster {
     /// `decide` or from a failed read.
     pub async fn write_optimistic<E: From<Unavailable>>(
         &self,
-        ctx: &RequestContext,
+        ctx: &WriteContext,
         mut decide: impl FnMut(&Arc<State>) -> Result<Command, E>,
     ) -> Result<Result<Done, WriteError>, E> {
         let mut outcome = Err(Refused::Stale.into());
@@ -63,7 +63,7 @@ mod tests {
             }
             Ok(policy("{}", Some(view.policy_version())))
         };
-        let outcome = cluster.write_optimistic(&RequestContext::default(), decide).await;
+        let outcome = cluster.write_optimistic(&WriteContext::default(), decide).await;
         (outcome.expect("the read succeeds"), decided)
     }
 
@@ -82,7 +82,7 @@ mod tests {
     #[tokio::test]
     async fn declined_decision_writes_nothing() {
         let cluster = cluster();
-        let decided = cluster.write_optimistic(&RequestContext::default(), |_| Err(Unavailable::NoQuorum)).await;
+        let decided = cluster.write_optimistic(&WriteContext::default(), |_| Err(Unavailable::NoQuorum)).await;
         assert!(matches!(decided, Err(Unavailable::NoQuorum)), "{decided:?}");
         assert_eq!(cluster.view().policy_version(), 0);
     }

@@ -10,10 +10,11 @@ use crate::types::Empty;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::{Principal, now};
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_admin::shares::{
     finish, invite, node_name, not_found, parse_ports, preview, redeem, secrets, show_ports,
 };
-use quorumscale_admin::{WriteContext, formats};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::tailnets::Offer;
 use quorumscale_policy::sharing::Reason;
 use quorumscale_state::State as View;

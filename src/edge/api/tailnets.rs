@@ -12,7 +12,7 @@ use axum::extract::{Path, State};
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::tailnets::{self, Draft, add, not_found};
-use quorumscale_admin::{RequestAuthor, WriteContext};
+use quorumscale_cluster::WriteContext;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::{PackedTailnet, Quotas, transfer};
@@ -284,12 +284,11 @@ async fn update(
 
 async fn delete(
     State(options): State<Arc<Options>>,
-    RequestAuthor(by): RequestAuthor,
     ctx: WriteContext,
     Path(name): Path<String>,
 ) -> Result<Json<Empty>, OperationError> {
     let id = find(&*options.cluster.linearizable().await?, &name)?.tailnet_id();
-    tailnets::delete(&options, ctx, id, by).await.map(|()| Json(Empty {}))
+    tailnets::delete(&options, ctx, id).await.map(|()| Json(Empty {}))
 }
 
 async fn export(

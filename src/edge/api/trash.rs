@@ -8,9 +8,9 @@ use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use axum::extract::State;
-use quorumscale_admin::WriteContext;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::trash::{edit, warnings};
+use quorumscale_cluster::WriteContext;
 #[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::trash::{self, TrashEdit, TrashItem};

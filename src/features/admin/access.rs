@@ -3,7 +3,8 @@
 use crate::auth::{Myself, Principal};
 use crate::error::OperationError;
 use crate::mail::{self, console_url};
-use crate::{Options, WriteContext, edit_people};
+use crate::{Options, edit_people};
+use quorumscale_cluster::WriteContext;
 use quorumscale_config::{duration, key};
 use quorumscale_state::people::access::{self, AccessEdit, RequestStatus};
 use quorumscale_state::people::{self, PeopleEdit};
@@ -97,7 +98,7 @@ fn check(options: &Options, view: &Arc<View>, group: &str, length: Duration) -> 
 }
 
 async fn submit(options: &Options, ctx: WriteContext, action: &str, edit: AccessEdit) -> Result<(), OperationError> {
-    edit_people(options, ctx.0, action, PeopleEdit::Access(edit)).await.map(drop)
+    edit_people(options, ctx, action, PeopleEdit::Access(edit)).await.map(drop)
 }
 
 fn find(view: &View, id: u64) -> Result<(User, access::AccessRequest), OperationError> {

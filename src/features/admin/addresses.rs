@@ -2,8 +2,9 @@
 
 use crate::auth::{Permission, Principal};
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
 use ipnet::IpNet;
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{Command, Done, NodeId};
 use std::net::IpAddr;
 
@@ -35,7 +36,7 @@ pub async fn assign(
 /// Assigns missing addresses, and returns a line for each change.
 pub async fn backfill(options: &Options, ctx: WriteContext) -> Result<Vec<String>, OperationError> {
     const ACTION: &str = "backfilling node IPs";
-    let seed = quorumscale_operations::secret::seed(&options.cluster, "backfillips", &ctx.0);
+    let seed = quorumscale_operations::secret::seed(&options.cluster, "backfillips", &ctx);
     match write(options, ctx, ACTION, Command::BackfillIps { seed }).await? {
         Done::Changes(changes) => Ok(changes),
         Done::Nothing => Ok(Vec::new()),

@@ -2,7 +2,8 @@
 
 use crate::auth::Principal;
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_operations::secret::NewKey;
 use quorumscale_state::people::PeopleEdit;
@@ -43,7 +44,7 @@ pub async fn create(
             user,
         }
     };
-    match NewKey::create(&options.cluster, KEY_START, ctx.0, command).await {
+    match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
         Ok((key, Done::ApiKey(_))) => Ok(key),
         Ok((_, other)) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(OperationError::write(ACTION, error)),
@@ -57,7 +58,7 @@ pub async fn expire(options: &Options, ctx: WriteContext, action: &str, id: ApiK
 /// Expires a key and revokes everything that was created with it. Returns what happened to each of those.
 pub async fn revoke_chain(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<Vec<String>, OperationError> {
     const ACTION: &str = "revoking api key";
-    match crate::edit_people(options, ctx.0, ACTION, PeopleEdit::RevokeChain(id)).await? {
+    match crate::edit_people(options, ctx, ACTION, PeopleEdit::RevokeChain(id)).await? {
         Done::Changes(results) => Ok(results),
         other => Err(unexpected(ACTION, &other)),
     }

@@ -1,7 +1,8 @@
 //! Changes custom posture attributes.
 
 use crate::error::OperationError;
-use crate::{Options, WriteContext, formats};
+use crate::{Options, formats};
+use quorumscale_cluster::WriteContext;
 use quorumscale_policy::{PUBLIC_ADDRESS, reported_attributes};
 use quorumscale_state::{
     Command, NodeId, PostureEdit, PostureName, PostureSetting, PostureUpdate, PostureValue, State as View, Time,
@@ -39,7 +40,7 @@ pub async fn change(
         let (nodes, comment, policy_version) = (nodes.clone(), comment.clone(), view.policy_version());
         Ok(Command::EditPostureAttributes { edit: PostureEdit { nodes, comment, by_node: None, policy_version } })
     };
-    options.cluster.write_optimistic(&ctx.0, decide).await?.map_err(|error| OperationError::write(ACTION, error))?;
+    options.cluster.write_optimistic(&ctx, decide).await?.map_err(|error| OperationError::write(ACTION, error))?;
     Ok(())
 }
 
@@ -51,7 +52,7 @@ pub async fn delete_existing(
     name: PostureName,
 ) -> Result<(), OperationError> {
     let view = options.cluster.linearizable().await?;
-    let is_retry = ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some());
+    let is_retry = ctx.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some());
     if view.node(id).is_some() && view.posture_attribute(id, name.as_str()).is_none() && !is_retry {
         let reason = format!("node {id} has no attribute {name}: see \"quorumscale nodes attributes list -i {id}\"");
         return Err(OperationError::not_found(ACTION).because(reason));

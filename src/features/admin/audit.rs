@@ -8,9 +8,10 @@
 //! The audit log omits clients' status reports, automatic route approvals and automatic expiries. Anyone with root
 //! access to a replica can tamper with the audit log.
 
+use crate::Options;
 use crate::error::OperationError;
-use crate::{Options, WriteContext};
-use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_cluster::WriteContext;
+use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_state::{AdminAction, AuditValues, NodeId};
 use std::sync::Arc;
 
@@ -101,12 +102,12 @@ async fn write(
         return Err(Unavailable::NoQuorum.into());
     }
     // Drop the idempotency key, which would otherwise be shared by several different writes.
-    let request_ctx = RequestContext { idempotency_key: None, ..ctx.0.clone() };
+    let request_ctx = WriteContext { idempotency_key: None, ..ctx.clone() };
     quorumscale_operations::audit::note(&options.cluster, request_ctx, node, admin_action).await
 }
 
 fn log(ctx: &WriteContext, admin_action: &AdminAction, error: &WriteError) {
-    let by = ctx.0.origin.as_ref().map(|origin| origin.by.as_str()).unwrap_or_default();
+    let by = ctx.author();
     tracing::warn!(by, ?admin_action, %error, "could not write an audit log entry");
 }
 

@@ -2,7 +2,8 @@
 
 use crate::auth::{self, Principal, members};
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_operations::secret::{Lifetime, NewKey};
 use quorumscale_state::{
@@ -88,7 +89,7 @@ pub async fn create(
             note: KeyNote { creator, description: new.description.clone(), disposable },
             preapproved: new.preapproved,
         };
-        match NewKey::create(&options.cluster, KEY_START, ctx.0.clone(), command).await {
+        match NewKey::create(&options.cluster, KEY_START, ctx.clone(), command).await {
             // During a rolling upgrade, omit the creator rather than fail the request.
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if creator.is_some() => creator = None,
             Ok((key, Done::PreAuthKey(created))) => return Ok((key, created)),

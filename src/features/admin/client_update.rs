@@ -1,9 +1,10 @@
 //! Asks a node's Tailscale client to update itself.
 
+use crate::Options;
 use crate::audit::{AdminActions, admin_action};
 use crate::error::{ErrorKind, OperationError};
 use crate::nodes::health::safe_text;
-use crate::{Options, WriteContext};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{C2nError, C2nRequest, C2nResponse, Cluster};
 use quorumscale_state::AuditValues;
 use quorumscale_state::{Command, Node, ReplicaId, State as View};
@@ -107,9 +108,9 @@ pub async fn start(
 ) -> Result<(), OperationError> {
     let cluster = &options.cluster;
 
-    if ctx.0.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
+    if ctx.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
         // The write changes nothing. It fails if the key belongs to a different request.
-        cluster.submit(ctx.0, record_of(node)).await.map_err(|error| OperationError::write(ACTION, error))?;
+        cluster.submit(ctx, record_of(node)).await.map_err(|error| OperationError::write(ACTION, error))?;
         return Ok(());
     }
     let updater = check(cluster, node).await.map_err(|error| error.into_error(style))?;
@@ -126,7 +127,7 @@ pub async fn start(
         }
     }
     // The update is running, so the request has succeeded even if the record is lost.
-    if let Err(error) = cluster.submit(ctx.0, record_of(node)).await {
+    if let Err(error) = cluster.submit(ctx, record_of(node)).await {
         tracing::warn!(node = node.id.0, %error, "could not record a client update");
     }
     Ok(())

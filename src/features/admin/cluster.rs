@@ -2,8 +2,9 @@
 
 use crate::audit::{AdminActions, admin_action};
 use crate::error::OperationError;
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
 use bytes::Bytes;
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::invite::{InvitationRequest, IssuedInvitation};
 use quorumscale_cluster::{Rotation, Unavailable};
 use quorumscale_limits::workers::Workers;
@@ -72,7 +73,7 @@ pub async fn skip_entry(
     // The replicas may already be waiting at another entry.
     options
         .journal
-        .audit(ctx.0.origin.unwrap_or_else(|| quorumscale_state::Origin::new("unknown", "unknown")), action)
+        .audit(ctx.origin.unwrap_or_else(|| quorumscale_state::Origin::new("unknown", "unknown")), action)
         .await;
     Ok(())
 }
@@ -89,7 +90,7 @@ pub async fn invite(
     ctx: WriteContext,
     request: InvitationRequest,
 ) -> Result<IssuedInvitation, OperationError> {
-    Ok(options.cluster.invite(ctx.0, request).await?)
+    Ok(options.cluster.invite(ctx, request).await?)
 }
 
 pub async fn revoke_invitation(options: &Options, ctx: WriteContext, id: u64) -> Result<(), OperationError> {

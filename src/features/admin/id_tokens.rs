@@ -1,7 +1,8 @@
 //! Replaces the key that signs ID tokens.
 
 use crate::error::{ErrorKind, OperationError};
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::Command;
 
 pub async fn rotate_key(options: &Options, ctx: WriteContext) -> Result<(), OperationError> {

@@ -2,7 +2,8 @@
 
 use crate::error::{ErrorKind, OperationError, unexpected};
 use crate::formats;
-use crate::{Options, PolicyMode, RequestAuthor, WriteContext};
+use crate::{Options, PolicyMode};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_policy::Policy;
 use quorumscale_state::{Command, Done, Import, Origin, Proposal, Settings, State as View, Time};
@@ -28,13 +29,13 @@ const ACTION: &str = "importing";
 /// Validates an import, and applies it unless it is a dry run or has already been applied.
 pub async fn apply(
     options: &Options,
-    author: RequestAuthor,
     ctx: WriteContext,
     request: ImportRequest,
 ) -> Result<ImportAnswer, OperationError> {
     let content = request.content.open().map_err(|error| OperationError::conflict(ACTION).because(error))?;
     let view = options.cluster.linearizable().await?;
-    let command = command(&options.cluster, options.policy_mode == PolicyMode::Database, &request, &content, author)?;
+    let command =
+        command(&options.cluster, options.policy_mode == PolicyMode::Database, &request, &content, ctx.author())?;
     let after = dry_run_result(&view, &command)?;
     let mut response = ImportAnswer { applied: false, repeated: view.imported().is_some(), notes: Vec::new() };
     if !response.repeated {
@@ -57,10 +58,10 @@ pub async fn apply(
 pub async fn at_startup(cluster: &Cluster, request: ImportRequest) -> Result<Vec<String>, OperationError> {
     const AUTHOR: &str = "import_on_start";
     let content = request.content.open().map_err(|error| OperationError::conflict(ACTION).because(error))?;
-    let command = command(cluster, true, &request, &content, RequestAuthor(AUTHOR.into()))?;
+    let command = command(cluster, true, &request, &content, AUTHOR.into())?;
     let (after, mut notes) = (dry_run_result(&cluster.view(), &command)?, Vec::new());
     content.policy.iter().try_for_each(|text| validate_policy(text, &after, &mut notes))?;
-    notes.extend(write(cluster, WriteContext(Origin::new(AUTHOR, "the server").into()), command).await?);
+    notes.extend(write(cluster, Origin::new(AUTHOR, "the server").into(), command).await?);
     Ok(notes)
 }
 
@@ -69,7 +70,7 @@ pub async fn at_startup(cluster: &Cluster, request: ImportRequest) -> Result<Vec
 async fn write(cluster: &Cluster, ctx: WriteContext, command: Command) -> Result<Vec<String>, OperationError> {
     let started = Instant::now();
     loop {
-        match cluster.submit(ctx.0.clone(), command.clone()).await {
+        match cluster.submit(ctx.clone(), command.clone()).await {
             Ok(Done::Changes(changes)) => return Ok(changes),
             Ok(Done::Nothing) => return Ok(Vec::new()),
             Ok(other) => return Err(unexpected(ACTION, &other)),
@@ -84,7 +85,7 @@ fn command(
     with_policy: bool,
     request: &ImportRequest,
     content: &Import,
-    author: RequestAuthor,
+    author: String,
 ) -> Result<Command, OperationError> {
     let noise = &request.noise_private_key.0;
     if MachineKey(noise.public()) != content.noise_public {
@@ -92,7 +93,7 @@ fn command(
     }
     // Only the default tailnet can take over the server's key.
     let sealed = if cluster.tailnet().is_default() { seal(cluster, request)? } else { String::new() };
-    Ok(Command::Import { content: request.content.clone(), sealed, with_policy, author: author.0 })
+    Ok(Command::Import { content: request.content.clone(), sealed, with_policy, author })
 }
 
 fn seal(cluster: &Cluster, request: &ImportRequest) -> Result<String, OperationError> {

@@ -4,7 +4,8 @@ use crate::auth::{Principal, now};
 use crate::error::OperationError;
 use crate::mail::{self, console_url};
 use crate::secret::{SecretWrite, random_hex, seal};
-use crate::{Options, WriteContext, edit_people, users};
+use crate::{Options, edit_people, users};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::outbox::{self, Delivery, Message, Topic};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::invites::{self, Invite, InviteEdit, NewInvite};
@@ -135,7 +136,7 @@ pub async fn create(
     ctx: WriteContext,
     requests: &[InviteRequest],
 ) -> Result<Vec<UserInvite>, OperationError> {
-    let mut write = SecretWrite::new(options, ctx.0);
+    let mut write = SecretWrite::new(options, ctx);
     let ids = |write: &SecretWrite| -> Vec<String> {
         (0..requests.len()).map(|n| write.secret(&n.to_string())[..12].into()).collect()
     };
@@ -174,6 +175,6 @@ fn message(options: &Options, invite: &UserInvite) -> Result<Message, OperationE
 }
 
 pub async fn revoke(options: &Options, ctx: WriteContext, id: String) -> Result<(), OperationError> {
-    edit_people(options, ctx.0, "revoking the invitation", PeopleEdit::Invite(InviteEdit::Revoke(id))).await?;
+    edit_people(options, ctx, "revoking the invitation", PeopleEdit::Invite(InviteEdit::Revoke(id))).await?;
     Ok(())
 }

@@ -54,8 +54,9 @@ pub mod webhooks;
 pub mod wireguard;
 
 use crate::error::OperationError;
-pub use options::{LocalSettings, Options, PolicyMode, RequestAuthor, WriteContext};
-use quorumscale_cluster::{Cluster, RequestContext};
+pub use options::{LocalSettings, Options, PolicyMode};
+use quorumscale_cluster::Cluster;
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::{Command, Done};
 
@@ -67,12 +68,12 @@ pub async fn revoked_everywhere(options: &Options) {
 
 /// Writes a command. `action` names it in an error.
 async fn write(options: &Options, ctx: WriteContext, action: &str, command: Command) -> Result<Done, OperationError> {
-    options.cluster.submit(ctx.0, command).await.map_err(|error| OperationError::write(action, error))
+    options.cluster.submit(ctx, command).await.map_err(|error| OperationError::write(action, error))
 }
 
 async fn edit_feature(
     options: &Options,
-    ctx: RequestContext,
+    ctx: WriteContext,
     action: &str,
     edit: Command,
 ) -> Result<Done, OperationError> {
@@ -81,7 +82,7 @@ async fn edit_feature(
 
 async fn edit_people(
     options: &Options,
-    ctx: RequestContext,
+    ctx: WriteContext,
     action: &str,
     edit: PeopleEdit,
 ) -> Result<Done, OperationError> {

@@ -1,19 +1,15 @@
 //! Gives or withdraws an admin's consent to enabling tailnet lock.
 
 use crate::error::OperationError;
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{Command, LockEdit, Node, NodeId, State as View};
 
 /// Allows `node`, or else any node, to enable the lock.
-pub async fn allow_init(
-    options: &Options,
-    ctx: WriteContext,
-    node: Option<NodeId>,
-    by: String,
-) -> Result<(), OperationError> {
+pub async fn allow_init(options: &Options, ctx: WriteContext, node: Option<NodeId>) -> Result<(), OperationError> {
     const ACTION: &str = "allowing initialization";
-    let command = Command::EditLock { edit: LockEdit::AllowInit { node, by } };
-    options.cluster.submit(ctx.0, command).await.map_err(|error| match node {
+    let command = Command::EditLock { edit: LockEdit::AllowInit { node, by: ctx.author() } };
+    options.cluster.submit(ctx, command).await.map_err(|error| match node {
         Some(id) => OperationError::write_node(ACTION, id, error),
         None => OperationError::write(ACTION, error),
     })?;

@@ -1,7 +1,8 @@
 //! Configures the audit log's stream.
 
 use crate::error::OperationError;
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{Command, LogStreamConfig, LogStreamEdit};
 
 pub async fn set(options: &Options, ctx: WriteContext, config: LogStreamConfig) -> Result<(), OperationError> {

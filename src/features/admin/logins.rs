@@ -2,8 +2,9 @@
 
 use crate::auth::{self, Myself, Principal, members};
 use crate::error::{OperationError, unexpected};
-use crate::{Options, RequestAuthor, WriteContext, write};
+use crate::{Options, write};
 use ipnet::IpNet;
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::WriteError;
 use quorumscale_operations::login::{Approval, adopt, permit_takeover};
 use quorumscale_state::people::accounts;
@@ -38,7 +39,7 @@ pub async fn register(
             adopt(&options.cluster, &auth_id).await.map_err(|error| OperationError::write(ACTION, error))?;
         }
     }
-    let seed = quorumscale_operations::secret::seed(&options.cluster, "registration", &ctx.0);
+    let seed = quorumscale_operations::secret::seed(&options.cluster, "registration", &ctx);
     let registrant = |view: &View| find_user(view, principal, user, user_id).ok();
     let permitted = permit_takeover(&options.cluster, &options.policies, &auth_id, registrant).await;
     permitted.map_err(|error| OperationError::write(ACTION, error))?;
@@ -56,7 +57,7 @@ pub async fn register(
         let approval = Approval { user, method, seed, provider_expiry: None };
         approval.command(&options.policies, view, login).map_err(|refused| OperationError::refused(ACTION, &refused))
     };
-    match options.cluster.write_optimistic(&ctx.0, decide).await? {
+    match options.cluster.write_optimistic(&ctx, decide).await? {
         Ok(Done::Node(id)) => Ok(id),
         Ok(other) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(OperationError::write(ACTION, error)),
@@ -79,7 +80,6 @@ fn find_user(view: &View, principal: &Principal, name: &str, id: Option<UserId>)
 /// Approves or rejects a pending SSH session or login.
 pub async fn decide(
     options: &Options,
-    author: RequestAuthor,
     ctx: WriteContext,
     auth_id: AuthId,
     approve: bool,
@@ -89,10 +89,10 @@ pub async fn decide(
         adopt(&options.cluster, &auth_id).await.map_err(|error| OperationError::write("rejecting login", error))?;
     }
     let command = match view.ssh_check(&auth_id) {
-        Some(_) => Command::DecideSshCheck { auth_id: auth_id.clone(), approve, by: author.0 },
+        Some(_) => Command::DecideSshCheck { auth_id: auth_id.clone(), approve, by: ctx.author() },
         None => Command::DecideLogin { auth_id: auth_id.clone(), approve },
     };
-    match options.cluster.submit(ctx.0, command).await {
+    match options.cluster.submit(ctx, command).await {
         Ok(_) => Ok(()),
         Err(WriteError::Refused(Refused::LoginNotFound | Refused::SshCheckNotFound)) => {
             Err(OperationError::not_found(format!("no pending auth session for auth_id {auth_id}")))
@@ -102,19 +102,13 @@ pub async fn decide(
 }
 
 /// Approves the caller's own login or SSH check, whatever their role.
-pub async fn approve_own(
-    options: &Options,
-    me: &Myself,
-    author: RequestAuthor,
-    ctx: WriteContext,
-    id: &str,
-) -> Result<(), OperationError> {
+pub async fn approve_own(options: &Options, me: &Myself, ctx: WriteContext, id: &str) -> Result<(), OperationError> {
     let view = options.cluster.linearizable().await?;
     match find_own(&view, me, id)? {
         (_, Some(check)) if me.session.created < check.created => {
             Err(OperationError::conflict("sign in again to approve this SSH session"))
         }
-        (id, Some(_)) => decide(options, author, ctx, id, true).await,
+        (id, Some(_)) => decide(options, ctx, id, true).await,
         (id, None) => register(options, &Principal::Member(me.user.id), ctx, "", None, id).await.map(drop),
     }
 }

@@ -3,7 +3,8 @@
 use crate::auth::{CLIENT_PREFIX, Principal};
 use crate::auth_keys::check_description;
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_operations::secret::NewKey;
 use quorumscale_state::{
     Command, Done, FederatedIdentity, FederationEdit, KeyNote, OauthClient, OauthSettings, Scope, State as View, Tag,
@@ -37,7 +38,7 @@ pub async fn create(
         tags: tags.clone(),
         note: note.clone(),
     };
-    match NewKey::create(&options.cluster, CLIENT_PREFIX, ctx.0, command).await {
+    match NewKey::create(&options.cluster, CLIENT_PREFIX, ctx, command).await {
         Ok((key, Done::OauthClient(created))) => Ok((key, created)),
         Ok((_, other)) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(OperationError::write(ACTION, error)),
@@ -96,7 +97,7 @@ pub async fn create_identity(
             edit: FederationEdit::Create { trust, settings: settings.clone(), creator },
         }
     };
-    match NewKey::create(&options.cluster, FederatedIdentity::ID_PREFIX, ctx.0, command).await {
+    match NewKey::create(&options.cluster, FederatedIdentity::ID_PREFIX, ctx, command).await {
         Ok((_, Done::FederatedIdentity(created))) => Ok(created),
         Ok((_, other)) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(OperationError::write(ACTION, error)),

@@ -1,7 +1,7 @@
 //! The parts of a tailnet that operations use, and the context of a request.
 
 use crate::auth::OutageSessions;
-use quorumscale_cluster::{Cluster, RequestContext};
+use quorumscale_cluster::Cluster;
 use quorumscale_dns::DnsSettings;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::Time;
@@ -74,11 +74,3 @@ pub struct LocalSettings {
     /// The reason, if any, that certificate authorities cannot find this replica's name server.
     pub delegation_problem: watch::Receiver<Option<String>>,
 }
-
-/// The caller's name in the audit log.
-#[derive(Clone, Debug)]
-pub struct RequestAuthor(pub String);
-
-/// The context of a write: the caller and the request's `Idempotency-Key`, if any.
-#[derive(Clone, Debug, Default)]
-pub struct WriteContext(pub RequestContext);

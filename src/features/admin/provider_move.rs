@@ -1,7 +1,8 @@
 //! Previews and carries out a move of users to another identity provider.
 
 use crate::error::OperationError;
-use crate::{Options, WriteContext, edit_people};
+use crate::{Options, edit_people};
+use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::moving::{self, ProviderMove, Step};
@@ -65,7 +66,7 @@ pub async fn run(options: &Options, ctx: WriteContext, request: MoveRequest) -> 
     let plan = change.plan(&view).map_err(|refused| OperationError::write(ACTION, refused.into()))?;
     let users = plan.into_iter().map(|(user, step)| describe(&view, user, step)).collect();
     if !dry_run {
-        edit_people(options, ctx.0, ACTION, PeopleEdit::MoveProvider(change.clone())).await?;
+        edit_people(options, ctx, ACTION, PeopleEdit::MoveProvider(change.clone())).await?;
     }
     Ok(MovePlan { from: change.from, to: change.to, users })
 }

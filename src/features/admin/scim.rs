@@ -3,7 +3,8 @@
 use crate::auth::Principal;
 use crate::error::OperationError;
 use crate::secret::SecretWrite;
-use crate::{Options, WriteContext, edit_people};
+use crate::{Options, edit_people};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::WriteError;
 use quorumscale_config::key;
 use quorumscale_operations::providers;
@@ -42,7 +43,7 @@ pub async fn connect(
             .map_err(|_| OperationError::conflict(format!("cannot link by {text:?}: use email or external-id")))?,
         None => current.map_or(LinkBy::Email, |current| current.link_by),
     };
-    let (issuer, mut write) = (new.issuer(options, current)?, SecretWrite::new(options, ctx.0));
+    let (issuer, mut write) = (new.issuer(options, current)?, SecretWrite::new(options, ctx));
     let token = |write: &SecretWrite| format!("hskey-scim-{}-{}", &write.secret("prefix")[..12], write.secret("token"));
     let is_confined = new.issuer.is_none()
         && current
@@ -67,7 +68,7 @@ pub async fn connect(
 
 pub async fn disconnect(options: &Options, ctx: WriteContext, domain: &str) -> Result<(), OperationError> {
     let edit = PeopleEdit::Directory(DirectoryEdit::Disconnect(domain.to_ascii_lowercase()));
-    edit_people(options, ctx.0, "disconnecting SCIM", edit).await.map(drop)
+    edit_people(options, ctx, "disconnecting SCIM", edit).await.map(drop)
 }
 
 /// Applies a client's change, and returns the ID of its resource. Returns `None` if the resource has since changed.

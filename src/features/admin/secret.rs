@@ -2,20 +2,20 @@
 
 use crate::Options;
 use crate::error::{ErrorKind, OperationError, unexpected};
-use quorumscale_cluster::RequestContext;
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::{Command, Done, SecretHash};
 
 /// A write that creates secrets. With an `Idempotency-Key`, a retry yields the secrets of the first attempt.
 pub struct SecretWrite<'a> {
     options: &'a Options,
-    ctx: RequestContext,
+    ctx: WriteContext,
     salt: String,
     key: String,
 }
 
 impl<'a> SecretWrite<'a> {
-    pub fn new(options: &'a Options, ctx: RequestContext) -> Self {
+    pub fn new(options: &'a Options, ctx: WriteContext) -> Self {
         Self {
             options,
             salt: random_hex::<16>(),

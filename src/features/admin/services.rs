@@ -2,7 +2,8 @@
 
 use crate::auth::Principal;
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_policy::PolicyView;
 use quorumscale_state::{
     Command, Done, HostDecision, NodeId, Service, ServiceConflict, ServiceEdit, ServiceError, ServiceName,
@@ -48,7 +49,7 @@ pub async fn put(
     let blank = ServiceSpec::default();
     let decide = |view: &Arc<View>| -> Result<Command, OperationError> {
         // A retry must produce the same command, even if the service has since been renamed, changed or deleted.
-        let current = match ctx.0.idempotency_key.as_ref().and_then(|key| view.remembered_outcome(key)) {
+        let current = match ctx.idempotency_key.as_ref().and_then(|key| view.remembered_outcome(key)) {
             Some(Done::Service(first)) => Some(&**first),
             _ if mode == Mode::Update => Some(find(view, name)?),
             _ => view.service(name).map(|service| &**service),
@@ -67,12 +68,7 @@ pub async fn put(
         let edit = ServiceEdit::Put { name: name.clone(), rename_to, addresses, spec: Box::new(spec), expect };
         Ok(Command::EditServices { edit })
     };
-    match options
-        .cluster
-        .write_optimistic(&ctx.0, decide)
-        .await?
-        .map_err(|error| OperationError::write(action, error))?
-    {
+    match options.cluster.write_optimistic(&ctx, decide).await?.map_err(|error| OperationError::write(action, error))? {
         Done::Service(service) => Ok(service),
         other => Err(unexpected(action, &other)),
     }
@@ -124,7 +120,7 @@ pub async fn decide_host(
         HostDecision::Reset => "resetting host",
     };
     let command = Command::EditServices { edit: ServiceEdit::DecideHost { name, node, decision } };
-    let written = options.cluster.submit(ctx.0, command).await;
+    let written = options.cluster.submit(ctx, command).await;
     written.map(drop).map_err(|error| OperationError::write_node(action, node, error))
 }
 

@@ -4,7 +4,8 @@ use crate::audit::admin_action;
 use crate::auth::outage::{self, Issued};
 use crate::auth::{Authenticator, Caller, PresentedKey, Principal};
 use crate::error::{ErrorKind, OperationError, unexpected};
-use crate::{Options, RequestAuthor, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_operations::session::{COOKIE, LINK_LIFETIME, NewSession, SESSION_LIFETIME, SESSION_PREFIX};
 use quorumscale_state::{
@@ -36,7 +37,6 @@ pub struct SignedIn {
 pub async fn create_link(
     options: &Options,
     principal: &Principal,
-    author: RequestAuthor,
     ctx: WriteContext,
     role: Role,
     owner: String,
@@ -44,13 +44,13 @@ pub async fn create_link(
     const ACTION: &str = "creating a sign-in link";
     let creator = principal.operator()?;
     let owner =
-        [owner, creator.owner.clone(), author.0].into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
+        [owner, creator.owner.clone(), ctx.author()].into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
     let (origin, issuer) = (origin_of(&ctx), Some(creator.credential.clone()));
     let link = NewSession { kind: ConsoleSessionKind::Link, role, owner: owner.clone(), issuer };
     let started = async {
         // A read detects a lost quorum sooner than a write, and does not append to the log.
         options.cluster.linearizable().await?;
-        link.start(&options.cluster, ctx.0, None).await
+        link.start(&options.cluster, ctx, None).await
     };
     let (key, link) = match started.await {
         Err(WriteError::Unavailable(
@@ -127,7 +127,7 @@ pub fn no_session() -> OperationError {
 }
 
 fn origin_of(ctx: &WriteContext) -> Origin {
-    ctx.0.origin.clone().unwrap_or_else(|| Origin::new("unknown", "unknown"))
+    ctx.origin.clone().unwrap_or_else(|| Origin::new("unknown", "unknown"))
 }
 
 fn invalid_key() -> OperationError {

@@ -1,9 +1,10 @@
 //! Changes tailnet-wide settings.
 
+use crate::Options;
 use crate::auth::{Permission, Principal};
 use crate::dns::nameservers;
 use crate::error::OperationError;
-use crate::{Options, WriteContext};
+use quorumscale_cluster::WriteContext;
 use quorumscale_config::settings::{Access, Setting};
 use quorumscale_dns::Certificates;
 use quorumscale_settings::{ChangeError, Changes, Imported, RemovedProvider};
@@ -26,7 +27,7 @@ pub async fn change(
         check_domain_change(options, principal, &*options.cluster.linearizable().await?, changes)?;
     }
     let complete = |view: &View| nameservers::replacing_added(&options.settings, view, changes);
-    Ok(options.settings.update(&ctx.0, &complete).await)
+    Ok(options.settings.update(&ctx, &complete).await)
 }
 
 /// Returns the consequences of a change that an admin should confirm first.
@@ -53,7 +54,7 @@ pub(crate) fn check_permissions(
 
 /// Stores the tailnet-wide values of this replica's configuration file.
 pub async fn import(options: &Options, ctx: WriteContext, dry_run: bool) -> Result<Imported, OperationError> {
-    options.settings.import(&ctx.0, dry_run).await.map_err(refusal)
+    options.settings.import(&ctx, dry_run).await.map_err(refusal)
 }
 
 /// Returns true if the caller may change a setting.

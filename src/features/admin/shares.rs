@@ -2,7 +2,8 @@
 
 use crate::auth::{Permission, Principal, now};
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, mail};
+use crate::{Options, mail};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::tailnets::Offer;
 use quorumscale_limits::FailureLimiter;
 use quorumscale_state::outbox::{Message, Topic};
@@ -87,7 +88,7 @@ fn no_mailer() -> OperationError {
 }
 
 async fn write(options: &Options, ctx: WriteContext, action: &str, edit: ShareEdit) -> Result<Done, OperationError> {
-    options.cluster.submit(ctx.0, Command::Share(edit)).await.map_err(|error| OperationError::write(action, error))
+    options.cluster.submit(ctx, Command::Share(edit)).await.map_err(|error| OperationError::write(action, error))
 }
 
 fn check_unlocked(view: &View) -> Result<(), OperationError> {

@@ -3,7 +3,8 @@
 use crate::audit::{AdminActions, admin_action};
 use crate::auth::CLIENT_PREFIX;
 use crate::error::{ErrorKind, OperationError, Reason, unexpected};
-use crate::{Options, WriteContext, revoked_everywhere};
+use crate::{Options, revoked_everywhere};
+use quorumscale_cluster::WriteContext;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_config::key;
@@ -35,7 +36,7 @@ pub async fn add(
     Draft { name, display_name, domain, quotas, has_client }: Draft,
 ) -> Result<(TailnetId, Option<(String, String)>), OperationError> {
     // A retry gets the first request's client ID, from which it derives the same secret.
-    let request = ctx.0.idempotency_key.clone().unwrap_or_else(|| hex::encode(rand::random::<[u8; 32]>()));
+    let request = ctx.idempotency_key.clone().unwrap_or_else(|| hex::encode(rand::random::<[u8; 32]>()));
     let secret = |id: &str| hex::encode(options.cluster.derive("new tailnet", format!("{id} {request}").as_bytes()));
     let client = has_client.then(|| hex::encode(rand::random::<[u8; 6]>()));
     let new = NewTailnet {
@@ -63,13 +64,15 @@ pub async fn update(
 }
 
 /// Moves a tailnet to the trash.
-pub async fn delete(options: &Options, ctx: WriteContext, id: TailnetId, by: String) -> Result<(), OperationError> {
+pub async fn delete(options: &Options, ctx: WriteContext, id: TailnetId) -> Result<(), OperationError> {
+    let by = ctx.author();
     write(options, ctx, "deleting the tailnet", TailnetEdit::Delete { id, by }).await.map(drop)
 }
 
 /// Moves the request's own tailnet to the trash.
-pub async fn delete_own(options: &Options, ctx: WriteContext, by: String) -> Result<(), OperationError> {
-    let deleted = options.cluster.delete_own_tailnet(ctx.0, by).await;
+pub async fn delete_own(options: &Options, ctx: WriteContext) -> Result<(), OperationError> {
+    let by = ctx.author();
+    let deleted = options.cluster.delete_own_tailnet(ctx, by).await;
     deleted.map_err(|error| OperationError::write("deleting the tailnet", error))?;
     revoked_everywhere(options).await;
     Ok(())
@@ -151,7 +154,7 @@ async fn write(
     action: &str,
     edit: TailnetEdit,
 ) -> Result<(TailnetId, Option<String>), OperationError> {
-    let written = options.cluster.submit(ctx.0, Command::Tailnet(edit)).await;
+    let written = options.cluster.submit(ctx, Command::Tailnet(edit)).await;
     let done = written.map_err(|error| OperationError::write(action, error))?;
     let Done::Tailnet { id, client } = done else { return Err(unexpected(action, &done)) };
     // Replicas route requests by their own state, and a suspension is a revocation.

@@ -2,7 +2,8 @@
 
 use crate::error::{OperationError, unexpected};
 use crate::impact::listing;
-use crate::{Options, WriteContext, edit_feature};
+use crate::{Options, edit_feature};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::trash::TrashEdit;
 use quorumscale_state::{Command, Denied, Done, State, Time};
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ use std::collections::BTreeMap;
 /// Restores or purges items, and returns the kind and name of each.
 pub async fn edit(options: &Options, ctx: WriteContext, edit: TrashEdit) -> Result<Vec<String>, OperationError> {
     let action = if matches!(edit, TrashEdit::Restore(_)) { "restoring" } else { "purging" };
-    match edit_feature(options, ctx.0, action, Command::Trash(edit)).await? {
+    match edit_feature(options, ctx, action, Command::Trash(edit)).await? {
         Done::Changes(items) => Ok(items),
         other => Err(unexpected(action, &other)),
     }

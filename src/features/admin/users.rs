@@ -1,10 +1,10 @@
 //! Creates, changes and deletes users.
 
-use crate::RequestAuthor;
 use crate::auth::Permission;
 use crate::auth::Principal;
 use crate::error::{OperationError, unexpected};
-use crate::{Options, WriteContext, edit_people, write};
+use crate::{Options, edit_people, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::people::access::AccessEdit;
 use quorumscale_state::people::offboarding::Offboarding;
 use quorumscale_state::people::{PeopleEdit, person};
@@ -32,7 +32,6 @@ pub async fn rename(options: &Options, ctx: WriteContext, id: UserId, name: Stri
 pub async fn rename_with_policy(
     options: &Options,
     principal: &Principal,
-    author: RequestAuthor,
     ctx: WriteContext,
     user: UserId,
     name: String,
@@ -40,7 +39,8 @@ pub async fn rename_with_policy(
     const ACTION: &str = "renaming user";
     principal.require(&[Permission::ManagePolicy])?;
     crate::policy::refuse_in_file_mode(options)?;
-    match edit_people(options, ctx.0, ACTION, PeopleEdit::Rename { user, name, author: author.0 }).await? {
+    let rename = PeopleEdit::Rename { user, name, author: ctx.author() };
+    match edit_people(options, ctx, ACTION, rename).await? {
         Done::User(user) => Ok(user),
         other => Err(unexpected(ACTION, &other)),
     }
@@ -105,13 +105,13 @@ pub async fn offboard(
 ) -> Result<Vec<String>, OperationError> {
     const ACTION: &str = "offboarding user";
     refuse_self(principal, offboarding.user, "offboard")?;
-    let done = edit_people(options, ctx.0, ACTION, PeopleEdit::Offboard(offboarding)).await?;
+    let done = edit_people(options, ctx, ACTION, PeopleEdit::Offboard(offboarding)).await?;
     let Done::Changes(results) = done else { return Err(unexpected(ACTION, &done)) };
     Ok(results)
 }
 
 pub async fn merge(options: &Options, ctx: WriteContext, from: UserId, into: UserId) -> Result<(), OperationError> {
-    edit_people(options, ctx.0, "merging users", PeopleEdit::Merge { from, into }).await.map(drop)
+    edit_people(options, ctx, "merging users", PeopleEdit::Merge { from, into }).await.map(drop)
 }
 
 pub async fn set_end_date(
@@ -123,7 +123,7 @@ pub async fn set_end_date(
 ) -> Result<(), OperationError> {
     refuse_self(principal, user, "change the end date for")?;
     let edit = PeopleEdit::Access(AccessEdit::SetEndDate { user, end });
-    edit_people(options, ctx.0, "setting the end date", edit).await.map(drop)
+    edit_people(options, ctx, "setting the end date", edit).await.map(drop)
 }
 
 /// Prevents admins from locking themselves out. `verb` completes "you cannot … yourself".

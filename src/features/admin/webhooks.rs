@@ -2,7 +2,8 @@
 
 use crate::auth::Principal;
 use crate::error::{ErrorKind, OperationError, unexpected};
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{Command, Done, Webhook, WebhookEdit, WebhookProvider, WebhookSubscription, WebhookUrl};
 use quorumscale_webhooks::secrets;
 

@@ -20,7 +20,7 @@ mod tests;
 
 use observer::Observer;
 use quorumscale_cluster::journal::{DeferredAudit, Journal};
-use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, Unavailable, WriteContext, WriteError};
 use quorumscale_state::Caller;
 use quorumscale_state::Command;
 use std::time::Duration;
@@ -87,7 +87,7 @@ async fn flush(cluster: &Cluster, journal: &Journal) -> Result<(), WriteError> {
     let backlog = journal.backlog();
     for entry in backlog.audit {
         let (author, DeferredAudit { id, origin, action }) = (journal.author_of(&entry), entry);
-        let ctx = RequestContext { idempotency_key: Some(id.clone()), origin: Some(origin) };
+        let ctx = WriteContext { idempotency_key: Some(id.clone()), origin: Some(origin) };
         cluster.acting_as(author.map(Caller::from).unwrap_or_default()).submit(ctx, Command::Note(action)).await?;
         journal.update(|backlog| backlog.audit.retain(|entry| entry.id != id));
     }

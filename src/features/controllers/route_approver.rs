@@ -6,7 +6,7 @@
 //! route is never approved automatically, and neither is one that overlaps it.
 
 use ipnet::IpNet;
-use quorumscale_cluster::{Cluster, FeedEvent, RequestContext, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, FeedEvent, Unavailable, WriteContext, WriteError};
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::{Batch, Change, Command, Node, NodeId, State};
 use std::collections::BTreeSet;
@@ -105,7 +105,7 @@ async fn approve_routes_of(
             continue;
         }
         let decide = |view: &Arc<State>| command(view, id).ok_or(NotApproved::NothingMissing);
-        let error = match cluster.write_optimistic(&RequestContext::default(), decide).await {
+        let error = match cluster.write_optimistic(&WriteContext::default(), decide).await {
             Ok(Ok(_)) | Err(NotApproved::NothingMissing) => continue,
             Ok(Err(WriteError::Refused(error))) => error,
             Ok(Err(WriteError::Unavailable(error))) | Err(NotApproved::Unavailable(error)) => {

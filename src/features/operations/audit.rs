@@ -1,6 +1,6 @@
 //! Declares the audit entries of a route, and writes the entries that have no command of their own.
 
-use quorumscale_cluster::{Cluster, RequestContext, WriteError};
+use quorumscale_cluster::{Cluster, WriteContext, WriteError};
 use quorumscale_state::{AdminAction, Command, NodeId, State};
 
 /// A route's effect on the audit log. Every edge declares it for each of its routes.
@@ -36,7 +36,7 @@ impl Audit {
 /// record something that has already happened.
 pub async fn note(
     cluster: &Cluster,
-    ctx: RequestContext,
+    ctx: WriteContext,
     node: Option<NodeId>,
     note: AdminAction,
 ) -> Result<(), WriteError> {

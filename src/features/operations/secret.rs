@@ -5,7 +5,7 @@
 //! secret, which is never stored. Once the cached outcome expires, the same `Idempotency-Key` produces an unrelated
 //! secret.
 
-use quorumscale_cluster::{Cluster, RequestContext, WriteError};
+use quorumscale_cluster::{Cluster, WriteContext, WriteError};
 use quorumscale_state::{Command, Done, FederatedIdentity, Refused, SecretHash, State, Time};
 use quorumscale_util::sensitive::Sensitive;
 
@@ -34,7 +34,7 @@ impl NewKey {
     pub async fn create(
         cluster: &Cluster,
         start: &'static str,
-        ctx: RequestContext,
+        ctx: WriteContext,
         command: impl Fn(&Self) -> Command,
     ) -> Result<(Self, Done), WriteError> {
         let prefix = hex::encode(rand::random::<[u8; 6]>());
@@ -99,7 +99,7 @@ fn created_key(done: &Done) -> Option<(&str, Option<Lifetime>)> {
 
 /// Returns a random seed for a command. With an `Idempotency-Key`, the seed is derived from the key, so that a retry
 /// produces the same command.
-pub fn seed(cluster: &Cluster, label: &str, ctx: &RequestContext) -> u64 {
+pub fn seed(cluster: &Cluster, label: &str, ctx: &WriteContext) -> u64 {
     match &ctx.idempotency_key {
         None => rand::random(),
         Some(key) => {

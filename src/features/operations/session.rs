@@ -1,7 +1,7 @@
 //! Starts console sessions.
 
 use crate::secret::NewKey;
-use quorumscale_cluster::{Cluster, RequestContext, WriteError};
+use quorumscale_cluster::{Cluster, WriteContext, WriteError};
 use quorumscale_state::{Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Role, Time, UserId};
 use quorumscale_util::sensitive::Sensitive;
 use std::time::Duration;
@@ -32,7 +32,7 @@ impl NewSession {
     pub async fn start(
         self,
         cluster: &Cluster,
-        ctx: RequestContext,
+        ctx: WriteContext,
         link: Option<String>,
     ) -> Result<(NewKey, Option<ConsoleSession>), WriteError> {
         let Self { kind, role, owner, issuer } = self;
@@ -58,7 +58,7 @@ pub async fn sign_in_from_provider(
     cluster: &Cluster,
     user: UserId,
     owner: String,
-    ctx: RequestContext,
+    ctx: WriteContext,
 ) -> Result<Sensitive<String>, WriteError> {
     // The session always uses the user's current role, so the stored role is ignored. Store the least privileged role
     // that every release can read.

@@ -3,7 +3,7 @@
 use super::examples::first_few;
 use super::{TailnetSettings, advice, core_record, core_settings};
 use crate::RemovedProvider;
-use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_cluster::{Unavailable, WriteContext, WriteError};
 use quorumscale_config::settings::{
     ImportNote, Importable, InvalidValue, Kind, Resolved, Setting, SettingValues, SkipReason, UnknownSetting,
 };
@@ -133,7 +133,7 @@ impl Changes {
 
 impl TailnetSettings {
     /// Applies the changes atomically, and returns any warnings about the new values.
-    pub async fn change(&self, context: &RequestContext, changes: &Changes) -> Result<Vec<String>, ChangeError> {
+    pub async fn change(&self, context: &WriteContext, changes: &Changes) -> Result<Vec<String>, ChangeError> {
         self.update(context, &|_| Ok(changes.clone())).await
     }
 
@@ -141,7 +141,7 @@ impl TailnetSettings {
     /// concurrently, `derive` is called again with the new state, so that neither change is lost.
     pub async fn update(
         &self,
-        context: &RequestContext,
+        context: &WriteContext,
         derive: &(dyn Fn(&State) -> Result<Changes, ChangeError> + Sync),
     ) -> Result<Vec<String>, ChangeError> {
         // Requests on one replica take turns, so that only different replicas can conflict.
@@ -164,7 +164,7 @@ impl TailnetSettings {
     }
 
     /// Records a change to `oidc.providers`, which grants roles. The state machine cannot, because it is encrypted.
-    async fn audit_providers(&self, context: &RequestContext, before: &State, changes: &Changes) {
+    async fn audit_providers(&self, context: &WriteContext, before: &State, changes: &Changes) {
         let Some(setting) = changes.settings().find(|setting| setting.kind == Kind::Providers) else { return };
         let shown = |view: &State| self.value_of(view, setting).map_or("unset".into(), |value| setting.display(&value));
         let (before, now) = (shown(before), shown(&self.cluster.view()));
@@ -173,7 +173,7 @@ impl TailnetSettings {
             subject: setting.key.into(),
             detail: format!("now {now}; before {before}"),
         };
-        let context = RequestContext { idempotency_key: None, ..context.clone() };
+        let context = WriteContext { idempotency_key: None, ..context.clone() };
         if before != now
             && let Err(error) = self.cluster.submit(context, Command::Note(note)).await
         {
@@ -279,7 +279,7 @@ impl TailnetSettings {
     }
 
     /// Rereads this replica's file and stores its tailnet-wide values. Values that are already stored are kept.
-    pub async fn import(&self, context: &RequestContext, dry_run: bool) -> Result<Imported, ChangeError> {
+    pub async fn import(&self, context: &WriteContext, dry_run: bool) -> Result<Imported, ChangeError> {
         let file = self.file.source.reload()?;
         let view = self.cluster.linearizable().await?;
         let mut stored = self.stored(&view);

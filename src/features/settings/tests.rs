@@ -1,5 +1,5 @@
 use super::*;
-use quorumscale_cluster::RequestContext;
+use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
 use quorumscale_state::testing::replica;
 use quorumscale_state::{Command, ReplicaId};
@@ -41,11 +41,11 @@ impl World {
 
     async fn set(&self, values: Value) -> Result<Vec<String>, ChangeError> {
         let changes = Changes::parse(values.as_object().unwrap().clone())?;
-        self.settings.change(&RequestContext::default(), &changes).await
+        self.settings.change(&WriteContext::default(), &changes).await
     }
 
     async fn import(&self) -> Imported {
-        self.settings.import(&RequestContext::default(), false).await.unwrap()
+        self.settings.import(&WriteContext::default(), false).await.unwrap()
     }
 
     fn current(&self, key: &str) -> (Option<Value>, ValueSource) {
@@ -210,7 +210,7 @@ async fn import_makes_the_file_unnecessary() {
         &[("records.json", RECORDS), ("secret.txt", "hunter2\n"), ("relays.yaml", RELAYS)],
         None,
     );
-    world.settings.import(&RequestContext::default(), true).await.unwrap();
+    world.settings.import(&WriteContext::default(), true).await.unwrap();
     assert_eq!(world.view().settings_version(), 0);
     let imported = world.import().await;
     assert_eq!(imported.keys.len(), 6, "{imported:?}");

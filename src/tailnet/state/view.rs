@@ -3,7 +3,7 @@
 use crate::index::Indexes;
 use crate::ordered::OrdSet;
 use crate::table::Tables;
-use crate::{Change, NodeId, Outcome, Proposal, StateHash, Time, User, apply, table, tailnets};
+use crate::{Change, NodeId, Outcome, Proposal, StateHash, Time, apply, table, tailnets};
 use quorumscale_util::id_map::Difference;
 use quorumscale_util::opaque::Opaque;
 use std::sync::Arc;

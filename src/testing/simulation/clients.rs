@@ -3,7 +3,7 @@
 use super::machine::{Frontend, Machine};
 use super::net::MS;
 use futures::StreamExt;
-use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_cluster::{Unavailable, WriteContext, WriteError};
 use quorumscale_netmap::{ClientActivity, StreamOptions};
 use quorumscale_state::{Command, Done, NodeId, NodeUpdate, Owner, Refused, Registration, SecretHash, State, UserId};
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
@@ -59,7 +59,7 @@ pub async fn send_request(
 ) {
     let response = match request {
         ClientRequest::Write { key, command } => {
-            match frontend.cluster.submit(RequestContext { idempotency_key: key, origin: None }, command).await {
+            match frontend.cluster.submit(WriteContext { idempotency_key: key, origin: None }, command).await {
                 Ok(done) => ClientResponse::Done(done),
                 Err(WriteError::Refused(refused)) => ClientResponse::Refused(refused),
                 Err(WriteError::Unavailable(Unavailable::Timeout(_) | Unavailable::Stopping)) => {

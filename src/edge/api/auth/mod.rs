@@ -50,7 +50,6 @@ pub use federation::{WorkloadError, WorkloadVerifier};
 use lease::{EndMode, Lease};
 pub use limiter::{AuthAttempts, limited};
 use members::MemberGuard;
-use quorumscale_admin::RequestAuthor;
 use quorumscale_admin::auth::outage::OutageSessions;
 use quorumscale_admin::auth::{Authenticator, Caller, Operator, Permission, Principal, Proof};
 use quorumscale_admin::error::{ErrorKind, OperationError};
@@ -196,7 +195,6 @@ pub(crate) async fn trust_socket(State(replica): State<ReplicaId>, mut request: 
 }
 
 fn identify(extensions: &mut Extensions, principal: Principal, origin: Origin) {
-    extensions.insert(RequestAuthor(origin.by.clone()));
     extensions.insert(principal);
     extensions.insert(origin);
 }

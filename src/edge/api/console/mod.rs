@@ -27,8 +27,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use quorumscale_admin::auth::{Permission, Principal, now};
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_admin::sessions::{self, Link, SignedIn, no_session};
-use quorumscale_admin::{RequestAuthor, WriteContext, formats};
+use quorumscale_cluster::WriteContext;
 pub use quorumscale_operations::session::{COOKIE, SESSION_LIFETIME, SESSION_PREFIX};
 use quorumscale_state::{ConsoleSession, State as View, Time, key_parts};
 use schemars::JsonSchema;
@@ -156,13 +157,11 @@ struct NewLink {
 async fn link(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    author: RequestAuthor,
     ctx: WriteContext,
     OptionalBody(body): OptionalBody<NewLink>,
 ) -> Result<Json<types::ConsoleLink>, OperationError> {
     let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
-    let Link { key, expires, read_only_reason } =
-        sessions::create_link(&options, &principal, author, ctx, role, owner).await?;
+    let Link { key, expires, read_only_reason } = sessions::create_link(&options, &principal, ctx, role, owner).await?;
     let servers = match read_only_reason {
         Some(_) => outage::server_urls(&options),
         None => [options.server_url.get()].into_iter().chain(fallback_url(&options)).collect(),

@@ -6,9 +6,9 @@ use crate::rest::json::Json;
 use crate::rest::request::{self, ReadState};
 use crate::types::Empty;
 use axum::extract::{Path, State};
-use quorumscale_admin::WriteContext;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::funnel::domains::{self, DomainNodes, FunnelDomain, FunnelDomains};
+use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
 pub async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<FunnelDomains> {

@@ -24,9 +24,10 @@ use crate::types::Empty;
 use axum::Extension;
 use axum::extract::State;
 use checks::LocalDns;
+use quorumscale_admin::LocalSettings;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::funnel::{self, Setup};
-use quorumscale_admin::{LocalSettings, RequestAuthor, WriteContext};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -89,11 +90,10 @@ async fn show(
 async fn enable(
     State(options): State<Arc<Options>>,
     local: Option<Extension<LocalSettings>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     OptionalBody(setup): OptionalBody<Setup>,
 ) -> Result<Json<EnabledFunnel>, OperationError> {
-    let notes = funnel::enable(&options, author, ctx, &setup).await?;
+    let notes = funnel::enable(&options, ctx, &setup).await?;
     Ok(Json(EnabledFunnel { status: status(&options, local.as_deref(), &options.cluster.view()), notes }))
 }
 

@@ -18,7 +18,8 @@ use crate::types::{Empty, LockEnabled, LockStatus};
 use axum::extract::State;
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::{RequestAuthor, WriteContext, formats, lock};
+use quorumscale_admin::{formats, lock};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::Time;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -60,11 +61,10 @@ async fn is_enabled(ReadState(view): ReadState) -> Json<LockEnabled> {
 async fn allow(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
-    RequestAuthor(by): RequestAuthor,
     OptionalBody(body): OptionalBody<AllowLockInit>,
 ) -> Result<Json<LockStatus>, OperationError> {
     let node = (!body.node.is_empty()).then(|| node_id(&body.node)).transpose()?;
-    lock::allow_init(&options, ctx, node, by).await?;
+    lock::allow_init(&options, ctx, node).await?;
     show(ReadState(options.cluster.view())).await
 }
 

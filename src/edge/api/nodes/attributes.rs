@@ -9,9 +9,9 @@ use crate::rest::shared::SetAttribute;
 use crate::route::operation;
 use crate::{Options, types};
 use axum::extract::{Path, State};
-use quorumscale_admin::WriteContext;
 use quorumscale_admin::attributes::{self, NodeAttributes, name, setting};
 use quorumscale_admin::error::OperationError;
+use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
 /// Returns the operations on posture attributes.

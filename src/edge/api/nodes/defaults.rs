@@ -9,7 +9,8 @@ use crate::{Options, types};
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::{WriteContext, nodes};
+use quorumscale_admin::nodes;
+use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
 /// Returns the operations that restore a node's defaults.

@@ -13,7 +13,8 @@ use axum::extract::State;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::nodes::routes;
-use quorumscale_admin::{RequestAuthor, WriteContext, formats, logins};
+use quorumscale_admin::{formats, logins};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{AuthId, Refused, UserId};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -123,33 +124,30 @@ async fn register(
 
 async fn decide(
     options: &Options,
-    author: RequestAuthor,
     ctx: WriteContext,
     auth_id: &str,
     approve: bool,
 ) -> Result<Json<types::Empty>, OperationError> {
     let auth_id =
         auth_id.parse::<AuthId>().map_err(|error| OperationError::bad_request("invalid auth_id").because(error))?;
-    logins::decide(options, author, ctx, auth_id, approve).await?;
+    logins::decide(options, ctx, auth_id, approve).await?;
     Ok(Json(types::Empty {}))
 }
 
 async fn approve(
     State(options): State<Arc<Options>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     Body(body): Body<Decide>,
 ) -> Result<Json<types::Empty>, OperationError> {
-    decide(&options, author, ctx, &body.auth_id, true).await
+    decide(&options, ctx, &body.auth_id, true).await
 }
 
 async fn reject(
     State(options): State<Arc<Options>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     Body(body): Body<Decide>,
 ) -> Result<Json<types::Empty>, OperationError> {
-    decide(&options, author, ctx, &body.auth_id, false).await
+    decide(&options, ctx, &body.auth_id, false).await
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

@@ -8,11 +8,11 @@ use crate::rest::query::Query;
 use crate::rest::request::{self, ReadState};
 use crate::route::operation;
 use axum::extract::{Path, State};
-use quorumscale_admin::WriteContext;
 use quorumscale_admin::absence::cleanup::{self, CleanupPreview, CleanupQuery};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::nodes::wake::{WakeRequest, WakeResult, wake};
+use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
 pub fn operations() -> Vec<Operation> {

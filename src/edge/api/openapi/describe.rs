@@ -11,7 +11,7 @@ use axum::extract::{Extension, Path, Request, State};
 use axum::response::Response;
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::{RequestAuthor, WriteContext};
+use quorumscale_cluster::WriteContext;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -38,10 +38,6 @@ pub struct Draft<'g> {
 }
 
 impl Describe for State<Arc<Options>> {
-    fn describe(_: &mut Draft) {}
-}
-
-impl Describe for RequestAuthor {
     fn describe(_: &mut Draft) {}
 }
 

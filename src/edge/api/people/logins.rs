@@ -9,7 +9,8 @@ use crate::types::Empty;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Myself;
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::{RequestAuthor, WriteContext, logins};
+use quorumscale_admin::logins;
+use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
 pub fn operations() -> Vec<Operation> {
@@ -40,10 +41,9 @@ async fn show(
 async fn approve(
     State(options): State<Arc<Options>>,
     me: Myself,
-    author: RequestAuthor,
     ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, OperationError> {
-    logins::approve_own(&options, &me, author, ctx, &id).await?;
+    logins::approve_own(&options, &me, ctx, &id).await?;
     Ok(Json(Empty {}))
 }

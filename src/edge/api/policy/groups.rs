@@ -12,7 +12,7 @@ use axum::extract::{Path, State};
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::policy::groups::{self, GroupChange, Groups};
-use quorumscale_admin::{RequestAuthor, WriteContext};
+use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
 pub fn operations() -> Vec<Operation> {
@@ -40,23 +40,21 @@ async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
 
 async fn change(
     State(options): State<Arc<Options>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     Path(name): Path<String>,
     Body(change): Body<GroupChange>,
 ) -> Result<Json<Empty>, OperationError> {
     check_length(&name)?;
-    groups::edit(&options, author, ctx, &name, Some(change)).await.map(|()| Json(Empty {}))
+    groups::edit(&options, ctx, &name, Some(change)).await.map(|()| Json(Empty {}))
 }
 
 async fn delete(
     State(options): State<Arc<Options>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     Path(name): Path<String>,
 ) -> Result<Json<Empty>, OperationError> {
     check_length(&name)?;
-    groups::edit(&options, author, ctx, &name, None).await.map(|()| Json(Empty {}))
+    groups::edit(&options, ctx, &name, None).await.map(|()| Json(Empty {}))
 }
 
 /// Enforces the limit of a path parameter, because the policy has none for a group's name.

@@ -9,9 +9,10 @@ use crate::route::operation;
 use crate::{Options, types};
 use axum::extract::{Path, State};
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_admin::policy::workers::{HISTORY, READS};
 use quorumscale_admin::policy::{self, find};
-use quorumscale_admin::{RequestAuthor, WriteContext, formats};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{PolicyText, State as View};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -97,11 +98,10 @@ struct Rollback {
 
 async fn rollback(
     State(options): State<Arc<Options>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     Body(body): Body<Rollback>,
 ) -> Result<Json<types::PolicyOfVersion>, OperationError> {
-    let new = policy::roll_back(&options, author, ctx, number(&body.version)?).await?;
+    let new = policy::roll_back(&options, ctx, number(&body.version)?).await?;
     Ok(Json(with_text(find(&options.cluster.view(), new)?)))
 }
 

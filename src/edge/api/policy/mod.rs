@@ -16,7 +16,8 @@ use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::error::Reason;
 use quorumscale_admin::policy::validation::{diagnose, refused};
-use quorumscale_admin::{RequestAuthor, WriteContext, formats, policy};
+use quorumscale_admin::{formats, policy};
+use quorumscale_cluster::WriteContext;
 use quorumscale_policy::{Diagnosis, Diagnostic, PolicyError};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
@@ -80,12 +81,10 @@ async fn show(ReadState(view): ReadState) -> Result<Json<PolicyAnswer>, Operatio
 
 async fn set(
     State(options): State<Arc<Options>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     Body(body): Body<PolicyBody>,
 ) -> Result<Json<PolicyAnswer>, OperationError> {
-    let validated =
-        policy::set(&options, author, ctx, body.policy.unwrap_or_else(|| policy::REMOVED.into()), None).await?;
+    let validated = policy::set(&options, ctx, body.policy.unwrap_or_else(|| policy::REMOVED.into()), None).await?;
     let warnings = validated.map_err(|error| refused("setting policy", &parse_error_text(error)))?;
     PolicyAnswer::of(&options.cluster.view(), warnings)
 }

@@ -8,8 +8,7 @@ use axum::http::request::Parts;
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_admin::formats::read_id;
-use quorumscale_admin::{RequestAuthor, WriteContext};
-use quorumscale_cluster::RequestContext;
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{Origin, State};
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -65,7 +64,7 @@ impl FromRequestParts<Tailnet> for WriteContext {
     async fn from_request_parts(parts: &mut Parts, _state: &Tailnet) -> Result<Self, ApiError> {
         let mut values = parts.headers.get_all("idempotency-key").iter();
         let origin = parts.extensions.get::<Origin>().cloned();
-        let Some(value) = values.next() else { return Ok(Self(RequestContext { idempotency_key: None, origin })) };
+        let Some(value) = values.next() else { return Ok(Self { idempotency_key: None, origin }) };
         let bytes = value.as_bytes();
         let is_valid = values.next().is_none()
             && (1..=MAX_IDEMPOTENCY_KEY).contains(&bytes.len())
@@ -88,7 +87,7 @@ impl FromRequestParts<Tailnet> for WriteContext {
             Some(workload) => format!("{key} as {}, job {:x}", workload.subject, workload.job),
             None => key,
         };
-        Ok(Self(RequestContext { idempotency_key: Some(key), origin }))
+        Ok(Self { idempotency_key: Some(key), origin })
     }
 }
 
@@ -143,14 +142,6 @@ impl Params {
             Some("true" | "True" | "TRUE" | "t" | "T" | "1") => Ok(true),
             Some(other) => Err(invalid_param(name, "true or false", other)),
         }
-    }
-}
-
-impl FromRequestParts<Tailnet> for RequestAuthor {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _state: &Tailnet) -> Result<Self, Infallible> {
-        Ok(parts.extensions.get::<RequestAuthor>().cloned().unwrap_or(RequestAuthor("unknown".into())))
     }
 }
 

@@ -9,10 +9,11 @@ use crate::route::operation;
 use crate::types::Empty;
 use axum::Extension;
 use axum::extract::State;
+use quorumscale_admin::LocalSettings;
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::dns::https::{self, HttpsSetup, HttpsStatus};
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::{LocalSettings, WriteContext};
+use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
 pub fn operations() -> Vec<Operation> {

@@ -9,7 +9,7 @@ use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::import::{self, ImportAnswer, ImportRequest};
 pub use quorumscale_admin::import::{POLICY_STAYS, TIMEOUT, at_startup};
-use quorumscale_admin::{RequestAuthor, WriteContext};
+use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
 pub use quorumscale_admin::import::MAX_IMPORT;
@@ -24,9 +24,8 @@ pub fn operations() -> Vec<Operation> {
 
 async fn import(
     State(options): State<Arc<Options>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     Body(request): Body<ImportRequest, MAX_IMPORT>,
 ) -> Result<Json<ImportAnswer>, OperationError> {
-    import::apply(&options, author, ctx, request).await.map(Json)
+    import::apply(&options, ctx, request).await.map(Json)
 }

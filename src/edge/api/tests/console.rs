@@ -5,7 +5,7 @@ mod outage;
 use super::*;
 use quorumscale_api::VERSIONS;
 use quorumscale_api::declarations::Operation;
-use quorumscale_cluster::RequestContext;
+use quorumscale_cluster::WriteContext;
 use quorumscale_operations::session::{COOKIE, sign_in_from_provider};
 use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
@@ -99,7 +99,7 @@ impl Member {
 }
 
 async fn signed_in(world: &World, user: UserId) -> String {
-    let ctx = RequestContext::from(Origin::new("oidc id/alice", "192.0.2.1"));
+    let ctx = WriteContext::from(Origin::new("oidc id/alice", "192.0.2.1"));
     let owner = "alice@example.com".to_owned();
     let text = sign_in_from_provider(&world.cluster, user, owner, ctx).await.unwrap();
     text.to_string()

@@ -12,11 +12,11 @@ use crate::rest::request::{ReadState, id};
 use crate::route::operation;
 use crate::{Options, types};
 use axum::extract::{Path, State};
-use quorumscale_admin::RequestAuthor;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::formats;
 use quorumscale_admin::users::{self, NewUser};
-use quorumscale_admin::{WriteContext, formats};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -119,14 +119,13 @@ struct RenameOptions {
 async fn rename(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    author: RequestAuthor,
     Query(query): Query<RenameOptions>,
     ctx: WriteContext,
     Path((user, name)): Path<(String, String)>,
 ) -> Result<Json<UserAnswer>, OperationError> {
     let user: UserId = id("invalid user id", &user)?;
     let renamed = match query.update_policy {
-        true => users::rename_with_policy(&options, &principal, author, ctx, user, name).await,
+        true => users::rename_with_policy(&options, &principal, ctx, user, name).await,
         false => users::rename(&options, ctx, user, name).await,
     };
     renamed.map(UserAnswer::of)

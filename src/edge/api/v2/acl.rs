@@ -15,8 +15,9 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::error_text::scrub;
+use quorumscale_admin::policy;
 use quorumscale_admin::policy::validation::diagnose;
-use quorumscale_admin::{RequestAuthor, WriteContext, policy};
+use quorumscale_cluster::WriteContext;
 use quorumscale_policy::Diagnostic;
 use quorumscale_state::State as View;
 use quorumscale_util::text_file;
@@ -94,7 +95,6 @@ async fn show(
 /// Sets the policy. With `If-Match`, fails if the policy has since been changed through any replica.
 async fn set(
     State(options): State<Arc<Options>>,
-    author: RequestAuthor,
     ctx: WriteContext,
     request: Request,
 ) -> Result<PolicyResponse, OperationError> {
@@ -102,8 +102,7 @@ async fn set(
     let text = read_text(request).await?.unwrap_or_else(|| DEFAULT.to_owned());
     let expected = headers.get(header::IF_MATCH).map(|tag| tag.to_str().unwrap_or_default().trim());
     let is_expected = expected.filter(|tag| *tag != "*").map(|tag| move |view: &View| matches(tag, current(view)));
-    if let Err(error) = policy::set(&options, author, ctx, text.clone(), is_expected.as_ref().map(|it| it as _)).await?
-    {
+    if let Err(error) = policy::set(&options, ctx, text.clone(), is_expected.as_ref().map(|it| it as _)).await? {
         let errors = diagnose(&options, options.cluster.view(), text)
             .await
             .map(|diagnosis| diagnosis.errors)

@@ -7,7 +7,8 @@ use crate::Options;
 use quorumscale_admin::auth::Permission::ManageFederation;
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::{WriteContext, oauth_clients};
+use quorumscale_admin::oauth_clients;
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::FederatedIdentity;
 
 /// Returns true if `id` has the form of a federated identity's ID.

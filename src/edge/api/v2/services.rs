@@ -7,11 +7,11 @@ use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::types::Empty;
 use axum::extract::{Path, State};
-use quorumscale_admin::WriteContext;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats::{self, read_id};
 use quorumscale_admin::services::{self, Definition, Mode, invalid, parse_tags};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{
     HostApproval, HostDecision, MAX_SERVICE_PORTS, NodeId, Service, ServiceName, ServiceSpec, State as View,
 };

@@ -11,8 +11,9 @@ use crate::types::Empty;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::{ErrorKind, OperationError};
+use quorumscale_admin::formats;
 use quorumscale_admin::tailnets::{self, Draft, not_found};
-use quorumscale_admin::{RequestAuthor, WriteContext, formats};
+use quorumscale_cluster::WriteContext;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{State as View, Time};
@@ -161,11 +162,7 @@ async fn create(
     Ok(Json(CreatedTailnet { tailnet, already_exists: false, oauth_client: TailnetClient { id, secret } }))
 }
 
-async fn delete(
-    State(options): State<Arc<Options>>,
-    RequestAuthor(by): RequestAuthor,
-    ctx: WriteContext,
-) -> Result<Json<Empty>, OperationError> {
-    tailnets::delete_own(&options, ctx, by).await?;
+async fn delete(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, OperationError> {
+    tailnets::delete_own(&options, ctx).await?;
     Ok(Json(Empty {}))
 }

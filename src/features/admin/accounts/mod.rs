@@ -8,11 +8,12 @@ use crate::auth::{Myself, now};
 use crate::error::{ErrorKind, OperationError};
 use crate::mail::{self, console_url};
 use crate::secret::{SecretWrite, random_hex};
-use crate::{Options, WriteContext, edit_people, invites};
+use crate::{Options, edit_people, invites};
 use attempts::browser_token;
 use methods::NewMethods;
 use proof::{Credentials, Verdict};
 use quorumscale_accounts::totp;
+use quorumscale_cluster::WriteContext;
 use quorumscale_operations::session::{SESSION_LIFETIME, SESSION_PREFIX};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::accounts::{self, Account, AccountEdit, MethodChange, Proof, SecondFactor};
@@ -130,7 +131,7 @@ pub async fn add_methods(
     } else if sets_password && new.totp_secret.is_empty() && methods::requires_second_factor(options) {
         return Err(methods::second_factor_required());
     }
-    let mut write = SecretWrite::new(options, ctx.0);
+    let mut write = SecretWrite::new(options, ctx);
     let changes = new.check(options, &me.user, &write.secret("recovery")).await?;
     write.commit(ACTION, &format!("{} {}", new.totp_secret, new.client_data), edit(me, changes)).await?;
     announce(options, &me.user, me.ip);
@@ -152,7 +153,7 @@ pub async fn remove_method(
         _ if account.passkeys.iter().any(|key| key.id == method) => MethodChange::RemovePasskey(method),
         _ => return Err(OperationError::not_found(format!("you have no passkey with the ID {method:?}"))),
     };
-    edit_people(options, ctx.0, ACTION, edit(me, vec![change])).await?;
+    edit_people(options, ctx, ACTION, edit(me, vec![change])).await?;
     announce(options, &me.user, me.ip);
     Ok(())
 }
@@ -184,7 +185,7 @@ pub async fn link(
         }
         Verdict::Wrong(reason) => return Err(OperationError::bad_request(reason)),
     };
-    edit_people(options, ctx.0, "linking the accounts", PeopleEdit::Account(edit.into())).await?;
+    edit_people(options, ctx, "linking the accounts", PeopleEdit::Account(edit.into())).await?;
     Ok(())
 }
 

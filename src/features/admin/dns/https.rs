@@ -3,8 +3,9 @@
 use crate::auth::Principal;
 use crate::error::OperationError;
 use crate::settings::{self, refusal};
-use crate::{LocalSettings, Options, WriteContext};
+use crate::{LocalSettings, Options};
 use quorumscale_cluster::Concern;
+use quorumscale_cluster::WriteContext;
 use quorumscale_config::https::{PROVIDERS, is_secret};
 use quorumscale_config::{Config, key};
 use quorumscale_dns::provider::ProviderError;

@@ -7,7 +7,8 @@ use crate::auth::Principal;
 use crate::dns::nameservers::update::Update;
 use crate::error::OperationError;
 use crate::settings::{BASE_DOMAIN, check_domain_change, refusal};
-use crate::{Options, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_dns::{doh_fault, is_nameserver};
 use quorumscale_settings::{ChangeError, Changes};
 use quorumscale_state::setting_rules::check_server_name;
@@ -75,7 +76,7 @@ pub async fn remove_nameservers(
     };
     if removal(&*options.cluster.linearizable().await?).is_some() {
         let changes = |view: &View| removal(view).unwrap_or_default().changes(&options.settings, view);
-        return options.settings.update(&ctx.0, &changes).await.map(drop).map_err(refusal);
+        return options.settings.update(&ctx, &changes).await.map(drop).map_err(refusal);
     }
     edit(options, ctx, "removing name servers", DnsEdit::RemoveNameservers { domain, address }).await
 }
@@ -88,7 +89,7 @@ pub async fn update(
 ) -> Result<Result<(), ChangeError>, OperationError> {
     update.validate().map_err(|error| OperationError::bad_request("changing DNS settings").because(error))?;
     let settings = &options.settings;
-    Ok(settings.update(&ctx.0, &|view| update.changes(settings, view)).await.map(drop))
+    Ok(settings.update(&ctx, &|view| update.changes(settings, view)).await.map(drop))
 }
 
 pub async fn set_domain(

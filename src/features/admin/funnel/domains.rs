@@ -1,7 +1,8 @@
 //! Maps custom domains to nodes, and checks that visitors can reach them.
 
 use crate::error::OperationError;
-use crate::{Options, WriteContext, edit_feature, formats};
+use crate::{Options, edit_feature, formats};
+use quorumscale_cluster::WriteContext;
 use quorumscale_policy::FunnelDenied;
 use quorumscale_state::funnel_domains::{self, DomainHost, SetFunnelDomain};
 use quorumscale_state::{Command, DnsName, NodeId, State as View};
@@ -73,7 +74,7 @@ pub async fn set(
     } else if nodes.is_empty() || (1..nodes.len()).any(|at| nodes[..at].contains(&nodes[at])) {
         "needs one or more different nodes"
     } else {
-        edit_feature(options, ctx.0, "setting the domain", Command::FunnelDomain(SetFunnelDomain { domain, nodes }))
+        edit_feature(options, ctx, "setting the domain", Command::FunnelDomain(SetFunnelDomain { domain, nodes }))
             .await?;
         return Ok(describe(options, &options.cluster.view(), &name).await);
     };
@@ -85,7 +86,7 @@ pub async fn delete(options: &Options, ctx: WriteContext, domain: &str) -> Resul
         domain: domain.parse::<DnsName>().map_err(|error| OperationError::not_found(error.to_string()))?,
         nodes: Vec::new(),
     };
-    edit_feature(options, ctx.0, "deleting the domain", Command::FunnelDomain(edit)).await.map(drop)
+    edit_feature(options, ctx, "deleting the domain", Command::FunnelDomain(edit)).await.map(drop)
 }
 
 async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain {

@@ -7,18 +7,14 @@ mod setup;
 pub use setup::Setup;
 
 use crate::error::OperationError;
-use crate::{Options, RequestAuthor, WriteContext, write};
+use crate::{Options, write};
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{Command, FunnelEdit};
 
 /// Sets up Funnel's requirements and enables it. Returns notes for the admin.
-pub async fn enable(
-    options: &Options,
-    author: RequestAuthor,
-    ctx: WriteContext,
-    setup: &Setup,
-) -> Result<Vec<String>, OperationError> {
-    let notes = setup.apply(options, &ctx, author).await?;
-    let by = ctx.0.origin.as_ref().map(|origin| origin.by.clone()).unwrap_or_default();
+pub async fn enable(options: &Options, ctx: WriteContext, setup: &Setup) -> Result<Vec<String>, OperationError> {
+    let notes = setup.apply(options, &ctx).await?;
+    let by = ctx.author();
     write(options, ctx, "enabling Funnel", Command::EditFunnel { edit: FunnelEdit::Enable { by } }).await?;
     Ok(notes)
 }

@@ -1,12 +1,12 @@
 //! Sets up Funnel's requirements with stored settings and a policy change, so that no replica needs a restart.
 
 use super::attribute;
+use crate::Options;
 use crate::error::OperationError;
 use crate::policy::refuse_in_file_mode;
 use crate::policy::validation::{refused, validate_for_write};
 use crate::settings::{BASE_DOMAIN, refusal};
-use crate::{Options, RequestAuthor, WriteContext};
-use quorumscale_cluster::RequestContext;
+use quorumscale_cluster::WriteContext;
 use quorumscale_dns::Certificates;
 use quorumscale_settings::Changes;
 use quorumscale_state::{Command, DnsName, State as View};
@@ -32,12 +32,7 @@ pub struct Setup {
 
 impl Setup {
     /// Validates all changes, applies them, and returns notes for the admin.
-    pub(super) async fn apply(
-        &self,
-        options: &Options,
-        ctx: &WriteContext,
-        author: RequestAuthor,
-    ) -> Result<Vec<String>, OperationError> {
+    pub(super) async fn apply(&self, options: &Options, ctx: &WriteContext) -> Result<Vec<String>, OperationError> {
         if *self == Self::default() {
             return Ok(Vec::new());
         }
@@ -47,11 +42,11 @@ impl Setup {
         let policy = self.policy(options, &view).await?;
 
         // Repeating these steps has no effect, so the idempotency key is left for the command that follows them.
-        let ctx = RequestContext { idempotency_key: None, ..ctx.0.clone() };
+        let ctx = WriteContext { idempotency_key: None, ..ctx.clone() };
         let mut notes = options.settings.change(&ctx, &changes).await.map_err(refusal)?;
         if let Some(text) = policy {
             let expected_version = Some(view.policy_version());
-            let command = Command::PutPolicy { text, author: author.0, expected_version, restores: None };
+            let command = Command::PutPolicy { text, author: ctx.author(), expected_version, restores: None };
             let written = options.cluster.submit(ctx, command).await;
             written.map_err(|error| OperationError::write("adding the funnel attribute to the policy", error))?;
         }

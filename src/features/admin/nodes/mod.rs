@@ -4,18 +4,19 @@ pub mod health;
 pub mod routes;
 pub mod wake;
 
+use crate::Options;
 use crate::auth::{self, Principal};
 use crate::error::OperationError;
 use crate::error_text::few;
-use crate::{Options, WriteContext};
 use ipnet::IpNet;
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_state::{Command, Expiry, Node, NodeId, Refused, State as View, Tag, Time, UserId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub async fn delete(options: &Options, ctx: WriteContext, id: NodeId) -> Result<(), OperationError> {
-    let written = options.cluster.submit(ctx.0, Command::DeleteNode { id }).await;
+    let written = options.cluster.submit(ctx, Command::DeleteNode { id }).await;
     written.map(drop).map_err(|error| without_action("deleting node", error))
 }
 
@@ -125,7 +126,7 @@ pub async fn set_tags(
         }
         Ok(Command::SetTags { id, tags: tags.clone(), policy_version: view.policy_version() })
     };
-    options.cluster.write_optimistic(&ctx.0, decide).await?.map(drop).map_err(|error| without_action(ACTION, error))
+    options.cluster.write_optimistic(&ctx, decide).await?.map(drop).map_err(|error| without_action(ACTION, error))
 }
 
 /// Replaces a node's approved routes. Approving an exit route for one address family approves both.
@@ -153,7 +154,7 @@ pub async fn approve_routes(
 ) -> Result<(), OperationError> {
     const ACTION: &str = "approving routes";
     let command = Command::DecideRoutes { id, routes: routes.clone(), approve: true };
-    match options.cluster.submit(ctx.0.clone(), command).await {
+    match options.cluster.submit(ctx.clone(), command).await {
         Ok(_) => Ok(()),
         // Approvals must keep working during a rolling upgrade, when only the whole set can be replaced.
         Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {
@@ -185,12 +186,7 @@ pub(super) async fn apply(
     id: NodeId,
     command: Command,
 ) -> Result<(), OperationError> {
-    options
-        .cluster
-        .submit(ctx.0, command)
-        .await
-        .map(drop)
-        .map_err(|error| OperationError::write_node(action, id, error))
+    options.cluster.submit(ctx, command).await.map(drop).map_err(|error| OperationError::write_node(action, id, error))
 }
 
 /// Converts a write error for the operations that report a bare `node not found`.

@@ -2,7 +2,8 @@
 
 use crate::auth::Principal;
 use crate::error::{ErrorKind, OperationError};
-use crate::{Options, WriteContext, edit_feature};
+use crate::{Options, edit_feature};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{C2nError, C2nRequest};
 use quorumscale_state::wake::{self, MacAddress, Wake};
 use quorumscale_state::{Command, Node, NodeId, Owner};
@@ -77,7 +78,7 @@ pub async fn wake(
             via => format!("there is no other online node named {via:?}"),
         }));
     }
-    edit_feature(options, ctx.0, "waking the node", Command::Wake(Wake { node: id, address })).await?;
+    edit_feature(options, ctx, "waking the node", Command::Wake(Wake { node: id, address })).await?;
     let requests: Vec<_> =
         senders.iter().take(MAX_SENDERS).map(|(_, sender)| send(options, sender, &addresses)).collect();
     let results = futures::future::join_all(requests).await;

@@ -4,9 +4,10 @@ use super::replacement;
 use super::retry::first_attempt;
 use super::validation::refused;
 use super::workers::WRITES;
+use crate::Options;
 use crate::error::OperationError;
-use crate::{Options, RequestAuthor, WriteContext};
 use jsonc_parser::cst::{CstArray, CstRootNode};
+use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
 use quorumscale_policy::user_named;
 use quorumscale_state::people::{access, directory};
@@ -69,7 +70,6 @@ fn provisioned(view: &View) -> impl Iterator<Item = String> {
 /// Changes a group, or deletes it if `change` is `None`.
 pub async fn edit(
     options: &Options,
-    author: RequestAuthor,
     ctx: WriteContext,
     name: &str,
     change: Option<GroupChange>,
@@ -84,11 +84,11 @@ pub async fn edit(
             format!("deleting {name}, which the policy must no longer use")
         },
     );
-    let (request, by) = (ctx.clone(), author.clone());
+    let request = ctx.clone();
     let decide = WRITES.run(options, view, move |view, _| {
         let first = first_attempt(&format!("changing {name}"), &request, view, |attempt| {
             let text = rewrite(view, attempt.before, &name, change.as_ref()).ok()?;
-            Some(replacement(&by, text, attempt.before, None))
+            Some(replacement(&request, text, attempt.before, None))
         });
         match first? {
             Some(_) => Ok(None),
@@ -96,7 +96,7 @@ pub async fn edit(
         }
     });
     let Some(text) = decide.await?? else { return Ok(()) };
-    let saved = super::set(options, author, ctx, text, Some(&|view: &View| view.policy_version() == version)).await?;
+    let saved = super::set(options, ctx, text, Some(&|view: &View| view.policy_version() == version)).await?;
     saved.map(drop).map_err(|error| refused(&action, &error))
 }
 

@@ -8,7 +8,8 @@ pub mod workers;
 use crate::error::{ErrorKind, OperationError, unexpected};
 use crate::policy::retry::first_attempt;
 use crate::policy::validation::{refused, validate_for_write};
-use crate::{Options, PolicyMode, RequestAuthor, WriteContext};
+use crate::{Options, PolicyMode};
+use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::WriteError;
 use quorumscale_policy::{Diagnostic, PolicyError};
 use quorumscale_state::{Command, Done, PolicyText, Refused, State as View};
@@ -24,7 +25,6 @@ const SETTING: &str = "setting policy";
 /// the change fails unless the active policy passes that check and is still active when the change is applied.
 pub async fn set(
     options: &Options,
-    author: RequestAuthor,
     ctx: WriteContext,
     text: String,
     is_expected: Option<&(dyn Fn(&View) -> bool + Sync)>,
@@ -35,23 +35,22 @@ pub async fn set(
     let expected_version = match is_expected {
         None => None,
         Some(is_expected) => {
-            match first_attempt(SETTING, &ctx, &view, |it| Some(replacement(&author, stored.clone(), it.before, None)))?
-            {
+            match first_attempt(SETTING, &ctx, &view, |it| Some(replacement(&ctx, stored.clone(), it.before, None)))? {
                 Some(attempt) => Some(attempt.before),
                 None if is_expected(&view) => Some(view.policy_version()),
                 None => return Err(changed()),
             }
         }
     };
-    let command = Command::PutPolicy { text: stored, author: author.0, expected_version, restores: None };
-    let is_retry = ctx.0.idempotency_key.as_ref().is_some_and(|key| view.is_replay(key, &command));
+    let command = Command::PutPolicy { text: stored, author: ctx.author(), expected_version, restores: None };
+    let is_retry = ctx.idempotency_key.as_ref().is_some_and(|key| view.is_replay(key, &command));
     let warnings = match validate_for_write(options, view, text).await? {
         Ok(warnings) => warnings,
         // The policy's tests can have started to fail since the first attempt stored it.
         Err(_) if is_retry => return Ok(Ok(Vec::new())),
         Err(invalid) => return Ok(Err(invalid)),
     };
-    match options.cluster.submit(ctx.0, command).await {
+    match options.cluster.submit(ctx, command).await {
         Ok(_) => Ok(Ok(warnings)),
         Err(WriteError::Refused(Refused::Stale)) => Err(changed()),
         Err(error) => Err(OperationError::write(SETTING, error)),
@@ -59,19 +58,14 @@ pub async fn set(
 }
 
 /// Restores an earlier version, and returns the number of the new version.
-pub async fn roll_back(
-    options: &Options,
-    author: RequestAuthor,
-    ctx: WriteContext,
-    version: u64,
-) -> Result<u64, OperationError> {
+pub async fn roll_back(options: &Options, ctx: WriteContext, version: u64) -> Result<u64, OperationError> {
     refuse_in_file_mode(options)?;
     let action = format!("rolling back to policy version {version}");
     let view = options.cluster.linearizable().await?;
     let first = |view: &View| {
         first_attempt(&action, &ctx, view, |attempt| {
             let restored = view.policy_of_version(attempt.after)?;
-            Some(replacement(&author, restored.text.clone(), attempt.before, Some(version)))
+            Some(replacement(&ctx, restored.text.clone(), attempt.before, Some(version)))
         })
     };
     if let Some(attempt) = first(&view)? {
@@ -84,9 +78,9 @@ pub async fn roll_back(
             return Err(OperationError::conflict(format!("policy version {version} is already active")));
         }
         validated.as_ref().map_err(|error| refused(&action, error))?;
-        Ok(replacement(&author, old.text.clone(), view.policy_version(), Some(version)))
+        Ok(replacement(&ctx, old.text.clone(), view.policy_version(), Some(version)))
     };
-    match options.cluster.write_optimistic(&ctx.0, decide).await? {
+    match options.cluster.write_optimistic(&ctx, decide).await? {
         Ok(Done::PolicyVersion(new)) => Ok(new),
         Ok(other) => Err(unexpected(&action, &other)),
         // The first attempt can be applied while its retry is being validated.
@@ -98,8 +92,8 @@ pub async fn roll_back(
 }
 
 /// Returns the command that replaces version `active`, and no other.
-fn replacement(author: &RequestAuthor, text: String, active: u64, restores: Option<u64>) -> Command {
-    Command::PutPolicy { text, author: author.0.clone(), expected_version: Some(active), restores }
+fn replacement(ctx: &WriteContext, text: String, active: u64, restores: Option<u64>) -> Command {
+    Command::PutPolicy { text, author: ctx.author(), expected_version: Some(active), restores }
 }
 
 /// Refuses a policy change in file mode, with Headscale's message and a hint.

@@ -1,8 +1,8 @@
 //! Recognizes the retry of a policy change that depends on the active version. The first attempt replaced that
 //! version, so deciding again would produce a different command.
 
-use crate::WriteContext;
 use crate::error::OperationError;
+use quorumscale_cluster::WriteContext;
 use quorumscale_state::{Command, Done, Refused, State as View};
 
 /// The policy versions before and after a change. They are equal if the text stayed the same.
@@ -20,7 +20,7 @@ pub(super) fn first_attempt(
     view: &View,
     command: impl Fn(Attempt) -> Option<Command>,
 ) -> Result<Option<Attempt>, OperationError> {
-    let Some(key) = &ctx.0.idempotency_key else { return Ok(None) };
+    let Some(key) = &ctx.idempotency_key else { return Ok(None) };
     let attempt = match view.remembered_outcome(key) {
         None => return Ok(None),
         Some(&Done::PolicyVersion(after)) => [after.saturating_sub(1), after]

@@ -4,10 +4,11 @@ pub mod description;
 pub mod file;
 pub mod warnings;
 
+use crate::Options;
 use crate::error::OperationError;
 use crate::error_text::few;
 use crate::wireguard::description::PeerDescription;
-use crate::{Options, WriteContext};
+use quorumscale_cluster::WriteContext;
 use quorumscale_operations::secret;
 use quorumscale_state::{Command, State as View};
 use std::collections::BTreeSet;
@@ -33,7 +34,7 @@ pub async fn add_peers(
     if let Some(duplicate) = new.iter().find(|peer| !names.insert(peer.name())) {
         return Err(OperationError::conflict(format!("two peers have the name {:?}: rename one", duplicate.name())));
     }
-    let seed = secret::seed(&options.cluster, "wireguard", &ctx.0);
+    let seed = secret::seed(&options.cluster, "wireguard", &ctx);
     let decide = |view: &Arc<View>| {
         let policy = options.policies.in_force(view);
         let (mut peers, mut errors) = (Vec::new(), Vec::new());
@@ -50,7 +51,7 @@ pub async fn add_peers(
     };
     options
         .cluster
-        .write_optimistic(&ctx.0, decide)
+        .write_optimistic(&ctx, decide)
         .await?
         .map_err(|error| OperationError::write("adding WireGuard peers", error))?;
     Ok(())

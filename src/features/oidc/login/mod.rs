@@ -48,7 +48,7 @@ use super::seal::{LoginAttempt, StateSealer};
 use super::{DiscoveredProvider, Oidc, excerpt, user_access};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, Unavailable, WriteContext, WriteError};
 use quorumscale_config::Pkce;
 use quorumscale_limits::SourceNetwork;
 use quorumscale_operations::login::Approval;
@@ -481,7 +481,7 @@ fn redirect_uri(server_url: &str, tailnet: quorumscale_state::TailnetId) -> Stri
 }
 
 /// Returns the request context for the audit log.
-fn origin(provider_id: &str, ip: IpAddr) -> RequestContext {
+fn origin(provider_id: &str, ip: IpAddr) -> WriteContext {
     Origin::new(format!("oidc {provider_id}"), ip.to_string()).into()
 }
 

@@ -12,7 +12,7 @@ use crate::machine::registration_order::RegistrationOrder;
 use crate::machine::tka::LockRegistrar;
 use crate::machine::{ClientMachine, home_relay};
 use ipnet::Ipv4Net;
-use quorumscale_cluster::{Cluster, RequestContext, WriteError};
+use quorumscale_cluster::{Cluster, WriteContext, WriteError};
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_operations::first_use;
 use quorumscale_policy::CompiledPolicies;
@@ -101,7 +101,7 @@ impl Registrar {
     }
 
     /// Writes a command after the machine's earlier ones.
-    async fn write(&self, peer: &ClientMachine, context: RequestContext, command: Command) -> Result<Done, WriteError> {
+    async fn write(&self, peer: &ClientMachine, context: WriteContext, command: Command) -> Result<Done, WriteError> {
         let cluster = self.cluster.clone();
         self.order.run(peer.machine_key, async move { cluster.submit(context, command).await }).await
     }
@@ -208,7 +208,7 @@ impl Registrar {
             return Ok(Some(response_for(&view, &node)));
         };
         let command = Command::ShortenExpiry { node_key: *node_key, machine_key: peer.machine_key, expiry };
-        self.write(peer, RequestContext::default(), command).await?;
+        self.write(peer, WriteContext::default(), command).await?;
         let view = self.cluster.view();
         Ok(view.node_by_key(node_key).map(|node| response_for(&view, node)))
     }
@@ -507,7 +507,7 @@ impl Registrar {
             ephemeral: request.ephemeral,
         };
         let response = self.login_url_response(&login.id);
-        self.write(peer, RequestContext::default(), self.start_login_command(login)).await?;
+        self.write(peer, WriteContext::default(), self.start_login_command(login)).await?;
         Ok(response)
     }
 
@@ -553,6 +553,6 @@ fn response_for_new_key(view: &State, node: &Arc<Node>) -> Result<RegisterRespon
 }
 
 /// Returns the request context for the audit log.
-fn origin(peer: &ClientMachine, actor: String) -> RequestContext {
+fn origin(peer: &ClientMachine, actor: String) -> WriteContext {
     Origin::new(actor, peer.ip.to_string()).into()
 }

@@ -4,7 +4,7 @@ use quorumscale_state::Origin;
 
 /// A write's origin and idempotency key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RequestContext {
+pub struct WriteContext {
     /// The `Idempotency-Key` of an external request. A retry within a day changes nothing and returns the original
     /// outcome.
     pub idempotency_key: Option<String>,
@@ -12,7 +12,14 @@ pub struct RequestContext {
     pub origin: Option<Origin>,
 }
 
-impl From<Origin> for RequestContext {
+impl WriteContext {
+    /// Returns the caller's name in the audit log, which records that name their author also store.
+    pub fn author(&self) -> String {
+        self.origin.as_ref().map(|origin| origin.by.clone()).unwrap_or_default()
+    }
+}
+
+impl From<Origin> for WriteContext {
     fn from(origin: Origin) -> Self {
         Self { idempotency_key: None, origin: Some(origin) }
     }
