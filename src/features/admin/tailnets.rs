@@ -131,7 +131,7 @@ pub async fn import(
     // Invalid content is rejected here, so that it doesn't take up space in the log.
     let prepare = move || {
         let exported = content.open()?;
-        let (state, left_out) = terms.apply(&exported, root.hosted(exported.tailnet_id()).map(AsRef::as_ref))?;
+        let (state, left_out) = terms.apply(&exported, &root)?;
         Ok((PackedTailnet::of(&state), left_out))
     };
     let (content, left_out) = TRANSFERS

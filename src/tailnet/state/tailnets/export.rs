@@ -34,6 +34,11 @@ pub enum ExportError {
     Domain(#[from] DnsValueError),
     #[error("the tailnet already has the domain {0}: omit the domain, and set dns.base_domain afterward")]
     OtherDomain(String),
+    #[error(
+        "the export has format {export}, but this cluster has format {cluster}: upgrade all of its replicas first, and \
+         run \"quorumscale cluster upgrade finish\" if the format is held"
+    )]
+    TooNew { export: u32, cluster: u32 },
 }
 
 impl PackedTailnet {

@@ -1,6 +1,8 @@
 //! Removes the decisions of cluster operators from a tailnet that moves. An export goes to the tailnet's owner, and
 //! whoever has the file can edit it.
 
+#[allow(clippy::disallowed_types, reason = "finds the tailnet that an import replaces")]
+use super::AcrossTailnets;
 use super::{ExportError, Quotas, SettingScope, Tailnet};
 use crate::table::{SettingsTable, StoredSettings, Table, TailnetTable, TrashLimitsTable};
 use crate::trash::TrashLimits;
@@ -35,8 +37,13 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// Returns the state to pack, and the omitted parts. A tailnet that is `replaced` keeps its own terms.
-    pub fn apply(&self, exported: &State, replaced: Option<&State>) -> Result<(State, Vec<String>), ExportError> {
+    /// Returns the state to pack, and the omitted parts. A tailnet that is replaced in `root` keeps its own terms.
+    pub fn apply(&self, exported: &State, root: &State) -> Result<(State, Vec<String>), ExportError> {
+        // The tailnet would keep its format, and follow rules that some replicas don't have.
+        if exported.command_format() > root.command_format() {
+            return Err(ExportError::TooNew { export: exported.command_format(), cluster: root.command_format() });
+        }
+        let replaced = root.hosted(exported.tailnet_id()).map(AsRef::as_ref);
         let (tailnet, settings) = exported.tailnet().zip(exported.settings()).ok_or(ExportError::NotOneTailnet)?;
         let chosen = self.domain.as_ref().map(|text| text.parse::<DnsName>()).transpose()?;
         let base_domain = match (replaced.map(State::base_domain), chosen) {

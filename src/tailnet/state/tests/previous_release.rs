@@ -64,6 +64,12 @@ fn idle_hosted_tailnets_follow_the_upgrade() {
     world.format = COMMAND_FORMAT;
     assert_eq!(world.run(Command::DeleteUser { id: UserId(9) }), Err(Refused::UserNotFound));
     assert_eq!(formats(&world.state), [COMMAND_FORMAT; 2], "even a refused command finishes the upgrade");
+
+    let terms = tailnets::transfer::Terms { name: None, domain: None, quotas: Default::default() };
+    let [old, new] = [&started, &world].map(|world| world.state.all_tailnets().last().unwrap());
+    assert!(terms.apply(old, &world.state).is_ok());
+    let refused = terms.apply(new, &started.state).map(drop).unwrap_err().to_string();
+    assert!(refused.starts_with("the export has format 13, but this cluster has format 12"), "{refused}");
 }
 
 #[test]
