@@ -5,12 +5,18 @@
 //! exports alike, and replicas that share a log convert at the same index.
 
 use crate::apply::Transaction;
+use crate::people::assets::AssetId;
 use crate::people::{identity, issuance};
-use crate::table::ClockTable;
-use crate::{Done, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, audit, tailnets};
+use crate::table::{ApiKeyOwners, AuthKeyCreators, ClockTable};
+use crate::{ApiKeyId, AuthKeyId, Done, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, audit, tailnets};
 
 /// Brings a tailnet from the format `from` to that of the transaction, which has just begun.
 pub(crate) fn convert(txn: &mut Transaction, from: u32) {
+    let is_switch = from < txn.command_format() && txn.has_current_rules();
+    // This comes first, because a key that has a person is not bound by its label.
+    if is_switch {
+        merge_key_people(txn);
+    }
     if from < PREVIOUS_FORMAT {
         // Earlier formats looked up the owner of a credential by its label at each use.
         issuance::bind_labels(txn, &|state, label, created| {
@@ -19,8 +25,20 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
         });
         identity::schedule_links(txn);
     }
-    if from < txn.command_format() && txn.has_current_rules() {
+    if is_switch {
         convert_hosted(txn);
+    }
+}
+
+/// Moves the people behind keys from their own tables into the keys' issuances, which keys from before format 12 can lack.
+fn merge_key_people(txn: &mut Transaction) {
+    for (id, person) in txn.tables.api_key_owners.clone().iter() {
+        issuance::adopt(txn, &AssetId::ApiKey(ApiKeyId(*id)), **person);
+        txn.delete::<ApiKeyOwners>(id);
+    }
+    for (id, person) in txn.tables.auth_key_creators.clone().iter() {
+        issuance::adopt(txn, &AssetId::AuthKey(AuthKeyId(*id)), **person);
+        txn.delete::<AuthKeyCreators>(id);
     }
 }
 

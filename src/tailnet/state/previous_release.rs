@@ -4,12 +4,15 @@
 //! and audit text must therefore match that release's byte for byte. Every rule that is new in this release asks
 //! [`State::has_current_rules`]. The next release deletes those calls and empties this module.
 
+use crate::apply::Transaction;
 use crate::command::encoding::Form;
 use crate::people::PeopleEdit;
+use crate::people::assets::AssetId;
 use crate::sharing::ShareEdit;
+use crate::table::{ApiKeyOwners, AuthKeyCreators, Table};
 use crate::{
     COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, Outcome, Owner, PreAuthKey, Refused, State, Tag,
-    TailnetId,
+    TailnetId, UserId,
 };
 
 /// The format of the previous release, and the oldest one whose rules this release has. `migrate` converts older data.
@@ -82,6 +85,30 @@ pub fn typed_result(command: &Command, done: Done) -> Done {
 /// Returns the name by which a stored refusal refers to a command.
 pub(crate) fn name_in_refusal(state: &State, command: &Command) -> &'static str {
     if command.form() == Form::Edit && !state.has_current_rules() { "Edit" } else { command.name() }
+}
+
+/// Returns the person behind a key as the previous release sees it, which keeps a copy beside the key's issuance.
+pub(crate) fn copied_person(state: &State, key: &AssetId) -> Option<UserId> {
+    match key {
+        AssetId::ApiKey(id) => state.tables.api_key_owners.get(&id.0).map(|user| **user),
+        AssetId::AuthKey(id) => state.tables.auth_key_creators.get(&id.0).map(|user| **user),
+        _ => None,
+    }
+}
+
+/// Updates that copy until the upgrade is finished.
+pub(crate) fn copy_person(txn: &mut Transaction, key: &AssetId, person: UserId) {
+    match key {
+        _ if txn.has_current_rules() => {}
+        AssetId::ApiKey(id) => txn.put::<ApiKeyOwners>(id.0, person),
+        AssetId::AuthKey(id) => txn.put::<AuthKeyCreators>(id.0, person),
+        _ => {}
+    }
+}
+
+/// Returns true for the tables of those copies after the upgrade. Their removal is not a change to audit.
+pub(crate) fn is_retired(state: &State, table: u8) -> bool {
+    state.has_current_rules() && [ApiKeyOwners::NUMBER, AuthKeyCreators::NUMBER].contains(&table)
 }
 
 /// A flag that is stored as `true`, because the previous release applies older rules without it.

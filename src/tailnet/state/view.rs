@@ -140,7 +140,7 @@ impl State {
         let (id, user) = self.tables.users.iter().next().map(|(id, user)| (id, user.clone())).expect("a user");
         let mut name = user.name.clone().into_bytes();
         *name.last_mut().expect("a name") ^= 1;
-        let user = User { name: String::from_utf8(name).expect("ASCII"), ..User::clone(&user) };
+        let user = crate::User { name: String::from_utf8(name).expect("ASCII"), ..crate::User::clone(&user) };
         self.tables.users.insert(id, Arc::new(user));
     }
 

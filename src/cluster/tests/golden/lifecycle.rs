@@ -35,15 +35,22 @@ fn history() -> Vec<State> {
     states
 }
 
-/// Adds the rows of an import from Headscale, a retired tag and an upgrade's pending links.
+/// Adds the rows of an import from Headscale, a retired tag, an upgrade's pending links and 0.5.0's key owners.
 fn with_rare_rows(state: &State) -> State {
     let fingerprint = quorumscale_state::SecretHash::of("database");
     let import =
         serde_json::json!({"fingerprint": fingerprint, "source": "Headscale", "at": state.clock(), "author": "root"});
-    let rare = [("imports", "", import), ("retired_tags", "tag:old", 1.into()), ("pending_links", "", Value::Null)];
+    let user = serde_json::json!(state.users().next().unwrap().id);
+    let rare = [
+        ("imports", Vec::new(), import),
+        ("retired_tags", b"tag:old".into(), 1.into()),
+        ("pending_links", Vec::new(), Value::Null),
+        ("api_key_owners", state.api_keys().next().unwrap().id.0.to_be_bytes().into(), user.clone()),
+        ("auth_key_creators", state.pre_auth_keys().next().unwrap().id.0.to_be_bytes().into(), user),
+    ];
     let rare = rare.map(|(table, key, value)| {
         let number = (1..).find(|number| table_of(&[*number]) == table).unwrap();
-        ([&[number], key.as_bytes()].concat(), value.to_string().into_bytes())
+        ([vec![number], key].concat(), value.to_string().into_bytes())
     });
     State::load(state.rows().map(|row| (row.key, row.value.unwrap())).chain(rare).collect::<BTreeMap<_, _>>()).unwrap()
 }

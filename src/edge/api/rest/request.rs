@@ -11,7 +11,6 @@ use quorumscale_admin::formats::read_id;
 use quorumscale_cluster::WriteContext;
 use quorumscale_state::{Origin, State};
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::str::FromStr;
 use std::sync::Arc;

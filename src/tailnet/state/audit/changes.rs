@@ -106,7 +106,8 @@ fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
     if matches!(command, Some(Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. })) {
         return Vec::new();
     }
-    let later = lifecycle::DECLARATIONS.iter().filter(|table| !FIRST.contains(&table.number));
+    let is_later = |number| !FIRST.contains(&number) && !crate::previous_release::is_retired(txn, number);
+    let later = lifecycle::DECLARATIONS.iter().filter(|table| is_later(table.number));
     // Only `dns set-domain` changes the base domain without also storing it as a setting.
     let is_repeated = |number| number == SettingsTable::NUMBER && !matches!(command, Some(Command::EditDns { .. }));
     let tables = FIRST.into_iter().filter(|number| !is_repeated(*number)).filter_map(lifecycle::of).chain(later);

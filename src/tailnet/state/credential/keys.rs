@@ -3,6 +3,8 @@
 use super::disposable_keys;
 use crate::apply::Transaction;
 use crate::login::self_service;
+use crate::people::assets::AssetId;
+use crate::people::issuance;
 use crate::table::{ApiKeys, AuthKeyUses, PreAuthKeys};
 use crate::view::members;
 use crate::{
@@ -84,7 +86,7 @@ impl User {
 impl State {
     /// Returns the owner of a key.
     pub(crate) fn key_owner(&self, key: &ApiKey) -> Option<UserId> {
-        self.tables.api_key_owners.get(&key.id.0).map(|user| **user)
+        issuance::person_of(self, &AssetId::ApiKey(key.id))
     }
 
     /// Returns true if the key's owner is a user who has been disabled or deleted.

@@ -4,9 +4,10 @@ use super::issuance::Issuance;
 use super::{Person, creators, directory, invites, issuance};
 use crate::apply::Transaction;
 use crate::credential::{federation, keys, oauth};
+use crate::previous_release;
 use crate::table::{
-    ApiKeyOwners, ApiKeys, AuthKeyCreators, ConsoleSessions, Directories, FederatedIdentities, Invitations, Nodes,
-    OauthClients, PreAuthKeys, Shares, UserInvites, Webhooks, stored_key,
+    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Nodes, OauthClients, PreAuthKeys, Shares,
+    UserInvites, Webhooks, stored_key,
 };
 use crate::{
     ApiKeyId, AuthKeyId, Done, FederationEdit, NodeId, Outcome, Owner, PreAuthKey, Refused, Role, State, Time, User,
@@ -161,7 +162,8 @@ impl AssetId {
             Self::ApiKey(id) => {
                 edit!(txn.api_keys[id] as ApiKeys, |key| (key.user, key.owner) =
                     (key.user.and(creator), to.name.clone()));
-                txn.put::<ApiKeyOwners>(id.0, to.id);
+                issuance::adopt(txn, self, to.id);
+                previous_release::copy_person(txn, self, to.id);
             }
             Self::OauthClient(id) => edit!(txn.oauth_clients[id] as OauthClients, |it| it.note.creator = creator),
             Self::FederatedIdentity(id) => {
@@ -206,7 +208,7 @@ fn transfer_auth_key(txn: &mut Transaction, id: AuthKeyId, from: UserId, to: Use
         key.note.creator = Some(to);
     }
     if creators::of_auth_key(txn, &key) == Some(from) {
-        txn.put::<AuthKeyCreators>(id.0, to);
+        previous_release::copy_person(txn, &AssetId::AuthKey(id), to);
     }
     txn.put::<PreAuthKeys>(id, key);
 }

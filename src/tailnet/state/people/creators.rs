@@ -2,9 +2,11 @@
 //!
 //! [`KeyNote::creator`](crate::KeyNote::creator) cannot serve this purpose: the caller chooses it, and it lets a key take over that user's nodes.
 
+use super::assets::AssetId;
 use super::issuance;
 use crate::apply::Transaction;
-use crate::table::{AuthKeyCreators, Nodes, TaggedNodeCreators};
+use crate::previous_release;
+use crate::table::{Nodes, TaggedNodeCreators};
 use crate::{Command, Done, Node, NodeId, Owner, PreAuthKey, State, UserId};
 
 /// Records the creator of the key or tagged node that a command has produced.
@@ -12,7 +14,7 @@ pub(super) fn record(txn: &mut Transaction, command: Option<&Command>, done: &Do
     match (command, done) {
         (Some(Command::CreatePreAuthKey { .. }), Done::PreAuthKey(key)) => {
             if let Some(user) = issuance::Issuance::by_caller(txn).0.person {
-                txn.put::<AuthKeyCreators>(key.id.0, user);
+                previous_release::copy_person(txn, &AssetId::AuthKey(key.id), user);
             }
         }
         (Some(Command::ApproveLogin { user, .. }), Done::Node(node)) => record_node(txn, *node, Some(*user)),
@@ -41,7 +43,7 @@ fn record_node(txn: &mut Transaction, id: NodeId, creator: Option<UserId>) {
 }
 
 pub(super) fn of_auth_key(state: &State, key: &PreAuthKey) -> Option<UserId> {
-    state.tables.auth_key_creators.get(&key.id.0).map(|user| **user)
+    issuance::person_of(state, &AssetId::AuthKey(key.id))
 }
 
 /// Returns the tagged nodes that a user has added or used to own.

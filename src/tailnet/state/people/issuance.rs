@@ -9,12 +9,12 @@ use super::{Person, admission, assets, directory, edit_person, person};
 use crate::apply::{Edited, Transaction};
 use crate::credential::{console, keys};
 use crate::table::{
-    ApiKeyOwners, ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Issuances, OauthClients,
-    People, PreAuthKeys, Shares, Table, UserInvites, Users, Webhooks,
+    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Issuances, OauthClients, People,
+    PreAuthKeys, Shares, Table, UserInvites, Users, Webhooks,
 };
 use crate::{
     ApiKeyId, AuditTarget, Command, Credential, Done, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit,
-    audit, user,
+    audit, previous_release, user,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -92,6 +92,19 @@ credentials! {
 
 pub(crate) fn of<'s>(state: &'s State, id: &AssetId) -> Option<&'s Issuance> {
     state.tables.issuances.get(&id.row()).map(AsRef::as_ref)
+}
+
+/// Returns the person whom an API key belongs to, or who created an auth key.
+pub(crate) fn person_of(state: &State, key: &AssetId) -> Option<UserId> {
+    if state.has_current_rules() { of(state, key)?.person } else { previous_release::copied_person(state, key) }
+}
+
+/// Gives a key to a person, unless it already has one.
+pub(crate) fn adopt(txn: &mut Transaction, key: &AssetId, person: UserId) {
+    let issuance = of(txn, key).cloned().unwrap_or_default();
+    if txn.has_current_rules() && issuance.person.is_none() {
+        store(txn, key, issuance.with_person(Some(person)));
+    }
 }
 
 /// Returns the highest role that the people behind a credential allow, or `None` if one of them is not admitted.
@@ -199,7 +212,7 @@ pub(crate) fn is_assigned(state: &State, user: &User, label: &str) -> bool {
 pub(super) fn store(txn: &mut Transaction, id: &AssetId, issuance: Issuance) {
     let admin_until = match id {
         AssetId::ApiKey(key) => {
-            issuance.person.inspect(|person| txn.put::<ApiKeyOwners>(key.0, *person));
+            issuance.person.inspect(|person| previous_release::copy_person(txn, id, *person));
             txn.api_key(*key).filter(|it| it.role == Role::Admin).map(|it| it.expiration.unwrap_or(Time(i64::MAX)))
         }
         AssetId::Session(id) => txn.console_session(id).filter(|it| it.role == Role::Admin).map(|it| it.expires),

@@ -98,7 +98,11 @@ impl World {
     }
 
     pub fn with(settings: Settings) -> Self {
-        let mut world = Self::blank();
+        Self::with_format(settings, COMMAND_FORMAT)
+    }
+
+    pub fn with_format(settings: Settings, format: u32) -> Self {
+        let mut world = Self { format, ..Self::blank() };
         world.ok(Command::Bootstrap { settings, keys: server_keys() });
         for name in ["alice", "bob"] {
             world.ok(create_user(name));

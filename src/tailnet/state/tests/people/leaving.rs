@@ -31,8 +31,29 @@ fn offboarding_revokes_keys_and_invitations_that_the_user_created_for_others() {
     assert_eq!(assets(&world), ["auth-key:1", "auth-key:2", "api-key:1", "invitation:carol"]);
     offboard(&mut world, BOB, &[]).unwrap();
     assert!(assets(&world).is_empty() && world.state.pre_auth_keys().all(|key| key.revoked.is_some()));
+    let issuances = keys_in(&world.state, "issuances").len();
     world.ok(Command::DeletePreAuthKey { id: AuthKeyId(1) });
-    assert_eq!(keys_in(&world.state, "auth_key_creators").len(), 1);
+    assert_eq!(keys_in(&world.state, "issuances").len(), issuances - 1);
+}
+
+#[test]
+fn upgrade_keeps_the_people_behind_keys() {
+    for has_issuances in [true, false] {
+        let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
+        create_keys_as_bob(&mut world, vec![Owner::Tags(tags(&["tag:db"]))]);
+        let copies = |world: &World| ["api_key_owners", "auth_key_creators"].map(|it| keys_in(&world.state, it).len());
+        assert_eq!(copies(&world), [1, 1]);
+        // Keys from before format 12 have only the copies.
+        world.rows.retain(|key, _| has_issuances || quorumscale_state::testing::table_of(key) != "issuances");
+        world.state = State::load(world.rows.clone()).unwrap();
+
+        world.format = COMMAND_FORMAT;
+        world.ok(Command::RenameUser { id: BOB, name: "robert".into() });
+        assert_eq!(copies(&world), [0, 0]);
+        assert_eq!(ids(offboarding::assets(&world.state, world.state.user(BOB).unwrap())), ["auth-key:1", "api-key:1"]);
+        world.ok(Command::SetUserDisabled { user: BOB, disabled: true });
+        assert_eq!(world.state.key_authority(world.state.api_key(ApiKeyId(1)).unwrap(), world.state.clock()), None);
+    }
 }
 
 #[test]
