@@ -32,7 +32,7 @@ pub(super) async fn run(swarm: &Arc<Swarm>, command: &str, progress: &Progress) 
     let deadline = started + swarm.plan.time_limit;
     let elapsed = |()| started.elapsed().as_secs_f64();
 
-    let mut storm = Storm { command_said: shell(command).await, ..Storm::default() };
+    let mut storm = Storm { command_said: shell(swarm, command).await, ..Storm::default() };
     let written = until(deadline, probe.first_write()).await.flatten();
     storm.first_write_s = written.map(|written| (written - started).as_secs_f64());
     bar.advance();
@@ -90,7 +90,7 @@ pub(super) async fn restart(swarm: &Arc<Swarm>, command: &str, progress: &Progre
     let started = Instant::now();
     let restarted = async {
         // Wait for the command to exit, or a response could come from a server that hasn't restarted yet.
-        let output = shell(command).await;
+        let output = shell(swarm, command).await;
         for server in &swarm.plan.servers {
             while !server.is_healthy().await {
                 tokio::time::sleep(Duration::from_millis(20)).await;
@@ -130,17 +130,22 @@ async fn change_reaches_all(swarm: &Arc<Swarm>, changed: &Node) {
     }
 }
 
-/// Runs a shell command, and returns its output, with the exit status if it failed.
-pub(super) async fn shell(command: &str) -> String {
+/// Runs a shell command, and returns its output. A failure is an error of the run, because its times would mean nothing.
+pub(super) async fn shell(swarm: &Swarm, command: &str) -> String {
     let command = command.to_owned();
     let run = move || std::process::Command::new("sh").arg("-c").arg(command).output();
-    match tokio::task::spawn_blocking(run).await {
+    let failure = match tokio::task::spawn_blocking(run).await {
         Ok(Ok(output)) => {
             let text = [&output.stdout[..], &output.stderr[..]].concat();
             let text = String::from_utf8_lossy(&text).trim().to_owned();
-            if output.status.success() { text } else { format!("{text} ({})", output.status).trim().to_owned() }
+            if output.status.success() {
+                return text;
+            }
+            format!("{text} ({})", output.status).trim().to_owned()
         }
         Ok(Err(error)) => format!("cannot run the command: {error}"),
         Err(error) => format!("cannot run the command: {error}"),
-    }
+    };
+    swarm.record_error(format!("the command failed: {failure}"));
+    failure
 }

@@ -60,7 +60,7 @@ pub(super) async fn run(swarm: &Arc<Swarm>, plan: &WorkdayPlan, progress: &Progr
         }
         (traffic(&always_on, &before.0, length), traffic(&laptops, &before.1, length))
     };
-    let command = async { Some(storm::shell(command?).await) };
+    let command = async { Some(storm::shell(swarm, command?).await) };
     let ((always_connected, sleeping), command_output, _) = tokio::join!(traffic, command, tasks.join_all());
 
     let recoveries = swarm.recoveries.swap(None).unwrap_or_default();
