@@ -62,7 +62,7 @@ fn key(options: &Options, invite: &Invite) -> Option<String> {
 }
 
 fn gone() -> OperationError {
-    OperationError::not_found(invites::GONE)
+    OperationError::not_found(quorumscale_state::Missing::Invitation.to_string())
 }
 
 pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, OperationError> {

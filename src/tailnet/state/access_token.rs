@@ -35,8 +35,7 @@ pub struct Workload {
     pub subject: String,
     /// The version of the trust rules that admitted the workload.
     pub trust_version: u64,
-    /// A random number that distinguishes jobs with the same subject. Zero in tokens from release 0.3.0.
-    #[serde(default)]
+    /// A random number that distinguishes jobs with the same subject.
     pub job: u64,
 }
 

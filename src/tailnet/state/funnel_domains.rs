@@ -2,7 +2,7 @@
 
 use crate::apply::{Edited, Transaction};
 use crate::table::FunnelDomains;
-use crate::{DnsName, Done, Limit, Node, NodeId, Owner, Refused, State, TailnetConflict, UserId};
+use crate::{DnsName, Done, Limit, Missing, Node, NodeId, Owner, Refused, State, TailnetConflict, UserId};
 use serde::{Deserialize, Serialize};
 
 const MAX_DOMAINS: usize = 200;
@@ -46,7 +46,7 @@ impl SetFunnelDomain {
     pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         let domain = self.domain.to_string();
         if self.nodes.is_empty() {
-            hosts(txn, &domain).first().ok_or_else(|| Refused::Missing(format!("{domain} is not a Funnel domain")))?;
+            hosts(txn, &domain).first().ok_or_else(|| Missing::FunnelDomain(domain.to_string()))?;
             txn.delete::<FunnelDomains>(&domain);
             return Ok(Edited::audited(Done::Nothing, "funnel_domain.delete", domain, ""));
         }

@@ -135,7 +135,7 @@ pub use policy::PolicyText;
 pub use previous_release::PREVIOUS_FORMAT;
 pub use quorumscale_tka as tka;
 pub use quorumscale_util::time::Time;
-pub use refusal::{Conflict, Limit, NodeConflict, TailnetConflict, TrashConflict, UserConflict};
+pub use refusal::{Conflict, Limit, Missing, NodeConflict, TailnetConflict, TrashConflict, UserConflict};
 pub use replica::client_access::{
     ClientAccessEdit, LeaseHolder, LeasePhase, Predecessor, ReplicaAccess, VirtualIpLease, VirtualIpReadiness,
     Withdrawal,

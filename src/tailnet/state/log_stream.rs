@@ -3,7 +3,7 @@
 use crate::apply::Transaction;
 use crate::audit::event::{AuditEvent, event};
 use crate::table::{LogObjectTime, LogStreamTable};
-use crate::{AuditRecord, Done, Outcome, Refused, State, Time};
+use crate::{AuditRecord, Done, Missing, Outcome, Refused, State, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -165,7 +165,7 @@ pub(crate) fn edit(txn: &mut Transaction, edit: &LogStreamEdit) -> Outcome {
     match edit {
         LogStreamEdit::Set(config) => set(txn, config),
         LogStreamEdit::Delete if txn.log_stream().is_none() => {
-            return Err(Refused::Missing("no log stream is configured".into()));
+            return Err(Missing::LogStream.into());
         }
         LogStreamEdit::Delete => txn.delete::<LogStreamTable>(&()),
         LogStreamEdit::ReserveObjectTime(time) if *time <= txn.last_log_object_time() => return Err(Refused::Stale),

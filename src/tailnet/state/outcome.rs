@@ -174,9 +174,8 @@ pub enum Refused {
     /// The change conflicts with the current state.
     #[error(transparent)]
     Conflict(Conflict),
-    /// The item to remove does not exist. The message identifies it.
-    #[error("{0}")]
-    Missing(String),
+    #[error(transparent)]
+    Missing(#[from] crate::Missing),
     #[error("Idempotency-Key {0:?} was used for another request: use a new one")]
     IdempotencyKeyReused(String),
     #[error(transparent)]

@@ -11,7 +11,7 @@ use crate::people::assets::AssetId;
 use crate::sharing::ShareEdit;
 use crate::table::{ApiKeyOwners, AuthKeyCreators, Table};
 use crate::{
-    COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, Outcome, Owner, PreAuthKey, Refused, State, Tag,
+    COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, Missing, Outcome, Owner, PreAuthKey, Refused, State, Tag,
     TailnetId, UserId,
 };
 
@@ -53,6 +53,7 @@ pub fn understands(command: &Command) -> bool {
 pub(crate) fn stored_outcome(state: &State, outcome: Outcome) -> Outcome {
     let as_text = |refused| match refused {
         Refused::Conflict(conflict) => Refused::Conflict(Conflict::Text(conflict.to_string())),
+        Refused::Missing(item) => Missing::Text(item.to_string()).into(),
         other => other,
     };
     if state.has_current_rules() {

@@ -1,11 +1,11 @@
-//! The ways in which a command can conflict with the state.
+//! The ways in which a command can conflict with the state, or name something that it lacks.
 //!
 //! Outcomes are stored, so a released variant keeps its name and fields. The previous release stores the message
 //! instead, so the messages of its variants must not change either.
 
 use crate::{
-    CertificateDenied, DnsName, DnsValueError, NodeId, PostureName, Refused, ReplicaId, ServiceName, Tag, Time, UserId,
-    dns, setting_rules,
+    CertificateDenied, DnsName, DnsValueError, NodeId, PostureName, Refused, ReplicaId, ServiceName, Tag, TailnetId,
+    Time, UserId, dns, setting_rules,
 };
 use ipnet::IpNet;
 use std::net::IpAddr;
@@ -43,6 +43,50 @@ impl<C: Into<Conflict>> From<C> for Refused {
     fn from(conflict: C) -> Self {
         Self::Conflict(conflict.into())
     }
+}
+
+/// An item that a command names, but that does not exist.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
+pub enum Missing {
+    #[error("no access request has the ID {0}: see \"quorumscale access list\"")]
+    AccessRequest(u64),
+    #[error("the trash has no tailnet {0:?}: see \"quorumscale trash list\"")]
+    DeletedTailnet(String),
+    #[error("{0:?} is not connected: see \"quorumscale scim list\"")]
+    Directory(String),
+    #[error(
+        "the cluster has no {item}: see \"quorumscale dns {group} list\". What comes from the configuration file has \
+         to be removed there"
+    )]
+    Dns { item: String, group: String },
+    #[error("federated identity not found")]
+    FederatedIdentity,
+    #[error("{0} is not a Funnel domain")]
+    FunnelDomain(String),
+    #[error(
+        "this invitation has expired, or was used or revoked: sign in if you accepted it, or ask an admin for a new one"
+    )]
+    Invitation,
+    #[error("no log stream is configured")]
+    LogStream,
+    #[error("{0} is not a reservation: see \"quorumscale addresses list\"")]
+    Reservation(IpNet),
+    #[error("share {0} not found: see \"quorumscale shares list\"")]
+    Share(u64),
+    #[error("this code is incomplete, has expired, was revoked or has already been used: ask for a new one")]
+    ShareCode,
+    #[error("tailnet {0} not found: see \"quorumscale tailnets list\"")]
+    Tailnet(TailnetId),
+    #[error("{0} is a tailnet: use tailnet:{0}")]
+    TailnetPrefix(String),
+    #[error("{0:?} is not in the trash: see \"quorumscale trash list\"")]
+    TrashItem(String),
+    #[error("no webhook has ID {0}")]
+    Webhook(u64),
+    /// An item as formats before 13 store it.
+    #[error("{0}")]
+    #[serde(untagged)]
+    Text(String),
 }
 
 /// A limit that a command would exceed.

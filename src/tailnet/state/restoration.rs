@@ -10,8 +10,8 @@
 //!   smaller range or `ipPool`, allocation continues in the middle of the longest run of free addresses. Addresses that
 //!   were assigned manually or at random are not known, so reserve any that matter.
 //! - **Old replicas step aside** when the restored cluster answers at their virtual IP or server URL, or has held that
-//!   virtual IP. They keep their data, and `cluster status` on them shows the next step. Pods of a StatefulSet and
-//!   releases before 0.4.0 don't do this, so stop them yourself.
+//!   virtual IP. They keep their data, and `cluster status` on them shows the next step. Pods of a StatefulSet
+//!   don't do this, so stop them yourself.
 
 use crate::apply::{Edited, Transaction};
 use crate::node::addresses::to_bits;

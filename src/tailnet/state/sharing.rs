@@ -12,8 +12,8 @@ use crate::table::Table;
 use crate::table::{Guests, ReceivedShares, Shares};
 use crate::table::{LockActivationTable, Nodes, PolicyTable, Sessions, SettingsTable, Users};
 use crate::{
-    AdminAction, Allocation, AuditValue, AuditValues, Done, KindHash, Limit, NodeId, Origin, Refused, Settings, State,
-    TailnetConflict, TailnetId, Time, User, UserId, audit, index, tailnets,
+    AdminAction, Allocation, AuditValue, AuditValues, Done, KindHash, Limit, Missing, NodeId, Origin, Refused,
+    Settings, State, TailnetConflict, TailnetId, Time, User, UserId, audit, index, tailnets,
 };
 use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
@@ -183,7 +183,7 @@ fn node_label(state: &State, id: NodeId) -> String {
 }
 
 fn not_found(id: u64) -> Refused {
-    Refused::Missing(format!("share {id} not found: see \"quorumscale shares list\""))
+    Missing::Share(id).into()
 }
 
 fn check_room(count: usize) -> Result<(), Refused> {
@@ -412,9 +412,7 @@ impl ShareEvent {
 }
 
 pub fn invalid_invitation() -> Refused {
-    Refused::Missing(
-        "this code is incomplete, has expired, was revoked or has already been used: ask for a new one".into(),
-    )
+    Missing::ShareCode.into()
 }
 
 /// Adjusts the invitations after cluster time was moved back.

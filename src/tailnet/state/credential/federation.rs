@@ -4,7 +4,7 @@ use super::oauth::describe_access;
 use crate::apply::Transaction;
 use crate::audit::event::{AuditEvent, Subject, event};
 use crate::table::FederatedIdentities;
-use crate::{Done, Limit, OauthSettings, Outcome, Refused, State, Time, UserId};
+use crate::{Done, Limit, Missing, OauthSettings, Outcome, Refused, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -92,7 +92,7 @@ pub(crate) fn edit(txn: &mut Transaction, id: &str, edit: &FederationEdit) -> Ou
             return Ok(Done::Nothing);
         }
         (FederationEdit::Update { .. } | FederationEdit::Delete, None) => {
-            return Err(Refused::Missing("federated identity not found".into()));
+            return Err(Missing::FederatedIdentity.into());
         }
     };
     txn.put::<FederatedIdentities>(id.into(), identity.clone());

@@ -7,8 +7,8 @@ use crate::node::names;
 use crate::setting_rules::MAX_NAMESERVERS;
 use crate::table::{ConfiguredDnsNames, DnsRecords, DnsTable, SettingsTable};
 use crate::{
-    Change, DnsEdit, DnsName, DnsRecord, DnsValueError, Done, ManagedDns, Nameserver, Node, NodeConflict, NodeId,
-    Outcome, RecordData, Refused, ReplicaId, ServiceName, Settings, State,
+    Change, DnsEdit, DnsName, DnsRecord, DnsValueError, Done, ManagedDns, Missing, Nameserver, Node, NodeConflict,
+    NodeId, Outcome, RecordData, Refused, ReplicaId, ServiceName, Settings, State,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -154,10 +154,7 @@ fn update_configured_names(
 }
 
 fn missing(item: &str, group: &str) -> Refused {
-    Refused::Missing(format!(
-        "the cluster has no {item}: see \"quorumscale dns {group} list\". What comes from the configuration file \
-         has to be removed there"
-    ))
+    Missing::Dns { item: item.into(), group: group.into() }.into()
 }
 
 fn add_record(state: &State, dns: &mut ManagedDns, record: &DnsRecord) -> Result<(), DnsConflict> {

@@ -3,7 +3,7 @@
 use super::addresses;
 use crate::apply::Transaction;
 use crate::table::Reservations;
-use crate::{Done, NodeConflict, NodeId, Outcome, Refused, State, Time};
+use crate::{Done, Missing, NodeConflict, NodeId, Outcome, Refused, State, Time};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -78,7 +78,7 @@ pub(crate) fn reserve(txn: &mut Transaction, prefix: IpNet, comment: &str) -> Ou
 
 pub(crate) fn release(txn: &mut Transaction, prefix: IpNet) -> Outcome {
     if !txn.tables.reservations.contains_key(&prefix) {
-        return Err(Refused::Missing(format!("{prefix} is not a reservation: see \"quorumscale addresses list\"")));
+        return Err(Missing::Reservation(prefix).into());
     }
     txn.delete::<Reservations>(&prefix);
     Ok(Done::Nothing)

@@ -2,7 +2,7 @@
 
 use super::{Rewind, all, audited, edit_person, end_date, find, issuance, person};
 use crate::apply::{Edited, Transaction};
-use crate::{Limit, Refused, State, Time, User, UserConflict, UserId, audit, user};
+use crate::{Limit, Missing, Refused, State, Time, User, UserConflict, UserId, audit, user};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -77,7 +77,7 @@ pub fn requests(state: &State) -> impl Iterator<Item = (&User, &AccessRequest)> 
 
 pub fn request(state: &State, id: u64) -> Result<(User, AccessRequest), Refused> {
     let found = requests(state).find(|(_, request)| request.id == id);
-    let missing = || Refused::Missing(format!("no access request has the ID {id}: see \"quorumscale access list\""));
+    let missing = || Missing::AccessRequest(id).into();
     found.map(|(user, request)| (user.clone(), request.clone())).ok_or_else(missing)
 }
 

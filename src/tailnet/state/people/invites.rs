@@ -4,7 +4,7 @@ use super::{Rewind, accounts, audited, find, has_lost_admin_role, renaming};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{UserInvites, Users};
-use crate::{Done, Limit, Refused, Role, State, Time, User, UserConflict, UserId, user};
+use crate::{Done, Limit, Missing, Refused, Role, State, Time, User, UserConflict, UserId, user};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -61,11 +61,8 @@ pub fn valid(state: &State, now: Time) -> impl Iterator<Item = &Invite> {
 
 pub fn get<'s>(state: &'s State, id: &str, now: Time) -> Result<&'s Invite, Refused> {
     let invite = state.tables.user_invites.get(id).filter(|invite| invite.is_valid(state, now));
-    invite.map(AsRef::as_ref).ok_or_else(|| Refused::Missing(GONE.into()))
+    invite.map(AsRef::as_ref).ok_or(Missing::Invitation.into())
 }
-
-pub const GONE: &str =
-    "this invitation has expired, or was used or revoked: sign in if you accepted it, or ask an admin for a new one";
 
 impl InviteEdit {
     pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {

@@ -11,7 +11,7 @@ use crate::table::declaration::Quota;
 use crate::tailnets::AcrossTailnets;
 use crate::{
     AuthId, Caller, Change, Command, Done, Envelope, LOGINS_PER_SOURCE_BOUND, Limit, LockCredentials, MAX_LOGINS,
-    Outcome, PendingLogin, Proposal, Refused, Removal, State, TailnetConflict, TailnetId, Time, apply, clock,
+    Missing, Outcome, PendingLogin, Proposal, Refused, Removal, State, TailnetConflict, TailnetId, Time, apply, clock,
     funnel_domains, login, previous_release, setting_names, sharing, table, tailnets,
 };
 
@@ -99,7 +99,7 @@ fn check_quotas(root: &State, before: &State, after: &State, writes: &[Write]) -
 }
 
 pub(super) fn missing(id: TailnetId) -> Refused {
-    Refused::Missing(format!("tailnet {id} not found: see \"quorumscale tailnets list\""))
+    Missing::Tailnet(id).into()
 }
 
 type Step<'a> = &'a mut dyn FnMut(&mut Transaction) -> Outcome;

@@ -9,9 +9,9 @@ use crate::table::{Replicas, SettingsTable, StoredSettings, TailnetTable, Withdr
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
 use crate::{
-    Allocation, AuditValues, Change, DnsName, Done, KeyNote, Limit, OauthClient, Origin, Outcome, Refused, Replica,
-    ReplicaId, SecretHash, Settings, State, TailnetConflict, TailnetId, Time, TrashConflict, Withdrawal, audit,
-    joining, restoration, setting_rules, sharing, trash,
+    Allocation, AuditValues, Change, DnsName, Done, KeyNote, Limit, Missing, OauthClient, Origin, Outcome, Refused,
+    Replica, ReplicaId, SecretHash, Settings, State, TailnetConflict, TailnetId, Time, TrashConflict, Withdrawal,
+    audit, joining, restoration, setting_rules, sharing, trash,
 };
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -328,10 +328,7 @@ fn deleted(root: &State, target: Option<&str>) -> Result<Vec<Tailnet>, Refused> 
     let mut found: Vec<_> = all.filter(matches).cloned().collect();
     found.sort_by_key(|tailnet| tailnet.deletion.as_ref().map(|deletion| deletion.time));
     match target {
-        Some(text) if found.is_empty() => Err(Refused::Missing(format!(
-            "the trash has no tailnet {:?}: see \"quorumscale trash list\"",
-            audit::event::sanitize(text)
-        ))),
+        Some(text) if found.is_empty() => Err(Missing::DeletedTailnet(audit::event::sanitize(text)).into()),
         _ => Ok(found),
     }
 }

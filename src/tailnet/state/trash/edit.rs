@@ -12,8 +12,8 @@ use crate::table::{
 #[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
 use crate::tailnets::AcrossTailnets;
 use crate::{
-    Done, MAX_SERVICES, Node, NodeId, Owner, Refused, Service, ServiceConflict, State, Time, TrashConflict, User, dns,
-    people, service, tailnets,
+    Done, MAX_SERVICES, Missing, Node, NodeId, Owner, Refused, Service, ServiceConflict, State, Time, TrashConflict,
+    User, dns, people, service, tailnets,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -119,12 +119,10 @@ fn select(state: &State, targets: &[String], per_name: usize) -> Result<Items, R
                 .map(|&(key, kind)| if kind == "user" { whole(key.0) } else { key..=key })
                 .collect(),
             (_, None) if state.all_hosted().any(|it| it.purge_time().is_some() && it.tailnet_name() == target) => {
-                return Err(Refused::Missing(format!("{target} is a tailnet: use tailnet:{target}")));
+                return Err(Missing::TailnetPrefix(target.into()).into());
             }
             (_, None) => {
-                return Err(Refused::Missing(format!(
-                    "{target:?} is not in the trash: see \"quorumscale trash list\""
-                )));
+                return Err(Missing::TrashItem(target.into()).into());
             }
         };
         items.extend(ranges.into_iter().flat_map(|range| all.range(range)).map(|(key, item)| (*key, item.clone())));

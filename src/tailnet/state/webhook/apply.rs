@@ -7,7 +7,7 @@ use crate::table::{
     ForwardingReportTable, Table, WebhookAlerts, WebhookAttempts, WebhookEvents, WebhookQueues, Webhooks,
 };
 use crate::{
-    AuditTarget, Done, Limit, Outcome, Refused, State, Webhook, WebhookAttempt, WebhookEdit, WebhookEvent,
+    AuditTarget, Done, Limit, Missing, Outcome, Refused, State, Webhook, WebhookAttempt, WebhookEdit, WebhookEvent,
     WebhookEventKind, WebhookProvider, WebhookQueue, WebhookSubject, WebhookSubscription, WebhookUrl, webhook,
 };
 use std::time::Duration;
@@ -58,7 +58,7 @@ pub(crate) fn edit(txn: &mut Transaction, edit: &WebhookEdit) -> Outcome {
 }
 
 fn find(state: &State, id: u64) -> Result<Webhook, Refused> {
-    let webhook = state.webhook(id).ok_or_else(|| Refused::Missing(format!("no webhook has ID {id}")))?;
+    let webhook = state.webhook(id).ok_or(Missing::Webhook(id))?;
     Ok(Webhook::clone(webhook))
 }
 

@@ -12,7 +12,7 @@ pub(super) use user_edits::{detach, forget, keep_disabled};
 use super::{addresses, assets, identity, issuance, update_groups};
 use crate::apply::{Edited, Transaction};
 use crate::table::{Directories, DirectoryGroups, DirectoryUsers};
-use crate::{Done, Limit, Refused, SecretHash, State, Time, UserConflict, UserId};
+use crate::{Done, Limit, Missing, Refused, SecretHash, State, Time, UserConflict, UserId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -166,8 +166,7 @@ impl DirectoryEdit {
                 Ok(Edited::audited(Done::Nothing, "scim.connect", domain, &directory.issuer))
             }
             Self::Disconnect(domain) => {
-                let missing =
-                    || Refused::Missing(format!("{domain:?} is not connected: see \"quorumscale scim list\""));
+                let missing = || Missing::Directory(domain.clone());
                 txn.tables.directories.get(domain).ok_or_else(missing)?;
                 txn.delete::<Directories>(domain);
                 for id in groups(txn, domain).map(|group| group.id).collect::<Vec<_>>() {
