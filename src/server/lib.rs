@@ -57,7 +57,7 @@ use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, s
 pub use routers::console as console_router;
 use routers::{Components, Routers};
 pub use sockets::check_listeners;
-pub use startup_files::{check as check_files, wrong_files};
+pub use startup_files::check as check_files;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};

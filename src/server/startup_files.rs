@@ -35,11 +35,6 @@ pub async fn check(config: &Config) -> FileReport {
     report
 }
 
-/// Returns the problems that prevent a replica from starting. Kept for compatibility with release 0.1.0.
-pub async fn wrong_files(config: &Config) -> Vec<String> {
-    check(config).await.faults.iter().map(ToString::to_string).collect()
-}
-
 impl FileReport {
     /// Returns all faults as one error, or `Ok` if there are none.
     pub fn into_result(mut self) -> Result<(), StartError> {

@@ -398,7 +398,7 @@ pub struct ReadIndexRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReadIndexResponse {
-    /// The full log ID, set together with `index`. Release 0.1.0 sends only the index.
+    /// The full log ID, set together with `index`.
     #[prost(message, optional, tag = "3")]
     pub log_id: ::core::option::Option<LogId>,
     #[prost(oneof = "read_index_response::Result", tags = "1, 2")]
@@ -481,7 +481,7 @@ pub struct StatusResponse {
     /// The last log entry, which may be uncommitted.
     #[prost(message, optional, tag = "22")]
     pub last_log: ::core::option::Option<LogId>,
-    /// The newest command format that the replica can apply. A value of 0 means format 1.
+    /// The newest command format that the replica can apply.
     #[prost(uint32, tag = "30")]
     pub command_format: u32,
     /// Whether the caller was removed from the cluster.
@@ -495,14 +495,13 @@ pub struct StatusResponse {
     /// The replica's clock, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "41")]
     pub time_ms: u64,
-    /// A random number that changes on every start. Older releases send 0.
+    /// A random number that changes on every start.
     #[prost(uint64, tag = "42")]
     pub incarnation: u64,
     /// Absent if scheduled backups are not configured.
     #[prost(message, optional, tag = "50")]
     pub backups: ::core::option::Option<Backups>,
-    /// Round-trip times to the replicas that responded recently. Release 0.2.0 sends neither this field nor the following
-    /// ones.
+    /// Round-trip times to the replicas that responded recently.
     #[prost(message, repeated, tag = "60")]
     pub round_trips: ::prost::alloc::vec::Vec<RoundTrip>,
     /// The number of elections observed in the last five minutes, excluding leadership transfers.
@@ -516,8 +515,7 @@ pub struct StatusResponse {
     pub preferred_leader: u64,
     #[prost(message, optional, tag = "64")]
     pub activity: ::core::option::Option<ActivityTotals>,
-    /// For each member, the latest committed entry that it is known to have stored. Release 0.3.0 sends neither this
-    /// field nor the following ones.
+    /// For each member, the latest committed entry that it is known to have stored.
     #[prost(message, repeated, tag = "70")]
     pub acknowledged: ::prost::alloc::vec::Vec<Acknowledged>,
     /// True while the replica doesn't vote, because it has lost entries that it had acknowledged.

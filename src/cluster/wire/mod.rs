@@ -215,8 +215,7 @@ impl TryFrom<&VoteRequest> for openraft::raft::VoteRequest<types::TypeConfig> {
     fn try_from(message: &VoteRequest) -> Result<Self, WireError> {
         let mut request = Self::new(vote(message.vote.as_ref())?, from_wire(message.last_log.as_ref()));
         if message.leadership_transfer {
-            // For an earlier release, the candidate's own vote stands for an unknown leader.
-            request.leadership_transfer_from = Some(vote(message.transfer_from.as_ref().or(message.vote.as_ref()))?);
+            request.leadership_transfer_from = Some(vote(message.transfer_from.as_ref())?);
         }
         Ok(request)
     }

@@ -137,9 +137,9 @@ pub enum CallbackOutcome {
 struct SealedState {
     #[serde(flatten)]
     purpose: LoginPurpose,
-    /// The name of the provider. Absent if a replica of release 0.1.0 began the login.
-    #[serde(rename = "n", default, skip_serializing_if = "Option::is_none")]
-    provider: Option<String>,
+    /// The name of the provider.
+    #[serde(rename = "n")]
+    provider: String,
     /// The replica URL that was used in the redirect URI.
     #[serde(rename = "u")]
     server_url: String,
@@ -165,7 +165,7 @@ impl Oidc {
         let server_url = self.environment.server_url.get();
         let sealed_state = SealedState {
             purpose,
-            provider: Some(idp.rules.name.clone()),
+            provider: idp.rules.name.clone(),
             server_url,
             deadline: self.now() + self.lifetime(),
             is_test,
@@ -290,7 +290,7 @@ impl Oidc {
         if sealed_state.deadline <= self.now() {
             return Err(LoginError::Gone);
         }
-        let name = sealed_state.provider.as_deref().unwrap_or(quorumscale_config::Oidc::DEFAULT_NAME);
+        let name = sealed_state.provider.as_str();
         let idp = self.providers.iter().find(|idp| idp.rules.name == name).ok_or(LoginError::ForeignState)?;
         // Reject responses from a different provider (RFC 9207, section 2.4).
         let requires_iss = idp.provider.metadata().is_some_and(|m| m.authorization_response_iss_parameter_supported);
