@@ -50,7 +50,8 @@ async fn admin_filters_and_exports_the_log() {
     cluster.create_user(1, "<b>bob");
     cluster.cli(1, "users rename -i 1 --new-name robert");
     let browser = signed_in(&cluster, 1, "admin").await;
-    details_choose_the_sentence(&browser).await;
+    values_choose_the_sentence(&browser).await;
+    entries_without_values_are_shown_as_stored(&browser).await;
 
     open_page(&browser, "#/audit").await;
     browser.shows("renamed the user <b>bob to robert", PAGE_TIMEOUT).await;
@@ -127,7 +128,7 @@ async fn typed_fields_choose_the_sentence(browser: &Chromium) {
     ] {
         let record = json!({
             "by": "al", "from": "", "action": action, "subject": "", "detail": "", "author": "socket",
-            "resource": {"target": "user:1", "name": "bo"}, "keyExpiry": "never",
+            "resource": {"target": "user:1", "name": "bo"}, "keyExpiry": "never", "values": {},
             "changes": [{"target": "user:1", "field": field, "before": "old", "after": "new"}],
         });
         let script = format!(
@@ -142,27 +143,55 @@ async fn lists(browser: &Chromium, entries: usize) {
     browser.until(&format!("document.querySelectorAll('.audit-log li').length === {entries}"), PAGE_TIMEOUT).await;
 }
 
-async fn details_choose_the_sentence(browser: &Chromium) {
-    for (entry, expected) in [
-        ("node.expire|node 7 (web)|never", "al disabled key expiry for web"),
-        ("node.expire|node 7 (web)|now", "al expired the key of web"),
-        ("node.routes|node 7 (web)|none", "al withdrew all approved routes of web"),
-        ("node.routes.reject|node 7 (web)|0.0.0.0/0, ::/0", "al rejected web as an exit node"),
-        ("node.owner|node 7 (web)|now of user 2 (bo); before of tag:a", "al changed the owner of web from tag:a to bo"),
-        ("ssh.approve|node 1 (a) to node 2 (b)|as \"root\"", "al approved an SSH session from a to b as root"),
-        ("replica.remove|replica 2|begun", "al started to remove replica 2 from the cluster"),
-        ("replica.remove|replica 2|failed: no quorum", "al could not remove replica 2 from the cluster"),
-        ("user.rename|user 1 ({1})|now {actor}", "al renamed the user {1} to {actor}"),
-        ("node.teleport|node 7 (web)|", "al performed node.teleport on web"),
+/// Returns the sentence of an entry, its note, and the texts of its links.
+async fn render(browser: &Chromium, record: &Value) -> Value {
+    let script = format!(
+        "const record = {record};
+         const url = new URL('pages/audit/sentence.js', document.querySelector('script[type=module]').src);
+         return import(url).then((module) => {{
+             const sentence = module.auditSentence(record);
+             const links = [...sentence.querySelectorAll('a')].map((link) => link.textContent);
+             return {{sentence: sentence.textContent, note: module.auditNote(record), links}};
+         }})"
+    );
+    browser.run(&script).await
+}
+
+async fn values_choose_the_sentence(browser: &Chromium) {
+    let named = |target: &str, name: &str| json!({"target": target, "name": name});
+    let owners = json!({"owner": named("user:2", "bo"), "before": "tag:a"});
+    let session = json!({"source": named("node:1", "a"), "destination": named("node:2", "b"), "login": "root"});
+    let replica = |stage: &str| json!({"subject": "replica 2", "stage": stage});
+    for (action, values, expected) in [
+        ("node.expire", json!({}), "al expired the key of web"),
+        ("node.routes.reject", json!({"exitRoutes": "0.0.0.0/0, ::/0"}), "al rejected web as an exit node"),
+        ("node.owner", owners, "al changed the owner of web from tag:a to bo"),
+        ("ssh.approve", session, "al approved an SSH session from a to b as root"),
+        ("replica.remove", replica("begun"), "al started to remove replica 2 from the cluster"),
+        ("replica.remove", replica("failed"), "al could not remove replica 2 from the cluster"),
+        ("service.rename", json!({"subject": "{1}", "name": "{actor}"}), "al renamed the service {1} to {actor}"),
+        ("node.teleport", json!({}), "al performed node.teleport on web"),
     ] {
-        let script = format!(
-            "const [action, subject, detail] = {}.split('|');
-             const record = {{by: 'al (console session 1)', from: '::1', action, subject, detail}};
-             const url = new URL('pages/audit/sentence.js', document.querySelector('script[type=module]').src);
-             return import(url).then((module) => module.auditSentence(record).textContent)",
-            json!(entry)
-        );
-        assert_eq!(browser.run(&script).await, expected);
+        let record = json!({
+            "by": "al", "from": "::1", "action": action, "subject": "", "detail": "", "author": "session",
+            "resource": named("node:7", "web"), "keyExpiry": "now", "values": values,
+        });
+        assert_eq!(render(browser, &record).await["sentence"], expected);
+    }
+}
+
+async fn entries_without_values_are_shown_as_stored(browser: &Chromium) {
+    let by = "al (console session 1)";
+    for (action, subject, detail, expected) in [
+        ("node.expire", "node 7 (web)", "at 2030-01-01T00:00:00Z", "changed the key expiry of node 7 (web)"),
+        ("node.owner", "node 7 (web)", "now of user 2 (bo); before of tag:a", "changed the owner of node 7 (web)"),
+        ("settings.set", "dns.magic_dns, node.expiry", "now true, 1d", "changed dns.magic_dns, node.expiry"),
+        ("user.rename", "user 1 (<b>{1})", "now {actor}", "renamed the user user 1 (<b>{1})"),
+        ("node.teleport", "node 7 (web)", "far", "performed node.teleport on node 7 (web)"),
+    ] {
+        let record = json!({"by": by, "from": "::1", "action": action, "subject": subject, "detail": detail});
+        let expected = json!({"sentence": format!("{by} {expected}"), "note": detail, "links": [by]});
+        assert_eq!(render(browser, &record).await, expected);
     }
 }
 

@@ -1,7 +1,5 @@
 // Describes the actor of an audit log entry.
 
-import { actorFromText, authorFromText } from "./from-text.js";
-
 /** @type {Record<import("./types").Author, string>} */
 const CHANNELS = {
   apiKey: "API",
@@ -29,20 +27,22 @@ const BUILT_IN = new Map([
  * @returns {import("./types").Actor}
  */
 export function actorOf(record) {
-  const { by, author = authorFromText(record) } = record;
+  const { by, author } = record;
   // A newer replica can report a kind of author that this console has no label for.
-  return {
-    name: by,
-    via: CHANNELS[author] ?? author,
-    filter: by,
-    ...(BUILT_IN.get(by) ?? (record.values ? fromValues : actorFromText)(author, record)),
-  };
+  const via = author && (CHANNELS[author] ?? author);
+  return { name: by, via, filter: by, ...(BUILT_IN.get(by) ?? fromValues(record, via)) };
 }
 
-/** @type {typeof actorFromText} */
-function fromValues(author, { by, action, values: { actor, credential, authKey, identity } = {} }) {
+/**
+ * @param {import("../../types").AuditRecord} record
+ * @param {string} [channel]
+ * @returns {Partial<import("./types").Actor>}
+ */
+function fromValues({ by, action, author, values }, channel) {
+  if (!values) return {};
+  const { actor, credential, authKey, identity } = values;
   // The creator of a sign-in link chooses the name, so the credential behind it must stay visible.
-  const via = typeof credential === "string" ? { via: `${CHANNELS[author]}, ${credential}` } : {};
+  const via = typeof credential === "string" ? { via: `${channel}, ${credential}` } : {};
   if (typeof actor === "string") return { name: actor, filter: author === "node" ? by : actor, ...via };
   if (typeof authKey === "string") return { name: "An auth key", via: `Auth key ${authKey}` };
   if (identity || author === "providerUser") return { name: "The identity provider", via: "Single sign-on" };

@@ -4,7 +4,6 @@ import { isHosted } from "../../core/tailnet.js";
 import { href, settingHref } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
 import { dateTime } from "../../ui/format.js";
-import { MENTION, resourceFromText } from "./from-text.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 /** @typedef {import("../../types").Children} Children */
@@ -37,25 +36,22 @@ const KINDS = { apikey: "API key", authkey: "auth key", node: "machine", "scim-g
  * @returns {Children}
  */
 export function subjectLink({ action, subject, resource, values }) {
+  if (!values) return link(subject);
   const exists = !/\.(delete|remove|release)$|^service\.rename$/.test(action);
   if (action.startsWith("settings."))
     return subject.split(", ").map((key, n) => [n > 0 && ", ", link(key, settingHref(key))]);
   if (/^(dns|addresses)\./.test(action)) return link(subject, exists && "#/network");
   if (action.startsWith("logstream.")) return link(subject, exists && "#/audit/stream");
-  if (values?.source && values.destination) return [valueLink(values.source), " to ", valueLink(values.destination)];
-  if (values) {
-    const label = values.subject ?? resource?.name ?? subject;
-    if (typeof label !== "string") return valueLink(label);
-    const byCategory = PAGES[action.split(".")[0] ?? ""];
-    const page = resource?.name ? pageOf(resource.target) : !/^(node|user)\./.test(action) && byCategory?.(label);
-    return link(label, exists && page);
-  }
-  const named = resource?.name ? resource : resourceFromText(subject);
-  return named?.name ? link(named.name, exists && pageOf(named.target)) : withLinks(subject);
+  if (values.source && values.destination) return [valueLink(values.source), " to ", valueLink(values.destination)];
+  const label = values.subject ?? resource?.name ?? subject;
+  if (typeof label !== "string") return valueLink(label);
+  const byCategory = PAGES[action.split(".")[0] ?? ""];
+  const page = resource?.name ? pageOf(resource.target) : !/^(node|user)\./.test(action) && byCategory?.(label);
+  return link(label, exists && page);
 }
 
-/** @param {import("./types").Value} value */
-export function valueLink(value) {
+/** @param {import("./types").Value} [value] */
+export function valueLink(value = "") {
   if (typeof value === "string") return value;
   return "time" in value ? dateTime(value.time) : link(value.name ?? value.target, pageOf(value.target));
 }
@@ -71,19 +67,6 @@ export function targetLink({ names, changes }, target) {
   const [kind = "", id] = target.split(":");
   const change = changes?.find((other) => other.target === target && other.field === "name");
   return link(String(change?.after ?? change?.before ?? (kind === "svc" ? target : `${KINDS[kind] ?? kind} ${id}`)));
-}
-
-/**
- * Links the nodes and users in the text of an entry from 0.4.0 or earlier, and converts its times to the local time zone.
- * @param {string} text
- * @returns {Children}
- */
-export function withLinks(text) {
-  return text.split(MENTION).map((part, n) => {
-    if (n % 2 === 0) return part;
-    const resource = resourceFromText(part);
-    return resource ? link(resource.name, pageOf(resource.target)) : localTime(part);
-  });
 }
 
 /** @param {string} text */

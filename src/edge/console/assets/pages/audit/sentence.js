@@ -3,7 +3,7 @@
 import { href } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
 import { actorOf } from "./actor.js";
-import { subjectLink, valueLink, withLinks } from "./links.js";
+import { subjectLink, valueLink } from "./links.js";
 import { CATEGORIES, PHRASES } from "./phrases.js";
 import { PLACEHOLDER, wordingOf } from "./wording.js";
 
@@ -22,8 +22,7 @@ export function auditSentence(record) {
   const parts = sentence.split(PLACEHOLDER).map((part, n) => {
     if (n % 2 === 0) return part;
     if (part === "subject") return subjectLink(record);
-    if (part !== "actor")
-      return h("b", { dir: "ltr" }, render(record, record.values?.[part] ?? values[Number(part) - 1]));
+    if (part !== "actor") return h("b", { dir: "ltr" }, valueLink(record.values?.[part] ?? values[Number(part) - 1]));
     return h("a", { class: "audit-actor", dir: "ltr", href: href("audit", { by: filter }), title: record.by }, name);
   });
   return h("span", { class: "audit-sentence" }, parts);
@@ -35,15 +34,9 @@ export function auditSentence(record) {
  */
 export function auditNote(record) {
   const { note, remark } = wordingOf(record);
-  if (remark) return remark.split(PLACEHOLDER).map((part, n) => (n % 2 ? render(record, record.values?.[part]) : part));
-  return note ? render(record, note) : null;
+  if (remark) return remark.split(PLACEHOLDER).map((part, n) => (n % 2 ? valueLink(record.values?.[part]) : part));
+  return note || null;
 }
-
-/**
- * @param {AuditRecord} record
- * @param {import("./types").Value} [value]
- */
-const render = ({ values }, value = "") => (!values && typeof value === "string" ? withLinks(value) : valueLink(value));
 
 /** @param {AuditRecord} record */
 export function auditIcon({ action }) {

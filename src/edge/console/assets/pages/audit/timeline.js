@@ -59,7 +59,7 @@ function entry(record, focus) {
     h(
       "div",
       { class: "audit-origin" },
-      h("span", {}, `${actorOf(record).via} · ${record.from.replace(/^socket of /, "")}`),
+      h("span", {}, [actorOf(record).via, record.from].filter(Boolean).join(" · ")),
       h("time", { datetime: record.time, title: record.time }, CLOCK.format(new Date(record.time))),
     ),
     iconButton("chevron-right", `Details of entry ${record.id}`, () => showDetails(record)),

@@ -8,8 +8,8 @@ export type Change = V1["FieldChange"];
 
 export interface Actor {
   name: string;
-  /** How the change was made, such as "Console". */
-  via: string;
+  /** How the change was made, such as "Console". Entries from 0.3.0 and earlier don't record it. */
+  via: string | undefined;
   /** The value of the actor filter that finds this actor. */
   filter: string;
 }

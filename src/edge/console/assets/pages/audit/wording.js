@@ -1,7 +1,5 @@
 // Chooses the sentence for an entry from its typed fields.
 
-import { wordingFromText } from "./from-text.js";
-
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 /** @typedef {import("./types").Wording} Wording */
 /** @typedef {(record: AuditRecord) => Wording | undefined} Rule Returns nothing if the entry lacks a field. */
@@ -143,13 +141,16 @@ function sentenceFor({ action, values = {} }) {
   );
 }
 
-/** @type {Rule} */
-function fromValues(record) {
-  const [{ values }, template] = [record, sentenceFor(record)];
-  if (!values) return undefined;
+/**
+ * Returns the wording of an entry. An entry without values, such as one from 0.4.0 or earlier, is shown as stored.
+ * @param {AuditRecord} record
+ * @returns {Wording}
+ */
+export function wordingOf(record) {
+  const { action, detail, values } = record;
+  const general = { template: "{phrase}", note: detail };
+  if (!values) return general;
+  const template = sentenceFor(record);
   const remarks = Object.entries(REMARKS).flatMap(([name, remark]) => (name in values ? [remark] : []));
-  return template ? { template, remark: remarks.join(", ") } : { template: "{phrase}", note: record.detail };
+  return RULES[action]?.(record) ?? (template ? { template, remark: remarks.join(", ") } : general);
 }
-
-/** @param {AuditRecord} record */
-export const wordingOf = (record) => RULES[record.action]?.(record) ?? fromValues(record) ?? wordingFromText(record);
