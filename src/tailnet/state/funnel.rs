@@ -1,7 +1,7 @@
 //! Funnel: the cluster-wide switch, and each replica's ingress node and its health.
 
 use crate::apply::Transaction;
-use crate::audit::event::{AuditEvent, event, node_name};
+use crate::audit::event::{AuditEvent, Subject, event};
 use crate::login::register;
 use crate::login::register::{AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
 use crate::table::{FunnelTable, IngressNodes, IngressReports, Logins, Nodes};
@@ -296,8 +296,9 @@ pub(crate) fn describe(txn: &Transaction, edit: &FunnelEdit) -> Option<AuditEven
         FunnelEdit::Enable { .. } => event("funnel.enable", "Funnel", ""),
         FunnelEdit::Disable => event("funnel.disable", "Funnel", ""),
         FunnelEdit::Join { replica, .. } => {
-            let subject = node_name(txn, txn.ingress_node(*replica)?.id);
-            event("funnel.join", subject, format!("as the ingress of replica {replica}"))
+            let node = Subject::node(txn, txn.ingress_node(*replica)?.id);
+            let event = AuditEvent::new("funnel.join", &node.text, format!("as the ingress of replica {replica}"));
+            Some(event.with("subject", node).with("replica", replica.to_string()))
         }
         FunnelEdit::Report { .. } => None,
     }

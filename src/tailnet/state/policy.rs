@@ -1,6 +1,7 @@
 //! The policy and its history.
 
 use crate::apply::Transaction;
+use crate::audit::event::AuditEvent;
 use crate::table::{PolicyHistory, PolicyTable, SshApprovals};
 use crate::{Done, Outcome, Refused, State, Time};
 use serde::{Deserialize, Serialize};
@@ -103,4 +104,20 @@ fn prune_history(txn: &mut Transaction) {
         count -= 1;
         bytes -= size;
     }
+}
+
+/// Describes an update for the audit log, unless the text is unchanged.
+pub(crate) fn describe(txn: &Transaction, restores: Option<u64>) -> Option<AuditEvent> {
+    let version = txn.policy_version();
+    if version == txn.before().policy_version() {
+        return None;
+    }
+    let (action, detail) = match restores {
+        None => ("policy.set", String::new()),
+        Some(earlier) => ("policy.rollback", format!("to version {earlier}")),
+    };
+    let event = AuditEvent::new(action, format!("policy version {version}"), detail)
+        .with("subject", format!("version {version}"))
+        .with("version", restores.map(|earlier| earlier.to_string()));
+    Some(event)
 }

@@ -1,8 +1,9 @@
 //! SSH sessions that require approval (docs/contributing/protocol.md, "SSH checks").
 
 use crate::apply::Transaction;
+use crate::audit::event::{AuditEvent, Subject, node_name};
 use crate::table::{SshApprovals, SshChecks};
-use crate::{AuthId, Done, NodeConflict, NodeId, Outcome, Owner, Refused, State, Time};
+use crate::{Actor, AuthId, Done, NodeConflict, NodeId, Outcome, Owner, Refused, State, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -157,4 +158,18 @@ fn make_room(txn: &mut Transaction) {
         let Some((_, from, to)) = txn.indexes.ssh_approval_end.get_min().copied() else { return };
         txn.delete::<SshApprovals>(&(from, to));
     }
+}
+
+/// Describes a decision for the audit log.
+pub(crate) fn describe(txn: &Transaction, auth_id: &AuthId, approve: bool) -> Option<AuditEvent> {
+    let check = txn.before().ssh_check(auth_id)?;
+    let action = if approve { "ssh.approve" } else { "ssh.reject" };
+    let (from, to) = (node_name(txn.before(), check.source), node_name(txn.before(), check.destination));
+    let source = txn.ssh_check(auth_id).and_then(|decided| txn.node(decided.source));
+    let event = AuditEvent::new(action, format!("{from} to {to}"), format!("as {:?}", check.local_user))
+        .with("source", Subject::node(txn, check.source))
+        .with("destination", Subject::node(txn, check.destination))
+        .with("login", check.local_user.as_str())
+        .on_behalf_of(source.map(|node| Actor::of_owner(&node.owner)));
+    Some(event)
 }

@@ -11,7 +11,7 @@ pub(crate) mod values;
 
 use crate::index::Indexes;
 use crate::ordered::{OrdMap, OrdSet};
-use crate::{State, Time, UserId};
+use crate::{Owner, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -43,6 +43,17 @@ pub enum Actor {
     Member(UserId),
     /// Tagged nodes, grouped by their first tag.
     Tagged(String),
+}
+
+impl Actor {
+    /// Returns the actor for a login or a client. Keys and machines are not actors, because there is no limit on how
+    /// many can be created.
+    pub(crate) fn of_owner(owner: &Owner) -> Self {
+        match owner {
+            Owner::User(user) => Self::Member(*user),
+            Owner::Tags(tags) => Self::Tagged(tags.first().map(ToString::to_string).unwrap_or_default()),
+        }
+    }
 }
 
 /// An audited action that has no command of its own, such as a membership change.

@@ -8,8 +8,8 @@ use super::AuditList;
 use crate::apply::{Cause, Transaction};
 use crate::table::AuditTable;
 use crate::{
-    Actor, AuditRecord, AuditResource, AuditValues, Command, ConsoleSession, ConsoleSessionKind, Done, Owner, State,
-    audit, log_stream, table,
+    Actor, AuditRecord, AuditResource, AuditValues, ConsoleSession, ConsoleSessionKind, Done, State, audit, log_stream,
+    table,
 };
 
 /// Stores an entry, evicting an older entry if a limit is exceeded.
@@ -22,8 +22,7 @@ pub(crate) fn append(
     values: Option<AuditValues>,
     whole_text: Option<(String, String)>,
 ) {
-    let explicit = cause.origin.and_then(|origin| origin.actor.clone());
-    let actor = explicit.or_else(|| actor_of(txn, cause.command, done)).unwrap_or(Actor::Operator(record.by.clone()));
+    let actor = record.actor.clone().or_else(|| signed_in_member(done)).unwrap_or(Actor::Operator(record.by.clone()));
     let list = AuditList::of(&actor);
     let number = numbers(txn, list).next_back().map_or(1, |last| last + 1);
     txn.put::<AuditTable>((list as u64, number), AuditRecord { actor: Some(actor.clone()), ..record });
@@ -39,28 +38,11 @@ pub(crate) fn append(
     }
 }
 
-/// Returns the owner on whose behalf a login or client acts. Keys and machines are not actors, because there is no
-/// limit on how many can be created.
-fn actor_of(txn: &Transaction, command: Option<&Command>, done: &Done) -> Option<Actor> {
-    let of_owner = |owner: &Owner| match owner {
-        Owner::User(user) => Actor::Member(*user),
-        Owner::Tags(tags) => Actor::Tagged(tags.first().map(ToString::to_string).unwrap_or_default()),
-    };
-    match (command, done) {
-        (Some(Command::PutProviderUser(_)), Done::User(user)) => Some(Actor::Member(user.id)),
-        (Some(Command::ApproveLogin { user, .. }), _) => Some(Actor::Member(*user)),
-        // Role and status changes come from the identity provider, so the user must not be able to evict them.
-        (Some(Command::SetUserAccess { user, access, .. }), _) => {
-            let before = &txn.before().user(*user)?.access;
-            ((before.role, before.disabled) == (access.role, access.disabled)).then_some(Actor::Member(*user))
-        }
-        (_, Done::ConsoleSession(ConsoleSession { kind: ConsoleSessionKind::Member(user), .. })) => {
+/// Returns the member whose console session a command started, whichever command it was.
+fn signed_in_member(done: &Done) -> Option<Actor> {
+    match done {
+        Done::ConsoleSession(ConsoleSession { kind: ConsoleSessionKind::Member(user), .. }) => {
             Some(Actor::Member(*user))
-        }
-        (Some(Command::RegisterWithKey { .. }), Done::Node(id)) => Some(of_owner(&txn.node(*id)?.owner)),
-        (Some(Command::Logout { node_key, .. }), _) => Some(of_owner(&txn.before().node_by_key(node_key)?.owner)),
-        (Some(Command::DecideSshCheck { auth_id, .. }), _) => {
-            Some(of_owner(&txn.node(txn.ssh_check(auth_id)?.source)?.owner))
         }
         _ => None,
     }

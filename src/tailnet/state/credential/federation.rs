@@ -1,8 +1,8 @@
 //! Federated identities, which let workloads use the API without a stored secret.
 
-use super::oauth::describe_access;
+use super::oauth::{client_event, describe_access};
 use crate::apply::Transaction;
-use crate::audit::event::{AuditEvent, Subject, event};
+use crate::audit::event::AuditEvent;
 use crate::table::FederatedIdentities;
 use crate::{Done, Limit, Missing, OauthSettings, Outcome, Refused, State, Time, UserId};
 use serde::{Deserialize, Serialize};
@@ -110,14 +110,14 @@ fn check_room(txn: &Transaction) -> Result<(), Refused> {
 /// Describes a change for the audit log, unless it changed nothing.
 pub(crate) fn describe(txn: &Transaction, id: &str) -> Option<AuditEvent> {
     let (old, new) = (txn.before().federated_identity(id), txn.federated_identity(id));
-    let Some(new) = new else { return event("federatedidentity.delete", Subject::client(id, old?), "") };
+    let Some(new) = new else { return Some(client_event(txn, "federatedidentity.delete", id, old?, "")) };
     let Some(old) = old else {
-        return event("federatedidentity.create", Subject::client(id, new), fields(new).join("; "));
+        return Some(client_event(txn, "federatedidentity.create", id, new, &fields(new).join("; ")));
     };
     // Entries are short, so list only the changed fields.
     let changed = fields(new).into_iter().zip(fields(old)).filter(|(new, old)| new != old);
     let detail = changed.map(|(new, _)| new).collect::<Vec<_>>().join("; ");
-    event("federatedidentity.update", Subject::client(id, new), detail).filter(|_| old != new)
+    (old != new).then(|| client_event(txn, "federatedidentity.update", id, new, &detail))
 }
 
 /// Formats the fields that affect access, starting with the most important ones because entries are truncated.

@@ -1,5 +1,6 @@
 //! The credential behind a write. It is checked again when the write is applied, however long the request took.
 
+pub(crate) mod audit;
 pub(crate) mod authority;
 pub(crate) mod console;
 pub(crate) mod disposable_keys;

@@ -1,9 +1,9 @@
 //! OAuth clients for the API.
 
 use crate::apply::Transaction;
-use crate::audit::event::{AuditEvent, Subject, event};
+use crate::audit::event::{AuditEvent, Subject};
 use crate::table::{OauthClientUpdates, OauthClients};
-use crate::{Done, KeyHash, Outcome, Refused, Scope, State, Tag, Time, UserId, audit};
+use crate::{AuditTarget, Done, KeyHash, Outcome, Refused, Scope, State, Tag, Time, UserId, audit};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -115,12 +115,37 @@ pub(crate) fn update(txn: &mut Transaction, id: &str, settings: &OauthSettings) 
     Ok(Done::OauthClient(client))
 }
 
+pub(crate) fn describe_creation(txn: &Transaction, done: &Done) -> Option<AuditEvent> {
+    let Done::OauthClient(client) = done else { return None };
+    Some(client_event(txn, "oauthclient.create", &client.id, client, &describe_access(&client.scopes, &client.tags)))
+}
+
+pub(crate) fn describe_deletion(txn: &Transaction, id: &str) -> Option<AuditEvent> {
+    Some(client_event(txn, "oauthclient.delete", id, txn.before().oauth_client(id)?, ""))
+}
+
+/// Returns an event about an OAuth client or a federated identity. Its short label is its description, or else its ID.
+pub(super) fn client_event(
+    txn: &Transaction,
+    action: &str,
+    id: &str,
+    name: &impl ToString,
+    detail: &str,
+) -> AuditEvent {
+    let description = [&**txn, txn.before()].into_iter().find_map(|state| {
+        let of_client = state.oauth_client(id).map(|client| client.note.description.as_str());
+        of_client.or(state.federated_identity(id).map(|identity| identity.settings.description.as_str()))
+    });
+    AuditEvent::new(action, Subject::new(name.to_string(), AuditTarget::Client(id.into()), None), detail)
+        .with("subject", description.filter(|it| !it.is_empty()).unwrap_or(id))
+}
+
 /// Describes an update for the audit log, unless it changed nothing.
 pub(crate) fn describe_update(txn: &Transaction, id: &str) -> Option<AuditEvent> {
     let (old, new) = (txn.before().oauth_client(id)?, txn.oauth_client(id)?);
     let (before, now) = (describe_access(&old.scopes, &old.tags), describe_access(&new.scopes, &new.tags));
     let detail = if before == now { now } else { format!("now {now}; before {before}") };
-    event("oauthclient.update", Subject::client(id, new), detail).filter(|_| old != new)
+    (old != new).then(|| client_event(txn, "oauthclient.update", id, new, &detail))
 }
 
 /// Formats scopes and tags for the audit log.

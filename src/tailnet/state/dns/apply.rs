@@ -384,13 +384,18 @@ pub(crate) fn depends_on(state: &State, change: &Change, record: impl Fn(NodeId)
 pub(crate) fn describe(before: &State, edit: &DnsEdit) -> Option<AuditEvent> {
     let scope = |domain: &Option<DnsName>| format!("for {}", domain.as_ref().map_or("all domains", DnsName::as_str));
     match edit {
-        DnsEdit::AddRecord(DnsRecord { name, data, public }) => event(
-            "dns.record.add",
-            name.as_str(),
-            format!("{}{} {data}", if *public { "public " } else { "" }, data.kind()),
-        ),
+        DnsEdit::AddRecord(DnsRecord { name, data, public }) => {
+            let detail = format!("{}{} {data}", if *public { "public " } else { "" }, data.kind());
+            let event = AuditEvent::new("dns.record.add", name.as_str(), detail)
+                .with("type", data.kind().to_string())
+                .with("value", data.to_string())
+                .with("note", public.then_some("public"));
+            Some(event)
+        }
         DnsEdit::RemoveRecords { name, kind, value } => {
-            event("dns.record.remove", name.as_str(), kind.iter().chain(value).cloned().collect::<Vec<_>>().join(" "))
+            let detail = kind.iter().chain(value).cloned().collect::<Vec<_>>().join(" ");
+            let event = AuditEvent::new("dns.record.remove", name.as_str(), detail);
+            Some(event.with("type", kind.clone()).with("value", value.clone()))
         }
         DnsEdit::AddNameserver(server) => event("dns.nameserver.add", &server.address, scope(&server.domain)),
         DnsEdit::RemoveNameservers { domain, address } => {

@@ -1,6 +1,7 @@
 //! Imports another server's data atomically, and upgrades the hashes of imported keys on first use.
 
 use crate::apply::Transaction;
+use crate::audit::event::{AuditEvent, event};
 use crate::login::register::first_poll_due;
 use crate::node::names;
 use crate::table::{
@@ -269,4 +270,11 @@ impl UniqueValues {
         }
         Err(ContentError::Duplicate { kind, id: id.to_string(), field, value })
     }
+}
+
+/// Describes a completed import for the audit log.
+pub(crate) fn describe(txn: &Transaction, done: &Done) -> Option<AuditEvent> {
+    let Done::Changes(_) = done else { return None };
+    let detail = format!("{} nodes, {} users", txn.node_count(), txn.users().count());
+    event("cluster.import", txn.imported()?.source.as_str(), detail)
 }

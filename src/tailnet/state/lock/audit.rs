@@ -3,7 +3,7 @@
 use super::nodes::has_new_signature;
 use crate::LockEdit;
 use crate::apply::Transaction;
-use crate::audit::event::{AuditEvent, Subject, event, node_name};
+use crate::audit::event::{AuditEvent, Subject, event};
 use quorumscale_tka::Log;
 
 const SUBJECT: &str = "tailnet lock";
@@ -11,8 +11,9 @@ const SUBJECT: &str = "tailnet lock";
 pub(crate) fn describe(txn: &Transaction, edit: &LockEdit) -> Option<AuditEvent> {
     match edit {
         LockEdit::AllowInit { node, .. } => {
-            let holder = node.map_or("any node".into(), |node| node_name(txn, node));
-            event("lock.allow", SUBJECT, format!("for {holder}, until {}", txn.lock_consent(txn.now())?.expires))
+            let (node, expires) = (node.map(|id| Subject::node(txn, id)), txn.lock_consent(txn.now())?.expires);
+            let detail = format!("for {}, until {expires}", node.as_ref().map_or("any node", |node| &node.text));
+            Some(AuditEvent::new("lock.allow", SUBJECT, detail).with("node", node).with("time", expires))
         }
         LockEdit::RevokeInit => event("lock.disallow", SUBJECT, ""),
         LockEdit::FinishInit { genesis, .. } => {

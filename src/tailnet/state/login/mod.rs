@@ -4,6 +4,7 @@
 //! identity. The right comes from the policy, which the state machine cannot evaluate, so the replica that approves a
 //! login writes a permit first.
 
+pub(crate) mod audit;
 pub(crate) mod former_url;
 pub(crate) mod key_login;
 pub(crate) mod register;

@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod addresses;
 pub(crate) mod apply;
 pub(crate) mod approval;
+pub(crate) mod audit;
 pub(crate) mod client_update;
 pub(crate) mod fixed_addresses;
 pub(crate) mod former_names;

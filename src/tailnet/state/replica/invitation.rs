@@ -1,6 +1,7 @@
 //! Invitations, which let a new server join the cluster as a replica.
 
 use crate::apply::Transaction;
+use crate::audit::event::AuditEvent;
 use crate::table::Invitations;
 use crate::{Done, Outcome, Refused, ReplicaId, SecretHash, State, Time};
 use serde::{Deserialize, Serialize};
@@ -160,4 +161,26 @@ fn accept(
 
 fn get_invitation(txn: &Transaction, id: &str) -> Result<Invitation, Refused> {
     txn.invitation(id).map(|invitation| Invitation::clone(invitation)).ok_or(Refused::InvitationNotFound)
+}
+
+/// Describes a step for the audit log. `Settle` is internal and is not audited.
+pub(crate) fn describe(txn: &Transaction, id: &str, step: &InvitationStep) -> Option<AuditEvent> {
+    let subject = format!("invitation {id}");
+    Some(match step {
+        InvitationStep::Issue { expires, replaces, .. } => {
+            let replacement = replaces.map(|id| format!(", instead of replica {id}")).unwrap_or_default();
+            AuditEvent::new("invitation.create", subject, format!("until {expires}{replacement}"))
+        }
+        InvitationStep::Accept { .. } => {
+            // Don't record a retry.
+            txn.before().invitation(id).filter(|before| before.admission.is_none())?;
+            let admission = txn.invitation(id)?.admission.as_ref()?;
+            let (replica, address) = (admission.replica, &admission.address);
+            AuditEvent::new("invitation.accept", subject, format!("replica {replica} at {address}"))
+                .with("replica", replica.to_string())
+                .with("address", address.to_string())
+        }
+        InvitationStep::Revoke => AuditEvent::new("invitation.revoke", subject, ""),
+        InvitationStep::Settle => return None,
+    })
 }

@@ -1,7 +1,7 @@
 //! Creates, changes and deletes services.
 
 use crate::apply::Transaction;
-use crate::audit::event::{AuditEvent, Subject, event};
+use crate::audit::event::{AuditEvent, Subject};
 use crate::node::{fixed_addresses, names};
 use crate::table::{ServiceApprovals, ServiceRoutings, Services};
 use crate::{
@@ -147,17 +147,23 @@ fn choose_addresses(
 
 /// Describes an applied edit for the audit log, unless it changed nothing or was not made by an admin.
 pub(crate) fn describe(txn: &Transaction, edit: &ServiceEdit) -> Option<AuditEvent> {
-    let (action, name, detail) = match edit {
+    let event = |action: &str, name: &ServiceName, detail: &str| {
+        let target = AuditTarget::Service(name.clone());
+        AuditEvent::new(action, Subject::new(format!("service {name}"), target, Some(&name.to_string())), detail)
+    };
+    Some(match edit {
         ServiceEdit::Put { name, rename_to, .. } => {
-            let new = txn.service(rename_to.as_ref().unwrap_or(name))?;
-            match txn.record_before::<Services>(name) {
-                None => ("service.create", name, describe_differences(None, new)),
-                Some(old) if old == *new => return None,
-                Some(old) if old.name != new.name => ("service.rename", name, describe_differences(Some(&old), new)),
-                Some(old) => ("service.update", name, describe_differences(Some(&old), new)),
-            }
+            let (old, new) = (txn.record_before::<Services>(name), txn.service(rename_to.as_ref().unwrap_or(name))?);
+            let action = match &old {
+                None => "service.create",
+                Some(old) if old == new => return None,
+                Some(old) if old.name != new.name => "service.rename",
+                Some(_) => "service.update",
+            };
+            event(action, name, &describe_differences(old.as_deref(), new))
+                .with("name", rename_to.as_ref().map(ToString::to_string))
         }
-        ServiceEdit::Delete { name, .. } => ("service.delete", name, String::new()),
+        ServiceEdit::Delete { name, .. } => event("service.delete", name, ""),
         ServiceEdit::DecideHost { name, node, decision } => {
             let before = txn.record_before::<ServiceApprovals>(name).and_then(|all| all.get(node).copied());
             if before == txn.host_approval(name, *node) {
@@ -168,18 +174,17 @@ pub(crate) fn describe(txn: &Transaction, edit: &ServiceEdit) -> Option<AuditEve
                 HostDecision::Reject => "service.reject",
                 HostDecision::Reset => "service.reset",
             };
-            (action, name, format!("node {node} ({})", txn.node(*node)?.given_name))
+            let host = Subject::node(txn, txn.node(*node)?.id);
+            event(action, name, &host.text).with("node", host)
         }
         ServiceEdit::Rebalance { name } => {
             txn.service_routing(name).filter(|now| txn.record_before::<ServiceRoutings>(name).as_ref() != Some(now))?;
-            ("service.rebalance", name, String::new())
+            event("service.rebalance", name, "")
         }
         ServiceEdit::Advertise { .. } | ServiceEdit::AutoApprove(_) | ServiceEdit::PutAcmeChallenge { .. } => {
             return None;
         }
-    };
-    let label = name.to_string();
-    event(action, Subject::new(format!("service {name}"), AuditTarget::Service(name.clone()), Some(&label)), detail)
+    })
 }
 
 /// Lists the fields that differ from `old`, with the new values of those that affect access.

@@ -1,6 +1,7 @@
 //! Users, and the commands that change them.
 
 pub(crate) mod access;
+pub(crate) mod audit;
 pub(crate) mod provider;
 pub(crate) mod provider_registry;
 
