@@ -8,7 +8,7 @@ use super::client::Client;
 use super::context::Context;
 use super::error::Error;
 use super::identifier::{self, Identifier};
-use super::nodes;
+use super::nodes::lookup;
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
 use quorumscale_api::route::V1;
@@ -79,7 +79,7 @@ async fn status(context: &mut Context<'_>, stale: bool) -> Result<(), Error> {
 
 async fn allow(context: &mut Context<'_>, node: Option<&Identifier>) -> Result<(), Error> {
     let body = match node {
-        Some(node) => json!({"node": nodes::lookup::id_of(context, node).await?.to_string()}),
+        Some(node) => json!({"node": lookup::id_of(context, node).await?.to_string()}),
         None => json!({}),
     };
     let status: LockStatus = context.client()?.send("allowing initialization", V1::allowLockInit, &body).await?;
