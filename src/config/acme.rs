@@ -16,11 +16,13 @@ pub struct Acme {
     /// Credentials for a CA that requires external account binding.
     pub external_account: Option<ExternalAccount>,
     pub challenge: AcmeChallenge,
+    /// The CA's certificate profile.
+    pub profile: Option<String>,
     /// Headscale's certificate cache directory.
     pub cache_dir: PathBuf,
 }
 
-quorumscale_util::redacted_debug!(Acme: host_name, directory, email, external_account, challenge, cache_dir);
+quorumscale_util::redacted_debug!(Acme: host_name, directory, email, external_account, challenge, profile, cache_dir);
 
 /// Binds the ACME account to an existing account with the CA (RFC 8555, section 7.3.4). Set by `acme_eab_kid` and
 /// `acme_eab_hmac_key`.
@@ -37,4 +39,6 @@ pub enum AcmeChallenge {
     Http(SocketAddr),
     /// TLS-ALPN-01. The CA connects to port 443, which must reach the main listener.
     TlsAlpn,
+    /// DNS-01, through `dns.challenge.provider`.
+    Dns,
 }

@@ -1,4 +1,4 @@
-//! The settings for DNS providers and ACME that the released [`Config`] has no fields for.
+//! The DNS provider, and the features that use it.
 
 use crate::Config;
 use quorumscale_dns::provider::DnsProvider;
@@ -9,11 +9,8 @@ pub struct Https {
     pub provider: Option<DnsProvider>,
     /// Whether nodes get their certificates through the provider.
     pub for_nodes: bool,
-    /// Whether the server's own certificate uses DNS-01.
-    pub for_server: bool,
     /// Whether the leader maintains the address records of `server_url`.
     pub manages_records: bool,
-    pub acme_profile: Option<String>,
 }
 
 /// A value of `dns.challenge.provider.name`.

@@ -74,7 +74,7 @@ impl Sockets {
             Some(Tls::Files(files)) => (Some(TlsReload::open(files)?), None),
             Some(Tls::Acme(rules)) => match rules.challenge {
                 AcmeChallenge::Http(addr) => (None, Some(tcp("tls_letsencrypt_listen", addr)?)),
-                AcmeChallenge::TlsAlpn => (None, None),
+                AcmeChallenge::TlsAlpn | AcmeChallenge::Dns => (None, None),
             },
         };
         let sockets = Self {

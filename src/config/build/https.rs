@@ -1,10 +1,10 @@
 //! Parses `dns.certificates` and `dns.challenge`, which have the same keys as in Headscale.
 
-use super::{dns, rfc2136, tls};
+use super::{dns, rfc2136};
 use crate::https::{Https, ProviderKind, UnknownProvider};
 use crate::reader::Reader;
 use crate::tree::Value;
-use crate::{Config, Tls, key};
+use crate::{Config, key};
 use base64::Engine;
 use quorumscale_dns::Certificates;
 use quorumscale_dns::provider::{Account, Api, Backend, DnsProvider, Registration, Secret};
@@ -20,18 +20,11 @@ const ENABLED: &str = key::DNS_CERTIFICATES_ENABLED.name();
 
 pub(super) fn https(reader: &mut Reader, config: &Config) -> Https {
     let provider = reader.leniently(|reader| provider(reader, config));
-    let acme = if let Some(Tls::Acme(acme)) = &config.tls { Some(acme) } else { None };
-    // Let's Encrypt issues certificates for addresses only with this profile.
-    let needs_profile = acme.is_some_and(|it| {
-        it.host_name.parse::<std::net::IpAddr>().is_ok() && it.directory.contains(".letsencrypt.org/")
-    });
     Https {
         for_nodes: reader
             .leniently(|reader| reader.get(key::DNS_CERTIFICATES_ENABLED).then(|| check_for_nodes(reader, config)))
             .is_some(),
-        for_server: acme.is_some() && tls::uses_dns(reader),
         manages_records: manages_records(reader, config, provider.as_ref()),
-        acme_profile: reader.non_empty("acme_profile").or(needs_profile.then(|| "shortlived".into())),
         provider,
     }
 }

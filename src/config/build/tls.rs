@@ -39,7 +39,7 @@ pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
         );
     }
     let address = host_name.trim_matches(['[', ']']).parse::<std::net::IpAddr>().ok();
-    if address.is_some() && uses_dns(reader) {
+    if address.is_some() && challenge == AcmeChallenge::Dns {
         reader.problem(
             HOST_NAME,
             &host_name,
@@ -49,12 +49,15 @@ pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
         reader.problem(HOST_NAME, &host_name, "must be a single DNS name, such as vpn.example.com, or an IP address");
     }
     let cache_dir = cache_dir.unwrap_or_else(|| default_of(CACHE).into());
+    // Let's Encrypt issues certificates for addresses only with this profile.
+    let needs_profile = address.is_some() && directory.contains(".letsencrypt.org/");
     Some(Tls::Acme(Acme {
         host_name: address.map_or(host_name.to_lowercase(), |address| address.to_string()),
         directory,
         email,
         external_account,
         challenge,
+        profile: reader.find(key::ACME_PROFILE).or(needs_profile.then(|| "shortlived".into())),
         cache_dir,
     }))
 }
@@ -139,8 +142,8 @@ fn challenge(reader: &mut Reader, listen_addr: SocketAddr, is_used: bool) -> Acm
     const KEY: &str = "tls_letsencrypt_challenge_type";
     const LISTEN: &str = "tls_letsencrypt_listen";
     let listener = reader.listen_addr(LISTEN).flatten().unwrap_or(SocketAddr::from(([0_u16; 8], 80)));
-    match reader.non_empty(KEY).as_deref() {
-        None | Some("HTTP-01") => {
+    match reader.text_or_default(KEY).as_str() {
+        "HTTP-01" => {
             if is_used && listener.port() != 80 {
                 reader.warn(format!(
                     "{LISTEN} {listener}: the CA always connects to port 80 of {HOST_NAME}: forward that port to \
@@ -149,7 +152,7 @@ fn challenge(reader: &mut Reader, listen_addr: SocketAddr, is_used: bool) -> Acm
             }
             AcmeChallenge::Http(listener)
         }
-        Some("TLS-ALPN-01") => {
+        "TLS-ALPN-01" => {
             if is_used && listen_addr.port() != 443 {
                 reader.warn(format!(
                     "{KEY} TLS-ALPN-01 with listen_addr {listen_addr}: the CA always connects to port 443 of \
@@ -158,15 +161,10 @@ fn challenge(reader: &mut Reader, listen_addr: SocketAddr, is_used: bool) -> Acm
             }
             AcmeChallenge::TlsAlpn
         }
-        // The released type has no variant for it. Like this one, it needs no listener.
-        Some("DNS-01") => AcmeChallenge::TlsAlpn,
-        Some(other) => {
+        "DNS-01" => AcmeChallenge::Dns,
+        other => {
             reader.problem(KEY, other, "must be HTTP-01, TLS-ALPN-01 or DNS-01");
             AcmeChallenge::TlsAlpn
         }
     }
-}
-
-pub(super) fn uses_dns(reader: &mut Reader) -> bool {
-    reader.given("tls_letsencrypt_challenge_type").is_some_and(|(value, _)| value.display() == "DNS-01")
 }

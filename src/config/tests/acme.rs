@@ -26,6 +26,7 @@ fn reads_headscale_acme_keys() {
         email: None,
         external_account: None,
         challenge: AcmeChallenge::Http("[::]:80".parse().unwrap()),
+        profile: None,
         cache_dir: "/var/lib/headscale/cache".into(),
     };
     assert_eq!(acme(EXAMPLE_CONFIG), expected);
@@ -85,4 +86,12 @@ fn reports_invalid_acme_settings() {
     }
     let alpn = EXAMPLE_CONFIG.replace("HTTP-01", "TLS-ALPN-01").replace("0.0.0.0:443", "0.0.0.0:8443");
     assert!(warnings(&alpn).join("\n").contains("the CA always connects to port 443"));
+}
+
+#[test]
+fn dns_challenge_and_profile_are_read() {
+    let dns = acme(&(EXAMPLE_CONFIG.replace("HTTP-01", "DNS-01") + "\nacme_profile: tlsserver\n"));
+    assert_eq!((dns.challenge, dns.profile.as_deref()), (AcmeChallenge::Dns, Some("tlsserver")));
+    let address = acme("server_url: https://203.0.113.1\ntls_letsencrypt_hostname: 203.0.113.1\n");
+    assert_eq!(address.profile.as_deref(), Some("shortlived"));
 }

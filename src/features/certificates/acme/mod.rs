@@ -71,7 +71,7 @@ impl Acme {
     /// Returns the acceptor for the main listener. Handshakes fail until there is a certificate.
     pub fn acceptor(&self) -> TlsAcceptor {
         match self.config.challenge {
-            AcmeChallenge::Http(_) => served_certificate::acceptor(self.served.clone(), &[]),
+            AcmeChallenge::Http(_) | AcmeChallenge::Dns => served_certificate::acceptor(self.served.clone(), &[]),
             AcmeChallenge::TlsAlpn => {
                 let resolver =
                     challenge::CertificateResolver { served: self.served.clone(), cluster: self.cluster.clone() };

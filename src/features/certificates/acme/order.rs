@@ -102,7 +102,8 @@ impl OrderAttempt {
         match order.state().status {
             OrderStatus::Pending => {
                 let proved = self.prove(&mut order, &stored).await;
-                if self.https.for_server && self.set_record(&[]).await.is_err() && proved.is_ok() {
+                if self.config.challenge == AcmeChallenge::Dns && self.set_record(&[]).await.is_err() && proved.is_ok()
+                {
                     tracing::warn!(name = self.id.host_name, "cannot delete the challenge record");
                 }
                 proved?;
@@ -218,7 +219,7 @@ impl OrderAttempt {
             return Ok((order, stored.clone()));
         }
         let offered: Vec<_> = account.profiles().map(|profile| profile.name).collect();
-        if let Some(name) = self.https.acme_profile.as_ref().filter(|name| !offered.contains(&name.as_str())) {
+        if let Some(name) = self.config.profile.as_ref().filter(|name| !offered.contains(&name.as_str())) {
             return Err(permanent_failure(format!(
                 "the CA has no profile {name:?}: remove acme_profile, or use one of {offered:?}"
             )));
@@ -243,7 +244,7 @@ impl OrderAttempt {
         names: &[Identifier],
         record: &Certificate,
     ) -> Result<Order, instant_acme::Error> {
-        let new = || self.https.acme_profile.iter().fold(NewOrder::new(names), |order, name| order.profile(name));
+        let new = || self.config.profile.iter().fold(NewOrder::new(names), |order, name| order.profile(name));
         if let Some(replaced) = record.issued.as_ref().and_then(|issued| certificate_identifier(&issued.chain)) {
             match account.new_order(&new().replaces(replaced)).await {
                 Err(instant_acme::Error::Api(problem)) if is_transient(&problem) => return Err(problem.into()),
@@ -260,9 +261,9 @@ impl OrderAttempt {
     /// validate it.
     async fn prove(&self, order: &mut Order, stored: &CertificateOrder) -> Result<(), OrderError> {
         let kind = match self.config.challenge {
-            _ if self.https.for_server => ChallengeType::Dns01,
             AcmeChallenge::Http(_) => ChallengeType::Http01,
             AcmeChallenge::TlsAlpn => ChallengeType::TlsAlpn01,
+            AcmeChallenge::Dns => ChallengeType::Dns01,
         };
         let mut authorizations = order.authorizations();
         while let Some(authorization) = authorizations.next().await {
@@ -278,7 +279,7 @@ impl OrderAttempt {
             self.write(CertificateStep::Ordered(CertificateOrder { challenge: Some(pending), ..stored.clone() }))
                 .await?;
             self.cluster.applied_everywhere(REPLICATION_TIMEOUT).await;
-            if self.https.for_server {
+            if self.config.challenge == AcmeChallenge::Dns {
                 self.set_record(&[challenge.key_authorization().dns_value()]).await?;
             }
             if challenge.status == ChallengeStatus::Pending {
@@ -392,33 +393,33 @@ impl OrderAttempt {
     fn describe(&self, problem: &Problem) -> String {
         let (kind, detail) = (kind(problem), detail(problem));
         let name = &self.id.host_name;
-        let remedy = match kind {
-            "unauthorized" | "incorrectResponse" | "dns" if self.https.for_server => {
+        let remedy = match (kind, self.config.challenge) {
+            ("unauthorized" | "incorrectResponse" | "dns", AcmeChallenge::Dns) => {
                 format!("public DNS must serve _acme-challenge.{name} from dns.challenge.provider")
             }
-            "connection" | "unauthorized" | "incorrectResponse" | "tls" => match self.config.challenge {
-                AcmeChallenge::Http(listener) => format!(
+            ("connection" | "unauthorized" | "incorrectResponse" | "tls", AcmeChallenge::Http(listener)) => {
+                format!(
                     "port 80 of every address of {name} must reach tls_letsencrypt_listen ({listener}) on a replica"
-                ),
-                AcmeChallenge::TlsAlpn => format!(
-                    "port 443 of every address of {name} must reach listen_addr on a replica, without a \
-                     TLS-terminating proxy"
-                ),
-            },
-            "dns" => format!("{name} must resolve in public DNS"),
-            "caa" | "rejectedIdentifier" => {
+                )
+            }
+            ("connection" | "unauthorized" | "incorrectResponse" | "tls", AcmeChallenge::TlsAlpn) => format!(
+                "port 443 of every address of {name} must reach listen_addr on a replica, without a \
+                 TLS-terminating proxy"
+            ),
+            ("dns", _) => format!("{name} must resolve in public DNS"),
+            ("caa" | "rejectedIdentifier", _) => {
                 format!(
                     "the CA will not issue a certificate for {name}: check tls_letsencrypt_hostname, its CAA records \
                      and acme_url"
                 )
             }
-            "rateLimited" => "the rate limit will reset automatically".into(),
-            "externalAccountRequired" => {
+            ("rateLimited", _) => "the rate limit will reset automatically".into(),
+            ("externalAccountRequired", _) => {
                 "this CA requires external account binding: get credentials from it, and set acme_eab_kid and \
                  acme_eab_hmac_key"
                     .into()
             }
-            "invalidContact" | "unsupportedContact" => "check acme_email".into(),
+            ("invalidContact" | "unsupportedContact", _) => "check acme_email".into(),
             _ => return format!("the CA returned {kind:?}: {detail}"),
         };
         format!("the CA returned {kind:?}: {detail}: {remedy}")
@@ -426,9 +427,9 @@ impl OrderAttempt {
 
     fn challenge_name(&self) -> &'static str {
         match self.config.challenge {
-            _ if self.https.for_server => "DNS-01: set tls_letsencrypt_challenge_type to HTTP-01",
             AcmeChallenge::Http(_) => "HTTP-01: set tls_letsencrypt_challenge_type to TLS-ALPN-01",
             AcmeChallenge::TlsAlpn => "TLS-ALPN-01: set tls_letsencrypt_challenge_type to HTTP-01",
+            AcmeChallenge::Dns => "DNS-01: set tls_letsencrypt_challenge_type to HTTP-01",
         }
     }
 }

@@ -40,6 +40,7 @@ fn acme_at(directory: &str, challenge: AcmeChallenge) -> Acme {
         email: None,
         external_account: None,
         challenge,
+        profile: None,
         cache_dir: "/nowhere".into(),
     };
     Acme::new(&config, Default::default(), &cluster)
