@@ -65,20 +65,16 @@ pub fn is_secret(field: &str) -> bool {
 }
 
 impl Config {
-    pub fn https(&self) -> &Https {
-        self.source.https()
-    }
-
     /// Returns the provider through which nodes get their certificates.
     pub fn provider_for_nodes(&self) -> Option<&DnsProvider> {
-        self.https().provider.as_ref().filter(|_| self.https().for_nodes)
+        self.https.provider.as_ref().filter(|_| self.https.for_nodes)
     }
 
     /// Like [`Dns::settings`](crate::Dns::settings), with certificates through a provider.
     pub fn dns_settings(&self) -> DnsSettings {
         let mut settings = self.dns.settings();
         if self.provider_for_nodes().is_some() {
-            settings.certificates = Certificates::Command(Default::default());
+            settings.certificates = Certificates::Provider;
         }
         settings
     }

@@ -17,7 +17,6 @@
 
 mod acme;
 mod build;
-mod console;
 mod example;
 mod funnel;
 mod headscale;
@@ -41,7 +40,6 @@ mod tests;
 
 pub use acme::{Acme, AcmeChallenge, ExternalAccount};
 pub use build::own_region;
-pub use console::Console;
 pub use example::example;
 pub use funnel::{FunnelConfig, FunnelLimits, FunnelListener, FunnelPort};
 pub use headscale::{
@@ -96,9 +94,6 @@ pub struct Config {
     pub metrics_listen_addr: Option<SocketAddr>,
     /// Proxies whose `X-Forwarded-For` and related headers are trusted.
     pub trusted_proxies: Vec<IpNet>,
-    /// Additional host names that browsers may use to view pages and metrics or make changes.
-    pub trusted_hosts: Vec<String>,
-    pub console: Console,
     /// Resource limits for unauthenticated clients.
     pub limits: Limits,
     /// The main listener's certificate source, or `None` for plain HTTP.
@@ -113,15 +108,12 @@ pub struct Config {
     pub noise_private_key_path: Option<PathBuf>,
     pub prefixes: Prefixes,
     pub node: NodeRules,
-    /// Whether new nodes wait for an administrator's approval.
-    pub device_approval: bool,
     /// Messages that clients display to their users.
     pub messages: MessageSettings,
     /// Health probing for redundant subnet routers, or `None` if disabled.
     pub probing: Option<RouterProbing>,
-    /// How long a node still counts as online after its stream closes.
-    pub offline_grace: Duration,
     pub dns: Dns,
+    pub https: https::Https,
     pub derp: Derp,
     pub funnel: FunnelConfig,
     pub policy: PolicySource,
@@ -136,9 +128,8 @@ pub struct Config {
 }
 
 quorumscale_util::redacted_debug!(Config: file, source, values, server_url, listen_addr, metrics_listen_addr,
-    trusted_proxies, trusted_hosts, console, limits, tls, data_dir, unix_socket, unix_socket_permission,
-    noise_private_key_path, prefixes, node, device_approval, messages, probing, offline_grace, dns, derp, funnel,
-    policy, oidc, outbound_allowed_networks, log, cluster, cli);
+    trusted_proxies, limits, tls, data_dir, unix_socket, unix_socket_permission, noise_private_key_path, prefixes, node,
+    messages, probing, dns, https, derp, funnel, policy, oidc, outbound_allowed_networks, log, cluster, cli);
 
 /// The source of the main listener's certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -401,8 +392,6 @@ pub struct ClientAccessConfig {
     pub virtual_ip: Option<IpAddr>,
     /// The network interface for the virtual IP. By default, the one on its subnet.
     pub interface: Option<String>,
-    /// Whether a load balancer in front of all replicas serves `server_url`.
-    pub load_balancer: bool,
 }
 
 /// An initial member of the cluster.

@@ -6,7 +6,7 @@
 //! A direct connection to this replica still succeeds, because TCP retransmits the SYN after one second.
 
 use quorumscale_cluster::Cluster;
-use quorumscale_config::LiveConfig;
+use quorumscale_config::{LiveConfig, key};
 use std::os::fd::{AsFd, AsRawFd};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -34,7 +34,7 @@ impl Deflector {
         let has_other_addresses = || {
             let config = config.borrow();
             let access = &config.cluster.client_access;
-            config.server_url.ip().is_none() && !access.load_balancer && access.virtual_ip.is_none()
+            config.server_url.ip().is_none() && !config.get(key::CLUSTER_LOAD_BALANCER) && access.virtual_ip.is_none()
         };
         let is_unfit =
             || cluster.unready_reason().is_some() || cluster.view().withdrawal(cluster.id()).client_port.is_some();

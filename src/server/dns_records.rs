@@ -19,9 +19,8 @@ const REFRESH: Duration = Duration::from_secs(60 * 60);
 
 /// Runs until the future is dropped.
 pub async fn run(cluster: Cluster, config: LiveConfig) {
-    let part = |it: &Config| {
-        (it.https().provider.clone().filter(|_| it.https().manages_records), it.server_url.host().to_owned())
-    };
+    let part =
+        |it: &Config| (it.https.provider.clone().filter(|_| it.https.manages_records), it.server_url.host().to_owned());
     let cluster = &cluster;
     quorumscale_settings::restart_on_change(config, part, |(provider, name)| async move {
         cluster.report(Concern::DnsRecords, None);

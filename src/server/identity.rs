@@ -5,7 +5,7 @@ mod format_hold;
 
 use super::{region, relay};
 use quorumscale_cluster::{Cluster, WriteError};
-use quorumscale_config::{Config, LiveConfig};
+use quorumscale_config::{Config, LiveConfig, key};
 use quorumscale_dns::ExtraRecordNames;
 use quorumscale_settings::{TailnetSettings, restart_on_change};
 use quorumscale_state::{COMMAND_FORMAT, Command, Replica, Standing, Time};
@@ -27,7 +27,7 @@ pub fn of(config: &Config, cluster: &Cluster, relay: Option<&relay::RelayParts>)
         relay: relay.and_then(relay::RelayParts::record),
         config_differs: Vec::new(),
         standing: Standing::Serving,
-        device_approval: config.device_approval,
+        device_approval: config.get(key::DEVICES_APPROVAL),
     }
 }
 

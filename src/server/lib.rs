@@ -40,7 +40,7 @@ use quorumscale_cluster::crashes::{self, spawn_restarting};
 use quorumscale_cluster::journal::Journal;
 #[allow(clippy::disallowed_types, reason = "starts the hosted tailnets")]
 use quorumscale_cluster::tailnets::OpenTailnets;
-use quorumscale_config::{Config, PolicySource, Tls};
+use quorumscale_config::{Config, PolicySource, Tls, key};
 use quorumscale_controllers::event_recorder;
 pub use quorumscale_controllers::leader_tasks;
 use quorumscale_controllers::sharing::Sharing;
@@ -122,7 +122,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     };
     cluster.install_clock();
     let history = History::new(&cluster);
-    if config.device_approval {
+    if config.get(key::DEVICES_APPROVAL) {
         // Device approval only takes effect once this replica's record is written, so block registration until then.
         cluster.require_record();
     }
@@ -142,7 +142,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     // Each task needs its own `Notify`, because a notification wakes only one waiter.
     let (reload, reload_certificate) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
     let acme = match &config.tls {
-        Some(Tls::Acme(rules)) => Some(acme::Acme::new(rules, Live::derived(&live, |it| it.https().clone()), &cluster)),
+        Some(Tls::Acme(rules)) => Some(acme::Acme::new(rules, Live::derived(&live, |it| it.https.clone()), &cluster)),
         _ => None,
     };
     let from_files = sockets.certificate.as_ref().map(tls_files::TlsReload::served);
@@ -220,7 +220,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone()));
     spawn_cancellable(&stop, dns_records::run(cluster.clone(), live.clone()));
     spawn_restarting(&stop, &cluster, "traffic sampling", move |it| sampler::run(it, history.clone()));
-    let (grace, stopped) = (config.offline_grace, stop.clone());
+    let (grace, stopped) = (config.get(key::OFFLINE_GRACE), stop.clone());
     spawn_restarting(&stop, &cluster, "the leader's timers", move |it| leader_tasks::run(it, grace, stopped.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), settings, live.clone()));

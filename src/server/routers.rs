@@ -57,7 +57,7 @@ impl Components<'_> {
         )
         .merge(quorumscale_control::well_known::hosted_router(sites.opener(|site| ready(site.issuer.clone()))))
         .merge(quorumscale_derp::verify_router(quorumscale_derp::verify_against(cluster)));
-        if config.console.enabled {
+        if config.get(key::CONSOLE_ENABLED) {
             others = others.merge(quorumscale_web::inside(console().layer(Extension(cluster.clone())), hosts.clone()));
         }
         if let Some(parts) = relay.filter(|parts| parts.listener.is_none()) {
@@ -120,7 +120,7 @@ pub(super) fn hosts(config: &Config, live: &LiveConfig, cluster: &Cluster) -> qu
     let system = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let relay = config.derp.server.as_ref().map(|relay| relay.host_name.clone());
     let own = [config.server_url.host().to_owned(), system].into_iter().chain(relay);
-    quorumscale_web::KnownHosts::new(cluster.clone(), own.chain(config.trusted_hosts.iter().cloned()))
+    quorumscale_web::KnownHosts::new(cluster.clone(), own.chain(config.get(key::TRUSTED_HOSTS)))
         .with_server_host(Live::derived(live, |config| config.server_url.host().into()))
 }
 

@@ -45,7 +45,7 @@ pub(super) async fn choose(
     notes.iter().for_each(|note| context.warn(note));
     let mut covers_server = false;
     if let Some(provider) =
-        resolved.config.https().provider.as_ref().filter(|_| entry.url.is_https() && entry.url.ip().is_none())
+        resolved.config.https.provider.as_ref().filter(|_| entry.url.is_https() && entry.url.ip().is_none())
     {
         match provider.test(entry.url.host()).await {
             Ok(notes) => {

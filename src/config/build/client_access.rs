@@ -9,7 +9,6 @@ pub(super) fn client_access(reader: &mut Reader, listener: IpAddr) -> ClientAcce
     ClientAccessConfig {
         virtual_ip: virtual_ip(reader, listener),
         interface: reader.find(key::CLUSTER_VIRTUAL_IP_INTERFACE),
-        load_balancer: reader.get(key::CLUSTER_LOAD_BALANCER),
     }
 }
 

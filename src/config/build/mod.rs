@@ -7,7 +7,6 @@
 mod backup;
 mod client_access;
 mod cluster;
-mod console;
 mod derp;
 mod dns;
 mod funnel;
@@ -66,30 +65,26 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
             client_addresses: &cluster.client_addresses,
         },
     );
-    let mut oidc = oidc::providers(reader);
     let mut config = Config {
         file: None,
         source,
         values: Default::default(),
         metrics_listen_addr: general::metrics_listen_addr(reader),
         trusted_proxies: general::trusted_proxies(reader),
-        trusted_hosts: reader.get(key::TRUSTED_HOSTS),
-        console: console::console(reader, &mut oidc),
         unix_socket: general::unix_socket(reader, &data_dir, root),
         unix_socket_permission: general::unix_socket_permission(reader),
         noise_private_key_path: reader.path("noise.private_key_path"),
         prefixes: general::prefixes(reader),
         node: general::node(reader),
-        device_approval: reader.get(key::DEVICES_APPROVAL),
         messages: MessageSettings {
             enabled: reader.get(key::DEVICES_MESSAGES),
             latest_version: reader.parsed("devices.latest_version", "must be a version such as 1.102.5"),
         },
         probing: general::probing(reader),
-        offline_grace: reader.get(key::OFFLINE_GRACE),
         dns: dns::dns(reader, &server_url),
+        https: Default::default(),
         policy: general::policy(reader),
-        oidc,
+        oidc: oidc::providers(reader),
         outbound_allowed_networks: outbound::allowed_networks(reader),
         log: general::log(reader),
         cli: general::cli(reader),
@@ -102,8 +97,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
         funnel,
         cluster,
     };
-    let https = https::https(reader, &config);
-    config.source.set_https(https);
+    config.https = https::https(reader, &config);
     general::check_proxies(reader, &config);
     smtp::check(reader);
     recordings::check(reader);

@@ -68,7 +68,20 @@ pub(super) fn providers(reader: &mut Reader) -> Vec<Oidc> {
             ));
         }
     }
+    add_console_roles(reader, &mut all);
     all
+}
+
+/// Adds the console's administrators and viewers to the roles of the provider in `oidc.issuer`.
+fn add_console_roles(reader: &mut Reader, providers: &mut [Oidc]) {
+    for (key, role) in [("console.admins", Role::Admin), ("console.viewers", Role::Auditor)] {
+        for entry in reader.list(key) {
+            match providers.iter_mut().find(|provider| provider.name == Oidc::DEFAULT_NAME) {
+                Some(provider) => provider.roles.push((role, entry)),
+                None => reader.problem(key, &entry, "requires an identity provider: set oidc.issuer"),
+            }
+        }
+    }
 }
 
 /// Users are identified by `ISSUER/SUBJECT`, so a provider could claim the users of one whose URL is below its own.

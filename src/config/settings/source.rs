@@ -1,7 +1,6 @@
 //! Applies stored settings on top of a replica's file.
 
 use super::{SECTIONS, Setting, SettingValues};
-use crate::https::Https;
 use crate::load::{self, Environment, LoadError, Notice};
 use crate::reader::Reader;
 use crate::tree::Value as Tree;
@@ -13,7 +12,7 @@ use std::sync::Arc;
 
 /// The unparsed values of a replica's file and environment.
 #[derive(Clone)]
-pub struct Source(Arc<Inner>, Arc<Https>);
+pub struct Source(Arc<Inner>);
 
 struct Inner {
     reader: Reader,
@@ -45,22 +44,11 @@ pub struct Resolved {
 
 impl Source {
     pub(crate) fn new(reader: &Reader, file: Option<&Path>, environment: &Environment) -> Self {
-        Self(
-            Arc::new(Inner {
-                reader: reader.clone(),
-                file: file.map(Path::to_owned),
-                environment: environment.clone(),
-            }),
-            Arc::default(),
-        )
-    }
-
-    pub(crate) fn https(&self) -> &Https {
-        &self.1
-    }
-
-    pub(crate) fn set_https(&mut self, https: Https) {
-        self.1 = https.into();
+        Self(Arc::new(Inner {
+            reader: reader.clone(),
+            file: file.map(Path::to_owned),
+            environment: environment.clone(),
+        }))
     }
 
     /// Returns the configuration that a hosted tailnet starts from. It inherits nothing from the file or the
@@ -178,10 +166,10 @@ fn overridden_keys(key: &'static str) -> impl Iterator<Item = &'static str> {
     std::iter::once(key).chain(Setting::find(key).and_then(|setting| setting.replaces))
 }
 
-/// Compares only parsed values.
+/// Is always equal, so that configurations are compared by their parsed values.
 impl PartialEq for Source {
-    fn eq(&self, other: &Self) -> bool {
-        self.1 == other.1
+    fn eq(&self, _: &Self) -> bool {
+        true
     }
 }
 

@@ -1,13 +1,13 @@
 //! Tests for the `console` section.
 
 use super::*;
-use crate::Console;
+use crate::key;
 
 const PROVIDER: &str = "oidc: {issuer: https://id.example.com, client_id: qs, client_secret: hunter2}\n";
 
 #[test]
 fn console_defaults_and_role_lists() {
-    assert_eq!(loaded("{}").console, Console { enabled: true });
+    assert!(loaded("{}").get(key::CONSOLE_ENABLED));
     let listed = "console: {enabled: yes, admins: [alice@example.com, /ops], viewers: [auditors]}\n";
     let provider = &loaded(&format!("{listed}{PROVIDER}")).oidc[0];
     let roles: Vec<_> = provider.roles.iter().map(|(role, entry)| (role.name(), entry.as_str())).collect();

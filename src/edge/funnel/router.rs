@@ -5,7 +5,7 @@ use crate::failures::RecentFailures;
 use crate::meters::{self, Outcome};
 use crate::tailscaled::{self, LocalApi, Upgraded};
 use crate::{Environment, pipe, tunnel};
-use quorumscale_config::{Config, FunnelLimits};
+use quorumscale_config::{Config, FunnelLimits, key};
 use quorumscale_limits::SourceNetwork;
 use quorumscale_policy::FunnelTarget;
 use quorumscale_state::funnel_domains;
@@ -164,7 +164,8 @@ impl Router {
 
 /// Returns true for the names of the control server and the relay, which a node must not be able to take over.
 fn is_own_name(config: &Config, name: &str) -> bool {
-    let others = config.derp.server.iter().map(|relay| &relay.host_name).chain(&config.trusted_hosts);
+    let trusted = config.get(key::TRUSTED_HOSTS);
+    let others = config.derp.server.iter().map(|relay| &relay.host_name).chain(&trusted);
     others.map(String::as_str).chain([config.server_url.host()]).any(|own| own.eq_ignore_ascii_case(name))
 }
 

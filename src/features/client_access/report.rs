@@ -5,7 +5,7 @@ use super::resolver::Resolution;
 use super::verdict::{self, Deployment, Member};
 use super::{IDLE_INTERVAL, RENEW_INTERVAL};
 use quorumscale_cluster::{ClientAccess, Cluster};
-use quorumscale_config::{Config, LiveConfig};
+use quorumscale_config::{Config, LiveConfig, key};
 use quorumscale_state::{
     ClientAccessEdit, Command, LeasePhase, ReplicaAccess, ReplicaId, Standing, State, VirtualIpReadiness,
 };
@@ -84,7 +84,7 @@ fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution
         candidates: access.virtual_ip_candidates.clone(),
         has_problems: !access.virtual_ip_problems.is_empty(),
     };
-    if let Some(risk) = verdict::assess(&deployment).filter(|_| !config.cluster.client_access.load_balancer) {
+    if let Some(risk) = verdict::assess(&deployment).filter(|_| !config.get(key::CLUSTER_LOAD_BALANCER)) {
         (access.single_point_of_failure, access.depends_on) = (Some(risk.text), risk.depends_on);
     }
     access

@@ -1,7 +1,7 @@
 //! Resolves the name in `server_url` periodically.
 
 use super::IDLE_INTERVAL;
-use quorumscale_config::LiveConfig;
+use quorumscale_config::{LiveConfig, key};
 use quorumscale_util::timer_coalescing::Metronome;
 use std::collections::BTreeSet;
 use std::io;
@@ -23,7 +23,7 @@ pub(super) struct Resolution {
 pub(super) async fn run(beat: Metronome, config: LiveConfig, resolved: watch::Sender<Option<Resolution>>) {
     let current_name = || {
         let config = config.borrow();
-        let is_needed = config.server_url.ip().is_none() && !config.cluster.client_access.load_balancer;
+        let is_needed = config.server_url.ip().is_none() && !config.get(key::CLUSTER_LOAD_BALANCER);
         is_needed.then(|| config.server_url.host().to_owned())
     };
     loop {

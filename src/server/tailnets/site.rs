@@ -11,7 +11,7 @@ use quorumscale_cluster::journal::Journal;
 use quorumscale_cluster::tailnets::Tailnets;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::settings::Source;
-use quorumscale_config::{Config, LiveConfig, LoadError, PolicySource};
+use quorumscale_config::{Config, LiveConfig, LoadError, PolicySource, key};
 use quorumscale_controllers::sharing::Sharing;
 use quorumscale_diagnostics::debug::TailnetParts;
 use quorumscale_dns::provider::DnsProvider;
@@ -171,7 +171,7 @@ impl Site {
             config: &live,
             derp_map: local.derp_map.clone(),
             dns: local.dns.clone(),
-            offline_grace: common.file.offline_grace,
+            offline_grace: common.file.get(key::OFFLINE_GRACE),
         };
         let hub = client_settings::start_hub(sources, clients, &stop);
         hub.set_guests(common.sharing.guests(cluster.tailnet()));
@@ -207,7 +207,7 @@ impl Site {
             api: OnceLock::new(),
             providers,
             hosts: common.hosts.clone(),
-            has_console: common.file.console.enabled,
+            has_console: common.file.get(key::CONSOLE_ENABLED),
             _stop: stop.drop_guard(),
         })
     }
@@ -269,7 +269,7 @@ fn dns(own: &LiveConfig, cluster: &LiveConfig, stop: &CancellationToken) -> watc
         if has_name_server && settings.certificates == Certificates::Nowhere {
             settings.certificates = Certificates::NameServer;
         } else if dns_provider(&own.borrow(), &cluster.borrow()).is_some() {
-            settings.certificates = Certificates::Command(Default::default());
+            settings.certificates = Certificates::Provider;
         }
         settings
     };
@@ -349,7 +349,7 @@ fn start_deliveries(api: &quorumscale_api::Options, local: &LocalSettings, stop:
 
 fn watch_absence(common: &Common, api: quorumscale_api::Options, config: LiveConfig, stop: &CancellationToken) {
     // By default 225 s, because the clients of a frozen replica take two minutes to leave it.
-    let (root, settle) = (common.tailnets.root().clone(), common.file.offline_grace * 15);
+    let (root, settle) = (common.tailnets.root().clone(), common.file.get(key::OFFLINE_GRACE) * 15);
     quorumscale_cluster::crashes::spawn_restarting(stop, &api.cluster.clone(), "offline alerts", move |_| {
         quorumscale_admin::absence::run(api.clone(), root.clone(), config.clone(), settle)
     });

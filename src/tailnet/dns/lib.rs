@@ -64,9 +64,10 @@ pub enum Certificates {
     NameServer,
     /// On an external name server, through dynamic updates.
     Update(update::UpdateServer),
-    /// On external name servers, by running the given program. The path is empty if `dns.challenge.provider` is used
-    /// instead.
+    /// On external name servers, by running the given program.
     Command(PathBuf),
+    /// At the provider in `dns.challenge.provider`.
+    Provider,
 }
 
 impl DnsSettings {

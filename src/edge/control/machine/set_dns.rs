@@ -57,7 +57,7 @@ impl IntoResponse for SetDnsError {
                 return (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response();
             }
             Self::Publish(_) | Self::Update(_) | Self::Provider(_) => StatusCode::BAD_GATEWAY,
-            Self::Write(_) | Self::Interrupted => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Write(_) | Self::Interrupted | Self::ProviderChanged => StatusCode::SERVICE_UNAVAILABLE,
         };
         (status, text).into_response()
     }

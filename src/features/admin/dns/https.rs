@@ -89,7 +89,8 @@ pub fn status(options: &Options, local: Option<&LocalSettings>) -> HttpsStatus {
         Certificates::Nowhere => "",
         Certificates::NameServer => REPLICAS,
         Certificates::Update(_) => "rfc2136",
-        Certificates::Command(_) => config.provider_for_nodes().map_or("external", |provider| provider.name),
+        Certificates::Command(_) => "external",
+        Certificates::Provider => config.provider_for_nodes().map_or("external", |provider| provider.name),
     };
     let concerns = [Concern::Delegation, Concern::NameServer, Concern::DnsProvider];
     let providers = PROVIDERS.iter().map(|kind| {
@@ -126,7 +127,7 @@ pub async fn enable(
         if is_inherited(options, local) {
             return Ok(status(options, local));
         }
-        if current.https().provider.is_none() {
+        if current.https.provider.is_none() {
             let names = PROVIDERS.map(|kind| kind.name).join(", ");
             return Err(OperationError::conflict(format!("choose the domain's DNS provider: {names} or {REPLICAS}")));
         }

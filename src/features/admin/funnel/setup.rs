@@ -71,7 +71,9 @@ impl Setup {
         }
         match options.settings.config(view).dns_settings().certificates {
             Certificates::Nowhere if self.sets_up_dns() => values.push(("dns.authoritative.automatic", json!(true))),
-            Certificates::Update(_) | Certificates::Command(_) if !self.name_servers.is_empty() => {
+            Certificates::Update(_) | Certificates::Command(_) | Certificates::Provider
+                if !self.name_servers.is_empty() =>
+            {
                 return Err(OperationError::conflict(
                     "other name servers host the base domain (see \"quorumscale dns https status\"): omit the name \
                      servers",

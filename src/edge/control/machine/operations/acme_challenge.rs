@@ -75,6 +75,8 @@ pub enum SetDnsError {
     Busy(#[from] PublishBusy),
     #[error("the server is stopping: try again")]
     Interrupted,
+    #[error("dns.challenge.provider was changed during the request: try again")]
+    ProviderChanged,
     /// The record has the wrong name or type. Contains the node's own challenge name.
     #[error("this node may only set TXT records for {0} and for the services that it hosts")]
     ForbiddenRecord(String),
@@ -110,7 +112,7 @@ impl Publisher {
         task.await.map_err(|_| SetDnsError::Interrupted)??;
         match (self.provider.get(), self.certificates.get()) {
             (Some(provider), _) => provider.wait_for(&record.name, &request.value).await?,
-            (None, Certificates::Command(_)) => {}
+            (None, Certificates::Command(_) | Certificates::Provider) => {}
             (None, Certificates::Update(server)) => tokio::time::sleep(server.propagation_delay).await,
             (None, Certificates::NameServer | Certificates::Nowhere) => {
                 self.cluster.applied_everywhere(PROPAGATION_TIMEOUT).await
@@ -134,6 +136,7 @@ impl Publisher {
                 (Some(provider), _) => provider.replace(&record.name, "TXT", &values).await?,
                 (None, Certificates::Command(program)) => publish(&program, &record.name, values.clone()).await?,
                 (None, Certificates::Update(server)) => server.replace_texts(&record.name, &values).await?,
+                (None, Certificates::Provider) => return Err(SetDnsError::ProviderChanged),
                 (None, Certificates::NameServer | Certificates::Nowhere) => break,
             }
             if record.service.is_none() {
