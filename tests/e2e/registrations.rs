@@ -217,6 +217,15 @@ async fn swarm_measures_quorum_recovery() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn swarm_reports_a_failed_command() {
+    let cluster = Cluster::start(1).await;
+    let (user, server) = (cluster.create_user(1, "alice"), cluster.url(1));
+    let line = format!("debug swarm --user {user} -n 3 --rounds 1 --flaps 1 --settle 0s --wait 1m --servers {server}");
+    let report = cluster.json(1, &line.split(' ').chain(["--storm", "false"]).collect::<Vec<_>>());
+    assert_eq!(report["complaints"], serde_json::json!(["the command failed: (exit status: 1)"]), "{report}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn swarm_scales_past_open_file_limit() {
     let cluster = Cluster::start(1).await;
     let key = cluster.cli(1, &format!("preauthkeys create --reusable --user {}", cluster.create_user(1, "alice")));
