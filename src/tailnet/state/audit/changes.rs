@@ -7,17 +7,15 @@
 //! characters.
 
 use super::detail::AuditDetail;
-use super::fields::user_and_tags;
+use super::event::EventDetail;
 use crate::apply::{Cause, Transaction};
 use crate::table::{
     ApiKeys, AuditDetails, DnsRecords, DnsTable, FederatedIdentities, Nodes, OauthClients, PolicyTable,
     PostureAttributeTable, PreAuthKeys, Reservations, Services, SettingsTable, Shares, StoredSettings, Table, Users,
     Webhooks, lifecycle,
 };
-use crate::{
-    Actor, AuditAuthor, AuditChange, AuditResource, AuditTarget, AuditValues, Command, Expiry, Origin, State, audit,
-};
-use serde_json::{Value, json};
+use crate::{Actor, AuditAuthor, AuditChange, AuditTarget, Command, Origin, audit};
+use serde_json::Value;
 
 /// The tables whose changes an entry lists first, in this order.
 const FIRST: [u8; 16] = [
@@ -44,13 +42,10 @@ pub(crate) fn store(
     txn: &mut Transaction,
     Cause { origin, command }: Cause,
     actor: Actor,
-    resource: Option<AuditResource>,
-    values: Option<AuditValues>,
-    text: Option<(String, String)>,
+    EventDetail { resource, values, text, expiry, unchanged }: EventDetail,
 ) {
     let author = txn.caller.author().unwrap_or_else(|| implied_author(origin, command));
-    let expiry = expiry(txn, command);
-    let (changes, unchanged) = (changes(txn, command), unchanged(txn, command));
+    let changes = changes(txn, command);
     txn.put::<AuditDetails>(
         txn.index(),
         AuditDetail { actor, author, expiry, resource, values, text, changes, unchanged },
@@ -74,30 +69,6 @@ fn implied_author(origin: Option<&Origin>, command: Option<&Command>) -> AuditAu
         }
         (None, _) => AuditAuthor::Cluster,
     }
-}
-
-fn expiry(txn: &Transaction, command: Option<&Command>) -> Option<Expiry> {
-    match command {
-        Some(Command::SetNodeExpiry { expiry, .. }) => Some(*expiry),
-        Some(Command::ShortenExpiry { node_key, expiry, .. }) => {
-            Some(if txn.node_by_key(node_key)?.expired { Expiry::Now } else { Expiry::At(*expiry) })
-        }
-        _ => None,
-    }
-}
-
-/// Returns the value that a command set, if it is the same as before. Log streams report that value too.
-fn unchanged(txn: &Transaction, command: Option<&Command>) -> Option<Value> {
-    let value = |state: &State| match command {
-        Some(Command::RenameUser { id, .. }) => Some(json!(state.user(*id)?.name)),
-        Some(Command::RenameNode { id, .. } | Command::ResetNodeName { id }) => {
-            Some(json!(state.node(*id)?.given_name))
-        }
-        Some(Command::SetTags { id, .. }) => Some(json!(user_and_tags(&state.node(*id)?.owner).1)),
-        Some(Command::SetApprovedRoutes { id, .. }) => Some(json!(state.node(*id)?.approved_routes)),
-        _ => None,
-    };
-    value(txn).filter(|after| value(txn.before()).as_ref() == Some(after))
 }
 
 /// Returns the changes to all audited records, whichever command wrote them.

@@ -7,10 +7,11 @@ use crate::credential::{federation, oauth};
 use crate::node::posture;
 use crate::replica::{invitation, stateful_set};
 use crate::{
-    Actor, AdminAction, AuditRecord, AuditResource, AuditTarget, AuditValue, AuditValues, Command, Done, NodeId,
-    Origin, Owner, State, UserId, audit, credential, dns, funnel, id_token, import, lock, log_stream, login, node,
-    policy, service, settings, ssh_check, user, webhook,
+    Actor, AdminAction, AuditRecord, AuditResource, AuditTarget, AuditValue, AuditValues, Command, Done, Expiry,
+    NodeId, Origin, Owner, State, UserId, audit, credential, dns, funnel, id_token, import, lock, log_stream, login,
+    node, policy, service, settings, ssh_check, user, webhook,
 };
+use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// The maximum length of each field of an entry, in characters.
@@ -20,7 +21,7 @@ const MAX_TEXT: usize = 200;
 pub(crate) fn record(txn: &mut Transaction, cause: Cause, done: &Done, event: Option<AuditEvent>) {
     let Some(origin) = cause.origin else { return };
     let Some(event) = event.or_else(|| describe(txn, cause.command?, done)) else { return };
-    let AuditEvent { action, subject, detail, values, actor } = event;
+    let AuditEvent { action, subject, detail, values, actor, expiry, unchanged } = event;
     let Subject { text: subject, resource } = subject;
     let resource = resource.map(|it| AuditResource { name: it.name.as_deref().map(sanitize), ..it });
     let record = AuditRecord {
@@ -41,7 +42,7 @@ pub(crate) fn record(txn: &mut Transaction, cause: Cause, done: &Done, event: Op
     let values = values.and(of_caller);
     // A note that has waited for a quorum has only its text.
     let values = Some(values).filter(|values| !values.0.is_empty() || !matches!(cause.command, Some(Command::Note(_))));
-    audit::quota::append(txn, cause, done, record, resource, values, text);
+    audit::quota::append(txn, cause, done, record, EventDetail { resource, values, text, expiry, unchanged });
 }
 
 /// Records a change that a tick made. Ticks have no origin of their own.
@@ -54,13 +55,15 @@ pub(crate) fn record_event(txn: &mut Transaction, origin: Origin, event: Option<
     record(txn, Cause { origin: Some(&origin), command: None }, &Done::Nothing, event);
 }
 
-/// The command-specific fields of an entry.
+/// Everything that an entry records about a command, except for the changed fields and the caller.
 pub(crate) struct AuditEvent {
     action: String,
     subject: Subject,
     detail: String,
     values: AuditValues,
     actor: Option<Actor>,
+    expiry: Option<Expiry>,
+    unchanged: Option<Value>,
 }
 
 impl AuditEvent {
@@ -71,6 +74,8 @@ impl AuditEvent {
             detail: detail.into(),
             values: AuditValues::default(),
             actor: None,
+            expiry: None,
+            unchanged: None,
         }
     }
 
@@ -87,6 +92,25 @@ impl AuditEvent {
     pub fn on_behalf_of(self, actor: impl Into<Option<Actor>>) -> Self {
         Self { actor: actor.into(), ..self }
     }
+
+    /// Records the key expiry that the command gave a node.
+    pub fn expiring(self, expiry: Expiry) -> Self {
+        Self { expiry: Some(expiry), ..self }
+    }
+
+    /// Records the field that the command set, if its value is the same as before. Log streams report that value too.
+    pub fn setting(self, txn: &Transaction, field: impl Fn(&State) -> Option<Value>) -> Self {
+        Self { unchanged: field(txn).filter(|after| field(txn.before()).as_ref() == Some(after)), ..self }
+    }
+}
+
+/// The parts of an event that are stored in its [`AuditDetail`](super::detail::AuditDetail).
+pub(crate) struct EventDetail {
+    pub resource: Option<AuditResource>,
+    pub values: Option<AuditValues>,
+    pub text: Option<(String, String)>,
+    pub expiry: Option<Expiry>,
+    pub unchanged: Option<Value>,
 }
 
 /// The subject of an entry, as text and as a resource.

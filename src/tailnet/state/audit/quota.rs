@@ -5,30 +5,20 @@
 //! is evicted from the actor with the most entries.
 
 use super::AuditList;
+use super::event::EventDetail;
 use crate::apply::{Cause, Transaction};
 use crate::table::AuditTable;
-use crate::{
-    Actor, AuditRecord, AuditResource, AuditValues, ConsoleSession, ConsoleSessionKind, Done, State, audit, log_stream,
-    table,
-};
+use crate::{Actor, AuditRecord, ConsoleSession, ConsoleSessionKind, Done, State, audit, log_stream, table};
 
 /// Stores an entry, evicting an older entry if a limit is exceeded.
-pub(crate) fn append(
-    txn: &mut Transaction,
-    cause: Cause,
-    done: &Done,
-    record: AuditRecord,
-    resource: Option<AuditResource>,
-    values: Option<AuditValues>,
-    whole_text: Option<(String, String)>,
-) {
+pub(crate) fn append(txn: &mut Transaction, cause: Cause, done: &Done, record: AuditRecord, detail: EventDetail) {
     let actor = record.actor.clone().or_else(|| signed_in_member(done)).unwrap_or(Actor::Operator(record.by.clone()));
     let list = AuditList::of(&actor);
     let number = numbers(txn, list).next_back().map_or(1, |last| last + 1);
     txn.put::<AuditTable>((list as u64, number), AuditRecord { actor: Some(actor.clone()), ..record });
     // Members and nodes must not be able to store long text.
-    let text = whole_text.filter(|_| list == AuditList::Administration);
-    audit::changes::store(txn, cause, actor.clone(), resource, values, text);
+    let text = detail.text.filter(|_| list == AuditList::Administration);
+    audit::changes::store(txn, cause, actor.clone(), EventDetail { text, ..detail });
     if let Some(evicted) = txn.indexes.audit.excess(list, actor) {
         if let Some(id) = txn.tables.audit.get(&(list as u64, evicted)).map(|record| record.id) {
             txn.delete::<table::AuditDetails>(&id);

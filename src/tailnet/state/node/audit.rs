@@ -2,8 +2,10 @@
 
 use crate::apply::Transaction;
 use crate::audit::event::{AuditEvent, Subject, joined};
+use crate::audit::fields::user_and_tags;
 use crate::{Actor, Command, Done, Expiry, NodeId, Owner, State, WireguardPeer};
 use quorumscale_tailcfg::NodeKey;
+use serde_json::json;
 
 /// Describes a command, unless it changed nothing. A client update is audited before it is sent to the node.
 pub(crate) fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
@@ -46,13 +48,15 @@ pub(crate) fn describe(txn: &Transaction, command: &Command, done: &Done) -> Opt
             let detail = format!("now of {}; before of {}", owner.text, before.text);
             AuditEvent::new("node.owner", Subject::node(txn, *id), detail).with("owner", owner).with("before", before)
         }
-        Command::SetTags { id, tags, .. } => AuditEvent::new("node.tags", former(id), joined(tags)),
+        Command::SetTags { id, tags, .. } => AuditEvent::new("node.tags", former(id), joined(tags))
+            .setting(txn, |state| Some(json!(user_and_tags(&state.node(*id)?.owner).1))),
         Command::PutWireguardPeers { peers, .. } => wireguard_peers(txn, peers)?,
         Command::DeleteNode { id } => AuditEvent::new("node.delete", former(id), ""),
 
         Command::SetApprovedRoutes { id, routes } => {
             let detail = if routes.is_empty() { "none".into() } else { joined(routes) };
             AuditEvent::new("node.routes", former(id), detail)
+                .setting(txn, |state| Some(json!(state.node(*id)?.approved_routes)))
         }
         Command::DecideRoutes { id, routes, approve } => {
             changed(id)?;
@@ -95,11 +99,12 @@ fn key_expiry(node: Subject, expiry: Expiry) -> AuditEvent {
         Expiry::Now => "now".into(),
         Expiry::At(time) => format!("at {time}"),
     };
-    AuditEvent::new("node.expire", node, detail)
+    AuditEvent::new("node.expire", node, detail).expiring(expiry)
 }
 
 fn rename(txn: &Transaction, id: NodeId, name: &str) -> AuditEvent {
     AuditEvent::new("node.rename", Subject::node(txn.before(), id), format!("now {name}"))
+        .setting(txn, |state| Some(json!(state.node(id)?.given_name)))
 }
 
 fn wireguard_peers(state: &State, peers: &[WireguardPeer]) -> Option<AuditEvent> {

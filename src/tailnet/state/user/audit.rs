@@ -3,6 +3,7 @@
 use crate::apply::Transaction;
 use crate::audit::event::{AuditEvent, Subject, joined};
 use crate::{Actor, Command, Done, UserAccess, UserId};
+use serde_json::json;
 
 pub(crate) fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
     Some(match (command, done) {
@@ -11,6 +12,7 @@ pub(crate) fn describe(txn: &Transaction, command: &Command, done: &Done) -> Opt
         }
         (Command::RenameUser { id, name }, _) => {
             AuditEvent::new("user.rename", Subject::user(txn.before(), *id), format!("now {name}"))
+                .setting(txn, |state| Some(json!(state.user(*id)?.name)))
         }
         (Command::DeleteUser { id }, _) => AuditEvent::new("user.delete", Subject::user(txn.before(), *id), ""),
         (Command::DeleteUserWithNodes { id }, _) => {
