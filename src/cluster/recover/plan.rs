@@ -83,7 +83,8 @@ impl RecoveryPlan {
             cluster_id: cluster_id.into(),
             committed: contents.committed,
             uncertain: last.saturating_sub(contents.committed),
-            has_quorum: configs.iter().all(majority) || members.iter().any(|member| member.leader.is_some()),
+            has_quorum: (configs.iter().all(majority) && !contents.is_too_old)
+                || members.iter().any(|member| member.leader.is_some()),
             best: members.iter().filter(|member| member.alive).max_by_key(reach).map_or(own.0, |member| member.id),
             members,
         }
@@ -176,6 +177,7 @@ mod tests {
         let nodes: BTreeMap<u64, BasicNode> =
             voters.iter().map(|id| (*id, BasicNode::new(format!("m{id}:7946")))).collect();
         StoreContents {
+            is_too_old: false,
             last: Some(LogId::from(&wire::LogId { term, replica: 1, index })),
             committed,
             applied: committed,

@@ -57,6 +57,11 @@ impl SnapshotReceiver {
         let progress = TransferProgress(&self.notes);
         let (vote, file) = receive(&self.snapshots, chunks, &progress).await?;
         let path = file.path().to_owned();
+        // Raft would stop at an error during the installation, and repeat it at every start.
+        if super::migrate::is_old(&file).is_ok_and(|is_old| is_old) {
+            let _ = std::fs::remove_file(path);
+            return Err(Status::failed_precondition(super::migrate::OldLeader.to_string()));
+        }
         let response = self.node.raft().install_full_snapshot(vote, SnapshotOf::<TypeConfig, _>::from(file)).await;
         // If the snapshot was installed, its file was renamed, and this fails. Otherwise the file is useless.
         let _ = std::fs::remove_file(path);
@@ -138,7 +143,7 @@ pub(super) fn replace_state(
     let adopted = snapshots.adopt(received)?;
     // A scrub must not compare the new records on disk with the old view.
     let result = record_checker.exclusively(|| {
-        let (state, applied) = write_records(disk, &adopted, true)?;
+        let (state, applied) = write_records(disk, &adopted)?;
         feed.replace(applied.index(), Arc::new(state.clone()), applied.removed.clone());
         io::Result::Ok((state, applied))
     })?;
@@ -151,22 +156,15 @@ pub(super) fn finish_interrupted(disk: &Disk, snapshots: &Snapshots) -> io::Resu
     let Some(name) = disk.get(ColumnFamily::StateMeta, INSTALLING)? else { return Ok(()) };
     let name = String::from_utf8(name).map_err(io::Error::other)?;
     tracing::info!("finishing the installation of snapshot {name}");
-    write_records(disk, &snapshots.named(&name)?, false).map(drop)
+    write_records(disk, &snapshots.named(&name)?).map(drop)
 }
 
 /// Replaces all records with a snapshot's contents. The snapshot is read completely and checked before anything is
 /// changed. If the installation is interrupted after that, the marker makes the next start repeat it.
-pub(super) fn write_records(
-    disk: &Disk,
-    file: &SnapshotFile,
-    is_from_leader: bool,
-) -> io::Result<(State, AppliedPosition)> {
+pub(super) fn write_records(disk: &Disk, file: &SnapshotFile) -> io::Result<(State, AppliedPosition)> {
     let mut rows = snapshot::Rows::open(file)?;
     let state = state_of(&mut rows).map_err(io::Error::other)?;
     let applied = rows.finish()?;
-    if is_from_leader && state.needs_migration() {
-        return Err(io::Error::other(super::migrate::OldLeader));
-    }
 
     let mut batch = disk.batch();
     batch.put(ColumnFamily::StateMeta, INSTALLING, file_name(file.path())?.as_bytes());

@@ -4,11 +4,11 @@
 //! under those rules. Only a replica without peers converts them. The others get the result in a snapshot.
 
 use super::disk::Disk;
-use super::snapshot::Snapshots;
+use super::snapshot::{Rows, SnapshotFile, Snapshots};
 use super::{StateMachine, StoreError, log, read_error};
 use crate::raft::types::Entry;
 use openraft::EntryPayload;
-use quorumscale_state::{PREVIOUS_FORMAT, State};
+use quorumscale_state::{PREVIOUS_FORMAT, Row, State};
 use std::io;
 use std::path::Path;
 
@@ -27,8 +27,9 @@ pub(super) fn run(disk: &Disk, snapshots: &Snapshots, machine: &StateMachine, pa
     let first_format = log::entries(disk, 0).find_map(|entry| entry.map(|it| format_of(&it)).transpose());
     let has_old_entries = first_format.transpose().map_err(unread)?.is_some_and(|format| format < PREVIOUS_FORMAT);
     if state.command_format() >= PREVIOUS_FORMAT {
-        // Even a cluster that the previous release created began in format 1.
-        if let Some(last) = applied.last.filter(|_| has_old_entries) {
+        // Even a cluster that the previous release created began in format 1, and a restore began with an old snapshot.
+        let has_old_snapshot = snapshots.current().map_or(Ok(false), |file| is_old(&file)).map_err(unread)?;
+        if let Some(last) = applied.last.filter(|_| has_old_entries || has_old_snapshot) {
             snapshots.write(&state, &applied).and_then(|_| log::purge(disk, last)).map_err(unread)?;
         }
         return Ok(false);
@@ -40,7 +41,8 @@ pub(super) fn run(disk: &Disk, snapshots: &Snapshots, machine: &StateMachine, pa
     let (state, applied) = machine.replay(log::entries(disk, applied.next_index())).map_err(unread)?;
     let Some(last) = applied.last else { return Ok(false) };
     if applied.membership.membership().nodes().nth(1).is_some() {
-        return Err(StoreError::TooOld { path: path.into(), format, term: last.leader_id.term, index: last.index });
+        let (term, leader) = (last.leader_id.term, last.leader_id.node_id);
+        return Err(StoreError::TooOld { path: path.into(), format, term, leader, index: last.index });
     }
     tracing::info!("converting the data from format {format} to format {PREVIOUS_FORMAT}");
     // If the purge is interrupted, the next start repeats it.
@@ -57,11 +59,20 @@ pub fn check_entries(state: &State, entries: &[Entry]) -> Result<(), OldLeader> 
     Ok(())
 }
 
+/// Returns true if a snapshot's records would have to be converted.
+pub(super) fn is_old(snapshot: &SnapshotFile) -> io::Result<bool> {
+    let Some((_, clock)) = Rows::open(snapshot)?.find(|(key, _)| Row::kind(key) == "clock") else { return Ok(false) };
+    Ok(serde_json::from_slice::<Header>(&clock)?.format < PREVIOUS_FORMAT)
+}
+
+/// The part that a proposal and the state's clock have in common.
+#[derive(serde::Deserialize)]
+struct Header {
+    #[serde(default)]
+    format: u32,
+}
+
 fn format_of(entry: &Entry) -> Option<u32> {
-    #[derive(serde::Deserialize)]
-    struct Header {
-        format: u32,
-    }
     let EntryPayload::Normal(logged) = &entry.payload else { return None };
     serde_json::from_slice::<Header>(&logged.0).ok().map(|header| header.format)
 }

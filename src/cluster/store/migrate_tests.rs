@@ -1,13 +1,16 @@
 //! Starts from the data directories of earlier releases, with log entries that they had not applied yet.
 
+use super::migrate::is_old;
 use super::{OfflineStore, Store, check_entries, log};
 use crate::raft::types::{Entry, LoggedProposal, Membership};
 use crate::recover::{Recovery, Survivors};
-use crate::tests::{TestReplicas, golden};
+use crate::tests::{TestReplicas, create, golden};
 use crate::wire;
 use openraft::storage::{RaftLogStorageExt, RaftStateMachine};
 use openraft::{BasicNode, EntryPayload};
-use quorumscale_state::{ReplicaId, State};
+use quorumscale_state::{
+    COMMAND_FORMAT, Command, PREVIOUS_FORMAT, Replica, ReplicaId, SettingsEdit, State, StoredValue,
+};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -25,17 +28,22 @@ fn command(term: u64, index: u64, format: u32, command: serde_json::Value) -> En
     entry(term, index, EntryPayload::Normal(LoggedProposal(proposal.to_string().into_bytes().into())))
 }
 
-/// Gives replica 1 a release's data, whose log then ends in a new user, a policy and a command that is refused.
-async fn with_unapplied_entries(release: &str, members: u64) -> TestReplicas {
+fn with_data_of(release: &str) -> TestReplicas {
     let (replicas, fixture) = (TestReplicas::new(1, 3), golden::root().join(release).join("replica"));
     golden::copy(&fixture.join("data"), &replicas.data_dir(1));
     std::fs::copy(fixture.join("secret"), replicas.secret_path()).unwrap();
+    replicas
+}
+
+/// Gives replica 1 a release's data, whose log then ends in a new user, a policy and a command that is refused.
+async fn with_unapplied_entries(release: &str, voters: u64, members: u64) -> TestReplicas {
+    let replicas = with_data_of(release);
     let (store, machine, _) = Store::open(&replicas.data_dir(1), ONE).unwrap();
     let last = log::entries(&store.disk, 0).last().unwrap().unwrap().log_id;
     let (term, index) = (last.leader_id.term, last.index);
     let user = |name| json!({"CreateUser": {"name": name, "display_name": "", "email": "", "profile_pic_url": ""}});
     let nodes: BTreeMap<_, _> = (1..=members).map(|id| (id, BasicNode::new(replicas.address(id)))).collect();
-    let membership = Membership::new(vec![nodes.keys().copied().collect()], nodes).unwrap();
+    let membership = Membership::new(vec![(1..=voters).collect()], nodes).unwrap();
     let entries = [
         command(term, index + 1, 1, user("last")),
         command(term, index + 2, 1, json!({"SetPolicy": {"text": "{}", "author": "root", "expected_version": null}})),
@@ -65,14 +73,15 @@ async fn check_converted(mut replicas: TestReplicas, new: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn single_server_converts_its_data_and_its_unapplied_entries() {
     for release in OLD_RELEASES {
-        check_converted(with_unapplied_entries(release, 1).await, 2).await;
+        check_converted(with_unapplied_entries(release, 1, 1).await, 2).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn old_cluster_is_left_unchanged_and_can_be_recovered() {
-    for release in OLD_RELEASES {
-        let replicas = with_unapplied_entries(release, 2).await;
+    // With one voter, the other member is a learner.
+    for (release, voters) in OLD_RELEASES.into_iter().zip([2, 1, 2, 1]) {
+        let replicas = with_unapplied_entries(release, voters, 2).await;
         let stored = async || {
             let store = OfflineStore::open(&replicas.data_dir(1), ONE).unwrap();
             let (view, (contents, _)) = (store.feed().view(), store.read().await.unwrap());
@@ -81,7 +90,7 @@ async fn old_cluster_is_left_unchanged_and_can_be_recovered() {
         };
         let before = stored().await;
         let refusal = replicas.try_start(replicas.options(1)).await.err().unwrap().to_string();
-        let position = format!("term {}, at entry {}", before.1.leader_id.term, before.1.index);
+        let position = format!("term {}, leader 1, entry {}", before.1.leader_id.term, before.1.index);
         assert!(refusal.contains("cluster recover") && refusal.ends_with(&position), "{refusal}");
         assert_eq!(stored().await, before);
 
@@ -117,4 +126,60 @@ async fn log_that_begins_in_an_old_format_is_replaced_by_a_snapshot() {
     assert_eq!((kept, store.snapshots().current().unwrap().applied().index()), (vec![3], 2));
     drop(machine);
     store.close();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_snapshot_is_replaced_even_if_the_log_is_new() {
+    let replicas = with_data_of("0.4.0");
+    let (store, mut machine, _) = Store::open(&replicas.data_dir(1), ONE).unwrap();
+    let (state, applied) = machine.contents();
+    assert!(is_old(&store.snapshots().write(&state, &applied).unwrap()).unwrap());
+    let last = log::entries(&store.disk, 0).last().unwrap().unwrap().log_id;
+    assert_eq!(Some(last), applied.last);
+    log::purge(&store.disk, last).unwrap();
+    let tick = command(last.leader_id.term, last.index + 1, 12, json!("Tick"));
+    store.log().blocking_append([tick.clone()]).await.unwrap();
+    machine.apply(futures::stream::iter([Ok((tick, None))])).await.unwrap();
+    drop(machine);
+    store.close();
+
+    let syncs = crate::health::disk_latency::SyncLatency::new(Default::default());
+    let (store, machine, _) = Store::open_watched(&replicas.data_dir(1), ONE, syncs).unwrap();
+    assert!(!is_old(&store.snapshots().current().unwrap()).unwrap());
+    drop(machine);
+    store.close();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn format_changes_once_every_member_is_upgraded_and_nothing_holds_it() {
+    let mut replicas = with_data_of("0.5.0");
+    replicas.start_all(&[1, 2]).await;
+    replicas.at(1).add(ReplicaId(2), replicas.address(2)).await.unwrap();
+    let mut users = 0;
+    let mut format_after = async |command: Option<Command>| {
+        if let Some(command) = command {
+            replicas.at(1).write(command).await.unwrap();
+        }
+        users += 1;
+        create(replicas.at(1), &format!("new{users}")).await;
+        replicas.at(1).view().command_format()
+    };
+    let starts = |id, command_format| {
+        let record = quorumscale_state::testing::replica(id, replicas.at(id).incarnation());
+        Some(Command::ReplicaUp(Replica { command_format, ..record }))
+    };
+    let hold = |value: Option<&str>| {
+        let values = [("upgrade.hold_format".to_owned(), value.map(|it| StoredValue::Text(it.into())))].into();
+        let version = replicas.at(1).view().settings_version();
+        Some(Command::EditSettings {
+            edit: SettingsEdit { version, values, core: None, removed_nameservers: Vec::new() },
+        })
+    };
+    assert_eq!(format_after(None).await, PREVIOUS_FORMAT, "no replica has reported its release");
+    assert_eq!(format_after(starts(1, COMMAND_FORMAT)).await, PREVIOUS_FORMAT, "replica 2 has not reported");
+    assert_eq!(format_after(starts(2, PREVIOUS_FORMAT)).await, PREVIOUS_FORMAT, "replica 2 is old");
+    assert_eq!(format_after(hold(Some("true"))).await, PREVIOUS_FORMAT);
+    assert_eq!(format_after(starts(2, COMMAND_FORMAT)).await, PREVIOUS_FORMAT, "the format is held");
+    assert_eq!(format_after(hold(None)).await, COMMAND_FORMAT);
+    replicas.stop_all().await;
 }

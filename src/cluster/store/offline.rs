@@ -35,6 +35,8 @@ pub struct StoreContents {
     /// The membership of the newest entry, committed or not.
     pub membership: Membership,
     pub removed: BTreeSet<ReplicaId>,
+    /// Whether the data is too old for this release to start with it in a cluster.
+    pub is_too_old: bool,
 }
 
 /// The content of a new store.
@@ -69,7 +71,7 @@ impl OfflineStore {
 
     async fn read_all(&self) -> io::Result<(StoreContents, State)> {
         let mut log = self.store.log();
-        let (_, applied) = self.machine.contents();
+        let (stored, applied) = self.machine.contents();
         let committed = log.read_committed().await?.map_or(0, |id| id.index).max(applied.index());
         let at = applied.index();
         let mut reader = log.get_log_reader().await;
@@ -82,6 +84,7 @@ impl OfflineStore {
             term: term.max(applied.last.map_or(0, |id| id.leader_id.term)),
             membership: applied.membership.membership().clone(),
             removed: applied.removed,
+            is_too_old: stored.needs_migration() && applied.membership.membership().nodes().nth(1).is_some(),
         };
         Ok((contents, state))
     }

@@ -139,7 +139,7 @@ impl StateMachine {
 
     /// Replaces all records on disk. Raft must not be running.
     pub fn reset(&self, state: &State, applied: &AppliedPosition) -> io::Result<()> {
-        install::write_records(&self.disk, &self.snapshots.write(state, applied)?, false).map(drop)
+        install::write_records(&self.disk, &self.snapshots.write(state, applied)?).map(drop)
     }
 
     /// Undoes the command at the end of `batch`, which has panicked, and waits for the decision to skip it.

@@ -72,13 +72,14 @@ pub enum StoreError {
     /// The replica belongs to a cluster that is too old for a rolling upgrade.
     #[error(
         "the data in {path} has format {format}, but a rolling upgrade starts from format 12, which 0.5.0 writes. \
-         Nothing was changed, so the earlier release still starts. Either finish the upgrade to 0.5.0 first (with \
-         \"quorumscale cluster upgrade finish\" if the format is held), or upgrade with a short outage: stop all \
-         replicas and start this release once on each, run \"quorumscale cluster recover\" on the one whose log ends \
-         in the highest term and then the highest entry, and add the others again. This replica's log ends in term \
-         {term}, at entry {index}"
+         Nothing was changed, so the earlier release still starts. If another replica of this cluster starts with this \
+         release, replace this one with a new replica. Otherwise, either finish the upgrade to \
+         0.5.0 first (with \"quorumscale cluster upgrade finish\" if the format is held), or upgrade with a short \
+         outage: stop all replicas and start this release once on each, run \"quorumscale cluster recover\" on the one \
+         with the highest term, then the highest leader, then the highest entry, and add the others again. This \
+         replica's log ends at term {term}, leader {leader}, entry {index}"
     )]
-    TooOld { path: PathBuf, format: u32, term: u64, index: u64 },
+    TooOld { path: PathBuf, format: u32, term: u64, leader: u64, index: u64 },
     /// The data belongs to another replica.
     #[error(
         "the data in {path} belongs to replica {found}, but cluster.id is {configured}: correct cluster.id or data_dir"

@@ -49,10 +49,10 @@ impl ReleaseGate {
     }
 
     /// Returns true while an admin keeps the cluster in the previous format. A hold in this replica's file only shows in
-    /// its record, so an outdated record counts as one.
+    /// its record, so an outdated or missing record counts as one.
     fn is_held_back(&self, view: &State) -> bool {
         view.setting_text("upgrade.hold_format").is_some_and(|it| it == "true")
-            || view.replica(self.node.id()).is_some_and(|own| own.command_format < COMMAND_FORMAT)
+            || view.replica(self.node.id()).is_none_or(|own| own.command_format < COMMAND_FORMAT)
     }
 
     /// Returns another member that has not reported this release's format. Each replica does so at startup.
