@@ -118,6 +118,7 @@ pub fn yaml(text: &str) -> Result<ParsedMap, ParseError> {
     let options = serde_saphyr::options! {
         strict_booleans: true,
         with_snippet: false,
+        emit_comments: false,
         // Aliases count each time that they are used.
         budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
     };

@@ -140,6 +140,7 @@ fn yaml(text: &str) -> Result<Value, RecordError> {
     let options = serde_saphyr::options! {
         strict_booleans: true,
         with_snippet: false,
+        emit_comments: false,
         budget: serde_saphyr::budget! { max_total_scalar_bytes: 2 * MAX_FILE as usize },
     };
     serde_saphyr::from_str_with_options(text, options)
@@ -277,6 +278,13 @@ mod tests {
     fn allows_comments_and_trailing_commas() {
         let text = "// Services\n[{\"name\": \"a\", \"type\": \"A\", \"value\": \"10.0.0.1\",},]";
         assert_eq!(parse_extra_records(text).unwrap(), parse_extra_records(&file("10.0.0.1")).unwrap());
+    }
+
+    #[test]
+    fn allows_long_comments_in_yaml() {
+        let text =
+            format!("- name: a.example.com\n  type: A\n  value:\n{}    192.0.2.1\n", "    # A comment.\n".repeat(100));
+        assert_eq!(parse_extra_records(&text).unwrap().len(), 1);
     }
 
     #[test]

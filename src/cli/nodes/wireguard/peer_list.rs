@@ -36,7 +36,7 @@ pub(super) fn parse(text: &str) -> Result<Value, ListError> {
         Err(error) => error,
     };
     // Without strict booleans, Norway's country code would be false.
-    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
+    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false, emit_comments: false };
     serde_saphyr::from_str_with_options(text, options).map_err(|error| match error.location() {
         _ if text.trim_start().starts_with(['{', '[']) => ListError::Syntax {
             line: json_error.line_display() as u64,
