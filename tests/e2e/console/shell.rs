@@ -118,6 +118,7 @@ async fn search_opens_results(browser: &Chromium) {
         ("ledger", "#/services/svc:ledger"),
         ("oncall", "#/users/1"),
         ("devices.approval", "#/settings/devices.approval"),
+        ("dns.search_domains", "#/network/advanced/dns.search_domains"),
         ("sso", "#/settings/oidc.issuer"),
         ("invite", "#/users"),
         ("derp", "#/network"),

@@ -149,7 +149,7 @@ async function listSettings() {
     title: setting.key === "oidc.issuer" ? "Single sign-on (SSO)" : wording(setting).label,
     keywords: `${setting.label ?? ""} ${setting.help ?? ""}`.toLowerCase(),
     detail: setting.key,
-    href: href(`settings/${setting.key}`),
+    href: settingHref(setting.key),
   }));
 }
 
