@@ -202,8 +202,8 @@ unix_socket: quorumscale-data/quorumscale.sock
     # The file with the number of replicas, from 1 to 9. Changes take effect without a restart.
     # Default: none.
     #replicas_path: replicas
-    # The time until which pod 0 creates a new cluster if all pods are empty. Afterward, it waits
-    # for a backup or for "cluster bootstrap". Default: none.
+    # The time, such as 2030-01-02T03:04:05Z, until which pod 0 creates a new cluster if all pods
+    # are empty. Afterward, it waits for a backup or for "cluster bootstrap". Default: none.
     #bootstrap_until: 2030-01-02T03:04:05Z
   # The file with the shared secret that replicas use to authenticate each other. Create it with
   # "quorumscale generate secret". Default: data_dir/secret.
@@ -355,8 +355,8 @@ unix_socket: quorumscale-data/quorumscale.sock
   # it changes. Default: none.
   #extra_records_path: extra-records.json
   #authoritative:
-    # The UDP and TCP address on which this replica serves the base domain as an authoritative name
-    # server, or a list of addresses. Default: none.
+    # The IP:PORT on which this replica serves the base domain as an authoritative name server over
+    # UDP and TCP, or a list of them. Default: none.
     #listen_addr: [198.51.100.1:53]
     # The resolvers used to check the delegation of the base domain. Default: the system's
     # resolvers.

@@ -42,7 +42,7 @@ use quorumscale_cluster::journal::Journal;
 use quorumscale_cluster::tailnets::OpenTailnets;
 use quorumscale_config::{Config, PolicySource, Tls, key};
 use quorumscale_controllers::event_recorder;
-pub use quorumscale_controllers::leader_tasks;
+use quorumscale_controllers::leader_tasks;
 use quorumscale_controllers::sharing::Sharing;
 use quorumscale_diagnostics::gauges;
 use quorumscale_diagnostics::metrics;
@@ -54,7 +54,7 @@ use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
-pub use routers::console as console_router;
+
 use routers::{Components, Routers};
 pub use sockets::check_listeners;
 pub use startup_files::check as check_files;

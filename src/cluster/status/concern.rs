@@ -49,8 +49,7 @@ pub enum Concern {
     /// Offline alerts or the cleanup of absent nodes cannot do what their settings ask for.
     OfflineNodes,
     OidcRefresh,
-    /// A note from a program that embeds this crate.
-    Other,
+
     OtherSecret,
     Outside,
     PlainHttp,

@@ -6,8 +6,7 @@ use quorumscale_state::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// At most one note for each concern. Only [`Concern::Other`] has topics.
-type Texts = BTreeMap<(Concern, &'static str), String>;
+type Texts = BTreeMap<Concern, String>;
 
 /// The notes of one tailnet.
 #[derive(Default)]
@@ -19,23 +18,19 @@ pub struct Notes {
 impl Notes {
     /// Sets the note for a concern, or removes it with `None`. Returns true if that is a change.
     pub fn set(&self, concern: Concern, note: Option<String>) -> bool {
-        self.set_topic((concern, ""), note)
-    }
-
-    fn set_topic(&self, key: (Concern, &'static str), note: Option<String>) -> bool {
         let before = match &note {
-            Some(note) => self.texts().insert(key, note.clone()),
-            None => self.texts().remove(&key),
+            Some(note) => self.texts().insert(concern, note.clone()),
+            None => self.texts().remove(&concern),
         };
         before != note
     }
 
     pub fn get(&self, concern: Concern) -> Option<String> {
-        self.texts().get(&(concern, "")).cloned()
+        self.texts().get(&concern).cloned()
     }
 
     pub fn all(&self) -> impl Iterator<Item = (Concern, String)> + use<> {
-        self.texts().clone().into_iter().map(|((concern, _), text)| (concern, text))
+        self.texts().clone().into_iter()
     }
 
     pub fn placed(&self, placement: Placement) -> impl Iterator<Item = (Concern, String)> + use<> {
@@ -48,18 +43,10 @@ impl Notes {
 }
 
 impl Cluster {
-    /// Sets a note that `cluster status` shows for this replica, or removes it with `None`. Each
-    /// topic (`about`) has one note.
-    pub fn set_note(&self, about: &'static str, note: Option<String>) {
-        self.notes().set_topic((Concern::Other, about), note);
-    }
-
     fn notes(&self) -> &Notes {
         self.scope.as_ref().map_or(&self.replica.notes, |scope| &scope.notes)
     }
-}
 
-impl Cluster {
     /// Reports a problem and its remedy in `cluster status` and the metrics, or clears it with `None`.
     pub fn report(&self, concern: Concern, text: Option<String>) {
         self.notes().set(concern, text);

@@ -208,8 +208,8 @@ declare! {
         "The file with the number of replicas, from 1 to 9. Changes take effect without a restart.",
         example("replicas");
     CLUSTER_STATEFUL_SET_BOOTSTRAP_UNTIL: Text = "cluster.stateful_set.bootstrap_until", Unset,
-        "The time until which pod 0 creates a new cluster if all pods are empty. Afterward, it waits for a backup or \
-         for \"cluster bootstrap\".",
+        "The time, such as 2030-01-02T03:04:05Z, until which pod 0 creates a new cluster if all pods are empty. \
+         Afterward, it waits for a backup or for \"cluster bootstrap\".",
         example("2030-01-02T03:04:05Z");
     CLUSTER_SECRET_PATH: Path = "cluster.secret_path", Derived("data_dir/secret"),
         "The file with the shared secret that replicas use to authenticate each other. Create it with \"quorumscale \
@@ -317,8 +317,8 @@ declare! {
         "A JSON or YAML file of DNS records, as an alternative to dns.extra_records. It is reloaded when it changes.",
         example("extra-records.json"), in_headscale();
     DNS_AUTHORITATIVE_LISTEN_ADDR: List = "dns.authoritative.listen_addr", Unset,
-        "The UDP and TCP address on which this replica serves the base domain as an authoritative name server, or a \
-         list of addresses.",
+        "The IP:PORT on which this replica serves the base domain as an authoritative name server over UDP and TCP, or \
+         a list of them.",
         example("198.51.100.1:53");
     DNS_AUTHORITATIVE_RESOLVERS: List = "dns.authoritative.resolvers", Derived("the system's resolvers"),
         "The resolvers used to check the delegation of the base domain.",

@@ -64,22 +64,15 @@ impl<'a> AdminActions<'a> {
         }
     }
 
-    /// Records an operation that may proceed only if it is audited. Falls back to the server log if some replicas run a
-    /// release that has no audit log.
+    /// Records an operation that may proceed only if it is audited.
     pub async fn record_or_fail(
         options: &Options,
         ctx: &WriteContext,
         node: Option<NodeId>,
         admin_action: AdminAction,
     ) -> Result<(), OperationError> {
-        match write(options, ctx, node, admin_action.clone()).await {
-            Ok(()) => Ok(()),
-            Err(error @ WriteError::Unavailable(Unavailable::Mixed { .. })) => {
-                log(ctx, &admin_action, &error);
-                Ok(())
-            }
-            Err(error) => Err(OperationError::write("writing to the audit log", error)),
-        }
+        let written = write(options, ctx, node, admin_action).await;
+        written.map_err(|error| OperationError::write("writing to the audit log", error))
     }
 
     fn stage(&self, stage: &str, note: &str) -> (Arc<Options>, AdminAction) {

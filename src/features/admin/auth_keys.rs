@@ -4,7 +4,6 @@ use crate::auth::{self, Principal, members};
 use crate::error::{OperationError, unexpected};
 use crate::{Options, write};
 use quorumscale_cluster::WriteContext;
-use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_operations::secret::{Lifetime, NewKey};
 use quorumscale_state::{
     AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId,
@@ -71,31 +70,27 @@ pub async fn create(
     let is_plain = matches!((principal, new.user), (Principal::Operator(_), KeyUser::Named(_)));
     let view =
         options.cluster.view_for_write(|view| is_plain && new.ownership(view, principal, action).is_ok()).await?;
-    let (owner, mut creator) = new.ownership(&view, principal, action)?;
+    let (owner, creator) = new.ownership(&view, principal, action)?;
     if principal.member().is_some() {
         new.check_for_member(auth::now(&options.cluster, &view))?;
     } else if !new.tags.is_empty() {
         principal.check_tag_assignment(&options.policies.in_force(&view), &new.tags)?;
     }
     let disposable = !new.reusable && matches!(principal, Principal::OauthClient(_));
-    loop {
-        let command = |key: &NewKey| Command::CreatePreAuthKey {
-            prefix: key.prefix.clone(),
-            hash: key.hash(),
-            owner: owner.clone(),
-            reusable: new.reusable,
-            ephemeral: new.ephemeral,
-            expiration: Some(new.expiry.time(key)),
-            note: KeyNote { creator, description: new.description.clone(), disposable },
-            preapproved: new.preapproved,
-        };
-        match NewKey::create(&options.cluster, KEY_START, ctx.clone(), command).await {
-            // During a rolling upgrade, omit the creator rather than fail the request.
-            Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if creator.is_some() => creator = None,
-            Ok((key, Done::PreAuthKey(created))) => return Ok((key, created)),
-            Ok((_, other)) => return Err(unexpected(action, &other)),
-            Err(error) => return Err(OperationError::write(action, error)),
-        }
+    let command = |key: &NewKey| Command::CreatePreAuthKey {
+        prefix: key.prefix.clone(),
+        hash: key.hash(),
+        owner: owner.clone(),
+        reusable: new.reusable,
+        ephemeral: new.ephemeral,
+        expiration: Some(new.expiry.time(key)),
+        note: KeyNote { creator, description: new.description.clone(), disposable },
+        preapproved: new.preapproved,
+    };
+    match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
+        Ok((key, Done::PreAuthKey(created))) => Ok((key, created)),
+        Ok((_, other)) => Err(unexpected(action, &other)),
+        Err(error) => Err(OperationError::write(action, error)),
     }
 }
 

@@ -19,7 +19,7 @@
 //! marked router is still pinged after it loses its standby.
 
 use futures::future::join_all;
-use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_cluster::Cluster;
 use quorumscale_config::RouterProbing;
 use quorumscale_netmap::Hub;
 use quorumscale_state::{Command, NodeId, Probe, SessionId, State};
@@ -101,13 +101,8 @@ async fn report(cluster: &Cluster, probes: Vec<Probe>) {
             }
         }
     }
-    match cluster.write(Command::Probed(probes)).await {
-        Ok(_) => {}
-        // The command has to wait until all replicas are upgraded, which `cluster status` reports.
-        Err(WriteError::Unavailable(error @ Unavailable::Mixed { .. })) => {
-            tracing::debug!(%error, "probe results are not recorded until all replicas are upgraded")
-        }
-        // The write is retried after the next round of probes.
-        Err(error) => tracing::warn!(%error, "failed to record probe results"),
+    // The write is retried after the next round of probes.
+    if let Err(error) = cluster.write(Command::Probed(probes)).await {
+        tracing::warn!(%error, "failed to record probe results");
     }
 }

@@ -50,11 +50,6 @@ pub struct SshApproval {
 }
 
 impl State {
-    /// Returns the SSH checks, including decided ones that have not been deleted yet.
-    pub fn ssh_checks(&self) -> impl Iterator<Item = &Arc<SshCheck>> + '_ {
-        self.tables.ssh_checks.values()
-    }
-
     pub fn ssh_check(&self, id: &AuthId) -> Option<&Arc<SshCheck>> {
         self.tables.ssh_checks.get(id)
     }

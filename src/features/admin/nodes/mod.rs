@@ -10,7 +10,7 @@ use crate::error::OperationError;
 use crate::error_text::few;
 use ipnet::IpNet;
 use quorumscale_cluster::WriteContext;
-use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_cluster::WriteError;
 use quorumscale_state::{Command, Expiry, Node, NodeId, Refused, State as View, Tag, Time, UserId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -152,21 +152,7 @@ pub async fn approve_routes(
     id: NodeId,
     routes: BTreeSet<IpNet>,
 ) -> Result<(), OperationError> {
-    const ACTION: &str = "approving routes";
-    let command = Command::DecideRoutes { id, routes: routes.clone(), approve: true };
-    match options.cluster.submit(ctx.clone(), command).await {
-        Ok(_) => Ok(()),
-        // Approvals must keep working during a rolling upgrade, when only the whole set can be replaced.
-        Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {
-            let view = options.cluster.linearizable().await?;
-            let node =
-                view.node(id).ok_or_else(|| OperationError::write_node(ACTION, id, Refused::NodeNotFound.into()))?;
-            node.check_advertised(&routes).map_err(|refused| OperationError::refused(ACTION, &refused))?;
-            let routes = &node.approved_routes | &routes;
-            apply(options, ctx, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
-        }
-        Err(error) => Err(OperationError::write_node(ACTION, id, error)),
-    }
+    apply(options, ctx, "approving routes", id, Command::DecideRoutes { id, routes, approve: true }).await
 }
 
 pub async fn reject_routes(

@@ -48,7 +48,7 @@ use super::seal::{LoginAttempt, StateSealer};
 use super::{DiscoveredProvider, Oidc, excerpt, user_access};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use quorumscale_cluster::{Cluster, Unavailable, WriteContext, WriteError};
+use quorumscale_cluster::{Cluster, WriteContext, WriteError};
 use quorumscale_config::Pkce;
 use quorumscale_limits::SourceNetwork;
 use quorumscale_operations::login::Approval;
@@ -396,11 +396,7 @@ impl Oidc {
         ip: IpAddr,
     ) -> Result<(), WriteError> {
         let command = Command::SetUserAccess { user: user.id, access, token, used_token };
-        match write(&self.environment.cluster, &user.provider_id, ip, command).await {
-            // During a rolling upgrade, users log in without groups.
-            Ok(_) | Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => Ok(()),
-            Err(error) => Err(error),
-        }
+        write(&self.environment.cluster, &user.provider_id, ip, command).await.map(drop)
     }
 
     /// Creates a console session and returns its cookie.

@@ -50,7 +50,7 @@ impl Node {
     }
 
     /// Checks that the node advertises all of these routes. Either exit route stands for both.
-    pub fn check_advertised(&self, routes: &BTreeSet<IpNet>) -> Result<(), Refused> {
+    pub(crate) fn check_advertised(&self, routes: &BTreeSet<IpNet>) -> Result<(), Refused> {
         let advertised = routes::normalize(&self.hostinfo.routable_ips);
         let Some(route) = routes.difference(&advertised).next() else { return Ok(()) };
         Err(NodeConflict::NotAdvertised { node: self.given_name.to_string(), route: *route, id: self.id }.into())
