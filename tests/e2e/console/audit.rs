@@ -18,7 +18,7 @@ fn collect_actions(path: &Path, actions: &mut BTreeSet<String>) {
         collect_actions(&entry.expect("an entry").path(), actions);
     }
     let source = std::fs::read_to_string(path).unwrap_or_default();
-    if ["AuditEvent", "AdminAction", "admin_action(", "audited(", "Records(&["]
+    if ["AuditEvent", "AdminAction", "admin_action(", "audited(", "Records(&[", "record_event("]
         .iter()
         .any(|marker| source.contains(marker))
     {
@@ -187,6 +187,7 @@ async fn entries_without_values_are_shown_as_stored(browser: &Chromium) {
         ("node.owner", "node 7 (web)", "now of user 2 (bo); before of tag:a", "changed the owner of node 7 (web)"),
         ("settings.set", "dns.magic_dns, node.expiry", "now true, 1d", "changed dns.magic_dns, node.expiry"),
         ("user.rename", "user 1 (<b>{1})", "now {actor}", "renamed the user user 1 (<b>{1})"),
+        ("replica.remove", "replica 2", "failed: no quorum", "asked to remove replica 2 from the cluster"),
         ("node.teleport", "node 7 (web)", "far", "performed node.teleport on node 7 (web)"),
     ] {
         let record = json!({"by": by, "from": "::1", "action": action, "subject": subject, "detail": detail});

@@ -22,6 +22,7 @@ export const PHRASES = {
   "backup.take": "{actor} downloaded a backup",
   "cluster.import": "{actor} imported {subject}",
   "cluster.restore": "{actor} was restored from {subject}",
+  "cluster.upgrade.refused": "The upgrade could not apply {subject}",
   "console.link": "{actor} created a sign-in link for {subject}",
   "console.signin": "{subject} signed in to the console",
   "console.signout": "{actor} closed a console session of {subject}",

@@ -149,7 +149,8 @@ function sentenceFor({ action, values = {} }) {
 export function wordingOf(record) {
   const { action, detail, values } = record;
   const general = { template: "{phrase}", note: detail };
-  if (!values) return general;
+  // Only the detail tells whether such an operation succeeded.
+  if (!values) return STAGED[action] ? { ...general, template: `{actor} asked to ${STAGED[action]}` } : general;
   const template = sentenceFor(record);
   const remarks = Object.entries(REMARKS).flatMap(([name, remark]) => (name in values ? [remark] : []));
   return RULES[action]?.(record) ?? (template ? { template, remark: remarks.join(", ") } : general);
