@@ -29,7 +29,7 @@ fn command(term: u64, index: u64, format: u32, command: serde_json::Value) -> En
 }
 
 fn with_data_of(release: &str) -> TestReplicas {
-    let (replicas, fixture) = (TestReplicas::new(1, 3), golden::root().join(release).join("replica"));
+    let (replicas, fixture) = (TestReplicas::new(3, 1), golden::root().join(release).join("replica"));
     golden::copy(&fixture.join("data"), &replicas.data_dir(1));
     std::fs::copy(fixture.join("secret"), replicas.secret_path()).unwrap();
     replicas
@@ -182,4 +182,12 @@ async fn format_changes_once_every_member_is_upgraded_and_nothing_holds_it() {
     assert_eq!(format_after(starts(2, COMMAND_FORMAT)).await, PREVIOUS_FORMAT, "the format is held");
     assert_eq!(format_after(hold(None)).await, COMMAND_FORMAT);
     replicas.stop_all().await;
+}
+
+#[test]
+fn snapshots_before_the_previous_release_are_old() {
+    for release in OLD_RELEASES.into_iter().chain([env!("CARGO_PKG_VERSION")]) {
+        let snapshot = super::SnapshotFile::open(&golden::root().join(release).join("snapshot.bin")).unwrap();
+        assert_eq!(is_old(&snapshot).unwrap(), OLD_RELEASES.contains(&release), "{release}");
+    }
 }

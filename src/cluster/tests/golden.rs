@@ -324,7 +324,7 @@ fn snapshot_of(log: &[Proposal]) -> Vec<u8> {
 }
 
 #[test]
-fn snapshots_are_readable_but_old_ones_are_not_installed() {
+fn old_snapshot_installs() {
     if writes() {
         return;
     }
@@ -342,14 +342,8 @@ fn snapshots_are_readable_but_old_ones_are_not_installed() {
         };
         let stored = stored_state(&version);
         assert_eq!(State::load(crate::store::SnapshotRows::open(&file).unwrap()).unwrap().hash(), stored.hash());
-        let installed = runtime.block_on(machine.install_snapshot(&meta, file));
-        if stored.needs_migration() {
-            assert!(installed.unwrap_err().to_string().contains("upgrade the cluster's other replicas first"));
-            assert_eq!(feed.view().index(), 0);
-        } else {
-            installed.unwrap();
-            assert_eq!(feed.view().hash(), stored.hash());
-        }
+        runtime.block_on(machine.install_snapshot(&meta, file)).unwrap();
+        assert_eq!(feed.view().hash(), stored.hash());
         drop(machine);
         store.close();
     }

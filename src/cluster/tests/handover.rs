@@ -237,10 +237,12 @@ async fn reused_address_is_not_the_removed_replica() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_cluster_begins_in_the_current_format() {
-    let mut replicas = TestReplicas::new(3, 3);
-    replicas.start_all(&[1, 2]).await;
+    let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
-    assert!(replicas.at(1).view().has_current_rules(), "a member that never started must not hold back any rule");
+    assert!(
+        replicas.at(1).view().has_current_rules(),
+        "a member that has not reported its release must not hold back any rule"
+    );
     let refusal = write::release_gate::ReleaseGate::new(&running(&replicas, 1).node)
         .check_release(ReplicaId(4), "0.5.0", 12)
         .unwrap_err()

@@ -25,7 +25,9 @@ pub fn messages() -> Vec<Sample> {
         configs: vec![membership::Config { voters: vec![1, 2] }, membership::Config { voters: vec![1, 2, 3] }],
         members: vec![member(1), member(2), member(3)],
     };
-    let command = serde_json::to_vec(&log()[3]).unwrap();
+    // The payload is opaque, and stays as in the first release's files.
+    let origin = Some(quorumscale_state::Origin::new("root on replica 1", "socket of replica 1"));
+    let command = quorumscale_state::Proposal { format: 3, origin, ..log().remove(3) }.encode();
     let entry = |index, kind: entry::Kind, payload| Entry { id: Some(id(index)), kind: kind.into(), payload };
     let entries = || {
         vec![
