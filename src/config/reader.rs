@@ -330,8 +330,8 @@ impl Reader {
         self.env.get(name)
     }
 
-    /// Turns the problems that `read` finds into warnings for a file, and returns `None` if there are any. For keys that
-    /// an earlier release ignored, so that its files keep loading.
+    /// Turns the problems that `read` finds into warnings for a file, and returns `None` if there are any. For keys
+    /// that an earlier release ignored, so that its files keep loading.
     pub(super) fn leniently<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         let (known, value) = (self.problems.len(), read(self));
         let problems = self.problems.split_off(known);

@@ -125,7 +125,8 @@ async fn rolling_upgrade_of_one_server_is_held_by_its_configuration() {
     assert!(cluster.cli(1, "users list").contains("bob"));
 }
 
-/// A cluster that 0.5.0 created has entries of older formats at the start of its log, which a new replica must not replay.
+/// A cluster that 0.5.0 created has entries of older formats at the start of its log, which a new replica must not
+/// replay.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_gives_new_replicas_a_snapshot() {

@@ -1,4 +1,4 @@
-//! Reads the cluster's status, and decides what it means for writes.
+//! Reads the cluster's status, and determines whether writes can succeed.
 
 use crate::cli::client::Client;
 use crate::cli::error::Error;

@@ -1,4 +1,4 @@
-//! What the server reports about one node, and its form in piped output and JSON.
+//! A node's details from the server, and their form in piped output and JSON.
 
 use super::wireguard::PeerSettings;
 use super::{attributes, health, show};

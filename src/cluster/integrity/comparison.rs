@@ -17,7 +17,7 @@ use std::time::Duration;
 ///
 /// All releases have the same format, so that a cluster can be compared during an upgrade. A field
 /// that a later release adds to a record is not in the record's bytes until it is set, and only
-/// commands that all members know set it (see [`Command::format`](quorumscale_state::Command::format)).
+/// commands that all members know set it (see [`quorumscale_state::previous_release`]).
 /// So at each log index, all members have the bytes that the oldest release writes. A release that
 /// has to write other bytes for the same record needs another number here, and is only compared
 /// with replicas of the same format.

@@ -402,7 +402,8 @@ async fn committed<T>(change: impl Future<Output = Written<T>>) -> Result<Result
     match tokio::time::timeout(COMMIT_TIMEOUT, change).await {
         Ok(Ok(response)) => Ok(Ok(response)),
         Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to)))) => Ok(Err(to.leader_id.map(ReplicaId))),
-        // A new leader is not ready until its first entry is committed, so the caller retries as it does in an election.
+        // A new leader is not ready until its first entry is committed, so the caller retries as it does in an
+        // election.
         Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(
             ChangeMembershipError::UncommittedLeaderLog(_),
         )))) => Ok(Err(None)),

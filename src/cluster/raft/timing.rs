@@ -87,8 +87,9 @@ impl Timing {
         3 * self.round_trip
     }
 
-    /// Returns true if a leader sends heartbeats although no quorum has acknowledged any for `silence`. After its lease,
-    /// it alternates between pausing and sending, so that followers can replace a leader that sends but cannot receive.
+    /// Returns true if a leader sends heartbeats although no quorum has acknowledged any for `silence`. After its
+    /// lease, it alternates between pausing and sending, so that followers can replace a leader that sends but cannot
+    /// receive.
     pub fn sends_heartbeats(&self, silence: Duration) -> bool {
         // The last heartbeat may still be queued behind one that has to time out first.
         let queued = response_timeout(self.round_trip);

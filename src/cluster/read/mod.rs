@@ -155,8 +155,8 @@ impl Reader {
     }
 
     async fn applied_up_to(&self, id: LogId, deadline: Instant) -> Result<(), ()> {
-        // An earlier leader may have had another entry at the same index. Raft reports an entry as applied once the view
-        // contains it.
+        // An earlier leader may have had another entry at the same index. Raft reports an entry as applied once the
+        // view contains it.
         let (mut applied, id) = (self.node.raft().watch_apply_progress(), Some(id));
         tokio::time::timeout_at(deadline, applied.wait_until_ge(&id)).await.map_err(drop)?.map(drop).map_err(drop)
     }

@@ -20,7 +20,8 @@ use std::path::Path;
 )]
 pub struct OldLeader;
 
-/// Prepares a store for Raft. Returns true if its records were replaced, so that the state machine must be opened again.
+/// Prepares a store for Raft. Returns true if its records were replaced, so that the state machine must be opened
+/// again.
 pub(super) fn run(disk: &Disk, snapshots: &Snapshots, machine: &StateMachine, path: &Path) -> Result<bool, StoreError> {
     let unread = |error: io::Error| read_error(path, &error);
     let (state, applied) = machine.contents();

@@ -291,7 +291,8 @@ impl ApplyBatch {
         self.entries >= MAX_BATCH_ENTRIES || self.bytes >= MAX_BATCH_BYTES
     }
 
-    /// Applies one entry, and collects its changes in the batch. With a `feed`, a hosted tailnet is charged for the work.
+    /// Applies one entry, and collects its changes in the batch. With a `feed`, a hosted tailnet is charged for the
+    /// work.
     fn take(
         &mut self,
         state: &mut State,

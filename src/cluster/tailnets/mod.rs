@@ -64,7 +64,8 @@ impl Tailnets {
         Cluster { replica: self.0.replica.clone(), scope, caller: None, is_prepaid: false }
     }
 
-    /// Subscribes to the changes in all hosted tailnets. After a lag, the subscriber must resubscribe and reread the view.
+    /// Subscribes to the changes in all hosted tailnets. After a lag, the subscriber must resubscribe and reread the
+    /// view.
     pub fn changes(&self) -> broadcast::Receiver<HostedEvent> {
         self.0.replica.node.feed().hosted().subscribe()
     }

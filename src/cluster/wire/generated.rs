@@ -191,7 +191,7 @@ pub struct AppendRequest {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AppendResponse {
-    /// Samples of the follower's log, which save the leader a binary search. Releases before 0.5.0 send none.
+    /// Samples of the follower's log, which save the leader a binary search.
     #[prost(message, repeated, tag = "4")]
     pub conflict_hint: ::prost::alloc::vec::Vec<LogId>,
     #[prost(oneof = "append_response::Result", tags = "1, 2, 3")]
@@ -222,7 +222,7 @@ pub struct VoteRequest {
     pub last_log: ::core::option::Option<LogId>,
     #[prost(bool, tag = "3")]
     pub leadership_transfer: bool,
-    /// The vote of the leader that ordered the transfer. Releases before 0.5.0 send only the flag.
+    /// The vote of the leader that ordered the transfer.
     #[prost(message, optional, tag = "4")]
     pub transfer_from: ::core::option::Option<Vote>,
 }
@@ -1042,7 +1042,7 @@ pub trait Peer: Send + Sync + 'static {
     async fn activity(&self, request: Request<ActivityRequest>) -> Reply<ActivityResponse>;
     /// Returns this replica's part of a debug bundle. Available in every Raft state.
     async fn debug_report(&self, request: Request<DebugReportRequest>) -> Reply<DebugReportResponse>;
-    /// Passes a request to one of this replica's features. Added in release 0.5.0.
+    /// Passes a request to one of this replica's features.
     async fn call_feature(&self, request: Request<FeatureRequest>) -> Reply<FeatureResponse>;
 }
 impl grpc::Routes for dyn Peer {

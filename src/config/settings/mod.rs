@@ -1,8 +1,8 @@
 //! The declarations of the configuration keys, and tailnet-wide settings, which the cluster can also store.
 //!
-//! `catalog` declares the tailnet-wide settings, and `per_replica` the other keys. `value` converts a value from the API
-//! to its stored form, and `validate` checks a value against its declaration. Rules that involve several keys are in
-//! `build`. The file and the stored values both go through the last two (`source`).
+//! `catalog` declares the tailnet-wide settings, and `per_replica` the other keys. `value` converts a value from the
+//! API to its stored form, and `validate` checks a value against its declaration. Rules that involve several keys are
+//! in `build`. The file and the stored values both go through the last two (`source`).
 
 pub(crate) mod catalog;
 mod declaration;

@@ -45,7 +45,7 @@
 //!   `message` for clients of Headscale 0.29. Without a quorum, the status is 503 with `Retry-After`. A well-formed
 //!   request that conflicts with the current state returns 409, unless Headscale's clients expect another status.
 //! - **Revocations** return once no replica accepts the credential.
-//! - **Keys** without an `expiration` expire after [`preauthkeys::DEFAULT_LIFETIME`] or [`apikeys::DEFAULT_LIFETIME`].
+//! - **Keys** without an `expiration` expire after the `DEFAULT_LIFETIME` of their operation.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
@@ -128,7 +128,7 @@ static DOCUMENT: OnceLock<serde_json::Value> = OnceLock::new();
 
 pub const VERSIONS: [&Version; 2] = [&VERSION, &v2::VERSION];
 
-/// Returns the operations under [`ROOT`], with the default permissions of each group.
+/// Returns the operations under `/api/v1`, with the default permissions of each group.
 pub fn operations() -> Permitted {
     use Permission::*;
     let admin = |operations| group(operations, ReadTailnet, Administer);

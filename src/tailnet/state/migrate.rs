@@ -30,7 +30,8 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
     }
 }
 
-/// Moves the people behind keys from their own tables into the keys' issuances, which keys from before format 12 can lack.
+/// Moves the people behind keys from their own tables into the keys' issuances, which keys from before format 12 can
+/// lack.
 fn merge_key_people(txn: &mut Transaction) {
     for (id, person) in txn.tables.api_key_owners.clone().iter() {
         issuance::adopt(txn, &AssetId::ApiKey(ApiKeyId(*id)), **person);

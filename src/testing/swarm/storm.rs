@@ -130,7 +130,8 @@ async fn change_reaches_all(swarm: &Arc<Swarm>, changed: &Node) {
     }
 }
 
-/// Runs a shell command, and returns its output. A failure is an error of the run, because its times would mean nothing.
+/// Runs a shell command, and returns its output. A failure is an error of the run, because its times would mean
+/// nothing.
 pub(super) async fn shell(swarm: &Swarm, command: &str) -> String {
     let command = command.to_owned();
     let run = move || std::process::Command::new("sh").arg("-c").arg(command).output();

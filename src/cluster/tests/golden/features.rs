@@ -1,5 +1,5 @@
-//! The golden file for commands with callers, and for those of hosted tailnets and people. `features.json` continues a version's log, and has the
-//! exact rows that each entry writes.
+//! The golden file for commands with callers, and for those of hosted tailnets and people. `features.json` continues a
+//! version's log, and has the exact rows that each entry writes.
 
 use super::*;
 use quorumscale_state::absence::AbsenceEdit;

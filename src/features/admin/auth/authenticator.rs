@@ -116,7 +116,8 @@ impl Authenticator {
         Ok((token, grant, view))
     }
 
-    /// Looks up a credential. An unknown one may have just been created on another replica, so the leader is queried once.
+    /// Looks up a credential. An unknown one may have just been created on another replica, so the leader is queried
+    /// once.
     async fn find<T>(&self, find: impl Fn(&State) -> Option<T>) -> Result<(Arc<State>, T), OperationError> {
         self.ensure_fresh().await?;
         let view = self.cluster.view();

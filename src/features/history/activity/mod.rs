@@ -77,7 +77,8 @@ impl ActivityRange {
 }
 
 impl ActivityHistory {
-    /// Polls the replicas, adds a sample, and returns the cluster's status. One task should call this every few seconds.
+    /// Polls the replicas, adds a sample, and returns the cluster's status. One task should call this every few
+    /// seconds.
     pub async fn sample(&self, cluster: &Cluster) -> ClusterStatus {
         let (status, totals) = cluster.sample_status().await;
         let is_current = status.has_quorum && status.members.iter().any(|own| own.id == cluster.id().0 && own.healthy);

@@ -29,7 +29,7 @@ pub(crate) struct Transaction<'a> {
     /// Indexed by stored key.
     written: BTreeMap<Vec<u8>, WrittenRecord>,
     touched: WriteSet,
-    /// Who proposed the command.
+    /// The caller that proposed the command.
     pub caller: Caller,
     pub rank: Rank,
     /// The users that this command has merged into others.

@@ -7,7 +7,7 @@ use serde::de::{DeserializeSeed, EnumAccess, Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use strum::VariantNames;
 
-/// How a command is stored, and what is added to its own effect.
+/// A command's stored form, which also determines how it is audited.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
     /// Stored without a wrapper. Its audit entry is derived from the command, in `audit/event.rs`.
@@ -19,7 +19,7 @@ pub(crate) enum Form {
 }
 
 impl Command {
-    /// Returns true for the commands with which replicas record what they observe.
+    /// Returns true for the commands that record a replica's observations.
     pub fn is_observation(&self) -> bool {
         self.form() == Form::Observation
     }
@@ -186,7 +186,7 @@ impl<'de> Deserialize<'de> for Envelope {
     }
 }
 
-/// Tells a wrapper from a command by the name of its variant.
+/// Distinguishes a wrapper from a command by the name of its variant.
 struct ByName;
 
 impl<'de> Visitor<'de> for ByName {

@@ -23,8 +23,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// The format of this release's commands and records. Formats 1 to 7 belong to 0.1.0, 8 and 9 to 0.2.0, 10 to 0.3.0, 11 to
-/// 0.4.0, and 12 to 0.5.0.
+/// The format of this release's commands and records. Formats 1 to 7 belong to 0.1.0, 8 and 9 to 0.2.0, 10 to 0.3.0, 11
+/// to 0.4.0, and 12 to 0.5.0.
 pub const COMMAND_FORMAT: u32 = 13;
 
 /// A command and its metadata, as stored in the log.
@@ -129,7 +129,8 @@ pub enum Command {
     ExpirePreAuthKey {
         id: AuthKeyId,
     },
-    /// Expires a key and deletes it after [`REVOKED_KEPT`](crate::REVOKED_KEPT). Rejected if the key is already revoked.
+    /// Expires a key and deletes it after [`REVOKED_KEPT`](crate::REVOKED_KEPT). Rejected if the key is already
+    /// revoked.
     RevokePreAuthKey {
         id: AuthKeyId,
     },
@@ -206,8 +207,9 @@ pub enum Command {
     },
     /// Starts an interactive login, which waits for approval.
     StartLogin(PendingLogin),
-    /// Like `StartLogin`, for when `limits` allows more pending logins than [`MAX_LOGINS_PER_SOURCE`](crate::MAX_LOGINS_PER_SOURCE) per
-    /// address or [`MAX_LOGINS`](crate::MAX_LOGINS) in total.
+    /// Like `StartLogin`, for when `limits` allows more pending logins than
+    /// [`MAX_LOGINS_PER_SOURCE`](crate::MAX_LOGINS_PER_SOURCE) per address or [`MAX_LOGINS`](crate::MAX_LOGINS) in
+    /// total.
     StartBoundedLogin {
         login: PendingLogin,
         per_source: u64,

@@ -33,7 +33,8 @@ pub struct Rules {
     pub reserve: Option<&'static str>,
     /// The number of writes that the tailnet's quota is charged.
     pub cost: usize,
-    /// Whether the command is so large that writing it delays other tailnets, and is denied the reserve for that reason.
+    /// Whether the command is so large that writing it delays other tailnets, and is denied the reserve for that
+    /// reason.
     pub is_large: bool,
 }
 
@@ -196,7 +197,8 @@ pub(crate) fn of(command: &Command, state: &State) -> Rules {
         | PutProviderUser(_)
         | UseApiKeys(_) => tailnet(Upkeep),
 
-        // An admin needs these to repair the cluster. A backup is not handed out without its audit entry, which is a note.
+        // An admin needs these to repair the cluster. A backup is not handed out without its audit entry, which is a
+        // note.
         EditDns { .. } | Note(_) | AdoptKey { .. } => tailnet(Revocation),
         StartConsoleSession { session, .. } => {
             Rules { reserve: session_reserve(state, session), ..tailnet(Revocation) }

@@ -93,9 +93,9 @@ impl State {
         self.tables.logins.get(id)
     }
 
-    /// Returns how many seconds after `now` another login from `source` (see [`login_source`](crate::login_source)) can be accepted, or
-    /// `None` if it can be accepted now. `per_source` limits the source's undecided logins, and `total` limits all
-    /// stored logins.
+    /// Returns how many seconds after `now` another login from `source` (see [`login_source`](crate::login_source)) can
+    /// be accepted, or `None` if it can be accepted now. `per_source` limits the source's undecided logins, and `total`
+    /// limits all stored logins.
     pub fn wait_for_login(&self, now: Time, source: IpAddr, per_source: usize, total: usize) -> Option<u64> {
         let first = (source, Time(i64::MIN), AuthId::lowest());
         let of_source = self.indexes.waiting_login.range(first..).take_while(|(other, _, _)| *other == source);
@@ -118,8 +118,8 @@ impl State {
 pub const MAX_LOGINS_PER_SOURCE: usize = 64;
 /// The default limit on stored logins, including decided ones. At the limit, they use a few megabytes.
 pub const MAX_LOGINS: usize = 10_000;
-/// The highest per-address limit that [`Command::StartBoundedLogin`](crate::Command::StartBoundedLogin) can set. It is bounded because each registration
-/// counts the address's pending logins.
+/// The highest per-address limit that [`Command::StartBoundedLogin`](crate::Command::StartBoundedLogin) can set. It is
+/// bounded because each registration counts the address's pending logins.
 pub const LOGINS_PER_SOURCE_BOUND: usize = 1000;
 /// The highest global limit that can be set. This many logins take a few hundred megabytes.
 pub const LOGINS_BOUND: usize = 100_000;

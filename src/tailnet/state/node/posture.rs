@@ -201,7 +201,8 @@ impl fmt::Display for PostureValue {
 }
 
 impl State {
-    /// Returns a node's custom attributes, sorted by name. An expired attribute is included until the leader deletes it.
+    /// Returns a node's custom attributes, sorted by name. An expired attribute is included until the leader deletes
+    /// it.
     pub fn posture_attributes(&self, node: NodeId) -> impl Iterator<Item = (&PostureName, &PostureAttribute)> {
         self.tables.posture_attributes.get(&node).into_iter().flat_map(|attributes| attributes.iter())
     }
@@ -216,7 +217,8 @@ impl State {
         self.tables.public_addresses.get(&node).map(|address| **address)
     }
 
-    /// Returns the nodes whose stored attributes differ between two states. The cost is proportional to the differences.
+    /// Returns the nodes whose stored attributes differ between two states. The cost is proportional to the
+    /// differences.
     pub fn nodes_with_differing_attributes(&self, other: &Self) -> Vec<NodeId> {
         let differences = self.tables.posture_attributes.diff(&other.tables.posture_attributes);
         let moved =

@@ -125,7 +125,8 @@ pub(crate) fn normalize<'r>(routes: impl IntoIterator<Item = &'r IpNet>) -> BTre
     routes
 }
 
-/// Adds routes that the policy approved automatically, except rejected ones. See [`Command::ApproveRoutes`](crate::Command::ApproveRoutes).
+/// Adds routes that the policy approved automatically, except rejected ones. See
+/// [`Command::ApproveRoutes`](crate::Command::ApproveRoutes).
 pub(crate) fn approve(
     txn: &mut Transaction,
     id: NodeId,

@@ -1,6 +1,7 @@
 //! Records which person is behind an auth key or a tagged node, so that offboarding can list them.
 //!
-//! [`KeyNote::creator`](crate::KeyNote::creator) cannot serve this purpose: the caller chooses it, and it lets a key take over that user's nodes.
+//! [`KeyNote::creator`](crate::KeyNote::creator) cannot serve this purpose: the caller chooses it, and it lets a key
+//! take over that user's nodes.
 
 use super::assets::AssetId;
 use super::issuance;

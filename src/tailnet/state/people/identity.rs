@@ -309,7 +309,8 @@ pub(super) fn link_pending(txn: &mut Transaction) {
     }
     txn.delete::<PendingLinks>(&());
     for domain in txn.tables.directories.clone().keys() {
-        // An address from long ago may be someone else's by now. A refusal leaves the users unlinked, and must not stop ticks.
+        // An address from long ago may be someone else's by now. A refusal leaves the users unlinked, and must not stop
+        // ticks.
         _ = link_some(txn, domain, false);
     }
     if txn.has_hosted() {

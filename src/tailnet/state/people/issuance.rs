@@ -94,7 +94,7 @@ pub(crate) fn of<'s>(state: &'s State, id: &AssetId) -> Option<&'s Issuance> {
     state.tables.issuances.get(&id.row()).map(AsRef::as_ref)
 }
 
-/// Returns the person whom an API key belongs to, or who created an auth key.
+/// Returns an API key's owner or an auth key's creator.
 pub(crate) fn person_of(state: &State, key: &AssetId) -> Option<UserId> {
     if state.has_current_rules() { of(state, key)?.person } else { previous_release::copied_person(state, key) }
 }

@@ -121,7 +121,8 @@ fn key_for_a_future_user_becomes_theirs_with_its_descendants() {
 
 #[test]
 fn upgrade_does_not_bind_a_key_to_a_later_namesake() {
-    // The keys are labeled "ann" and "terraform". Ann logged in before they were created, and a user "terraform" afterward.
+    // The keys are labeled "ann" and "terraform". Ann logged in before they were created, and a user "terraform"
+    // afterward.
     let mut world = World::from_fixture("11-labeled-api-keys");
     let (ann, namesake, keys) = (UserId(1), UserId(2), [1, 2].map(ApiKeyId));
     for user in [ann, namesake] {

@@ -149,7 +149,7 @@ function sentenceFor({ action, values = {} }) {
 export function wordingOf(record) {
   const { action, detail, values } = record;
   const general = { template: "{phrase}", note: detail };
-  // Only the detail tells whether such an operation succeeded.
+  // The outcome of such an operation is only in its detail.
   if (!values) return STAGED[action] ? { ...general, template: `{actor} asked to ${STAGED[action]}` } : general;
   const template = sentenceFor(record);
   const remarks = Object.entries(REMARKS).flatMap(([name, remark]) => (name in values ? [remark] : []));
