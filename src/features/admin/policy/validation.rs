@@ -43,10 +43,7 @@ pub async fn validate_for_write(
 ) -> Result<Result<Vec<Diagnostic>, PolicyError>, OperationError> {
     let command =
         Command::PutPolicy { text: text.clone(), author: String::new(), expected_version: None, restores: None };
-    options
-        .cluster
-        .check_large(command.into())
-        .map_err(|error| OperationError::write("setting policy", error.into()))?;
+    options.cluster.check_large(command).map_err(|error| OperationError::write("setting policy", error.into()))?;
     WRITES.run(options, view, move |view, budget| validate(view, &text, budget)).await
 }
 

@@ -30,7 +30,6 @@ use crate::{
 use declaration::{Declaration, Declared};
 use ipnet::IpNet;
 use quorumscale_tka as tka;
-use quorumscale_tka;
 use quorumscale_util::id_map::IdMap;
 use quorumscale_util::small_map::SmallMap;
 use serde::Serialize;

@@ -497,8 +497,7 @@ fn audits_changes_by_admins() {
 /// Runs every sequence of four steps, and then restores the node and the service.
 #[test]
 fn decisions_follow_both_parties_through_the_trash() {
-    let restore =
-        |target: &str| Command::from(Command::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![target.into()])));
+    let restore = |target: &str| Command::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![target.into()]));
     for decision in [HostDecision::Approve, HostDecision::Reject] {
         for order in 0..6u32.pow(4) {
             let mut world = World::with_web();
@@ -508,12 +507,12 @@ fn decisions_follow_both_parties_through_the_trash() {
             let steps = [1, 6, 36, 216].map(|place| order / place % 6);
             for step in steps.into_iter().chain([2, 3]) {
                 let command = match step {
-                    0 => Command::DeleteNode { id }.into(),
-                    1 => delete(service).into(),
+                    0 => Command::DeleteNode { id },
+                    1 => delete(service),
                     2 => restore("node:1"),
                     3 => restore(service),
-                    4 if service == WEB => rename(WEB, "svc:old").into(),
-                    _ => Command::SetNodeOwner { id, user: UserId(1) }.into(),
+                    4 if service == WEB => rename(WEB, "svc:old"),
+                    _ => Command::SetNodeOwner { id, user: UserId(1) },
                 };
                 if world.run_as(Caller::default(), command).is_err() || step < 4 {
                     continue;
