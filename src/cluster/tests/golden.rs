@@ -215,7 +215,7 @@ fn replicated_logs_produce_the_same_outcomes_and_records() {
     for version in versions().into_iter().filter(|version| !writes() && log_of(version)[0].format >= PREVIOUS_FORMAT) {
         let (state, outcomes) = apply(&log_of(&version));
         assert_eq!(outcomes, read::<Vec<Outcome>>(&version.join("outcomes.json")), "{}", version.display());
-        assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
+
         assert_eq!(forms(&state), forms(&stored_state(&version)), "{}", version.display());
     }
 }

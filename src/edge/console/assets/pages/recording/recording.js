@@ -33,7 +33,13 @@ export default async function recordingPage(app) {
   if (app.path[0]) return playerPage(app, app.path[0]);
   const container = h("div");
   /** @type {() => Promise<RecordingStatus>} */
-  const load = () => get("/session-recording");
+  const load = async () => {
+    const status = await get("/session-recording");
+    if (status.failures.length === 0) return status;
+    // Only the audit log's own entries have the values for their sentences.
+    const { records } = await get(`/audit?action=recording.&limit=${status.failures.length}`);
+    return { ...status, failures: records };
+  };
   await follow(app, load, (status) => show(container, content(status)), RELOAD_INTERVAL)();
   const header = pageHeader({
     title: "Session recording",
