@@ -25,7 +25,7 @@ impl<T: SettingValue> Key<T> {
     }
 }
 
-/// The type for each [`Kind`].
+/// The type for each [`Kind`](super::Kind).
 pub(super) mod value_type {
     pub use serde_json::{Value as DnsProvider, Value as Providers, Value as Structure};
     pub use std::primitive::{bool as Boolean, u64 as Number};

@@ -144,6 +144,7 @@ fn reads_lists_and_maps_from_environment() {
 #[test]
 fn all_keys_can_be_set_in_environment() {
     const ROLE: (&str, &str) = ("HEADSCALE_RECORDINGS_S3_USE_ROLE", "true");
+    let mut ignored = Vec::new();
     for key in crate::keys::KEYS.iter() {
         let variable = format!("HEADSCALE_{}", key.path.to_uppercase().replace('.', "_"));
         // These keys are not part of `Config`, so only an invalid value or a conflict with the role shows their effect.
@@ -158,10 +159,14 @@ fn all_keys_can_be_set_in_environment() {
         let baseline = load(None, &baseline).unwrap();
         let changed = match load(None, &environment) {
             Err(_) => true,
+            // Comparing configurations doesn't cover these two keys.
+            Ok(loaded) if key.path == "trusted_hosts" => loaded.config.get(crate::key::TRUSTED_HOSTS) == ["bogus"],
+            Ok(loaded) if key.path == "acme_profile" => loaded.config.get(crate::key::ACME_PROFILE) == "bogus",
             Ok(loaded) => loaded.config != baseline.config || loaded.notes != baseline.notes,
         };
-        assert!(changed, "{variable} changed nothing");
+        ignored.extend((!changed).then_some(variable));
     }
+    assert!(ignored.is_empty(), "{ignored:?} changed nothing");
 }
 
 #[test]

@@ -491,12 +491,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sealed_state_is_compatible_with_0_1_0() {
+    fn sealed_state_is_compatible_with_the_previous_release() {
         let id = AuthId::generate();
         for (kind, purpose) in
             [("r", LoginPurpose::Registration(id.clone())), ("s", LoginPurpose::SshSession(id.clone()))]
         {
-            let sealed = serde_json::json!({ "p": kind, "i": id, "u": "https://vpn.example.com", "d": 7 });
+            let sealed =
+                serde_json::json!({ "p": kind, "i": id, "n": "default", "u": "https://vpn.example.com", "d": 7 });
             let read: SealedState = serde_json::from_value(sealed.clone()).unwrap();
             assert_eq!((&read.purpose, read.deadline), (&purpose, Time(7)));
             assert_eq!(serde_json::to_value(&read).unwrap(), sealed);

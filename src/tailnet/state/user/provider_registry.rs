@@ -53,7 +53,7 @@ impl State {
         self.provider_of(user)?.1
     }
 
-    /// Returns the prefix of a user's provider, with its [removal](Self::provider_removal).
+    /// Returns the prefix of a user's provider, with its removal.
     pub fn provider_of(&self, user: &User) -> Option<(&String, Option<AuthKeyId>)> {
         let registry = self.tables.providers.get(&())?;
         let removed = registry.removed.iter().map(|(provider, key)| (provider, Some(*key)));
