@@ -141,7 +141,12 @@ async fn rolling_upgrade_gives_new_replicas_a_snapshot() {
     .await;
     add.kill().unwrap();
     add.wait().unwrap();
-    for id in 1..=3 {
+    // The old leader logs the others' restarts in format 1, and the next leader's first request to the new replica
+    // begins with those entries.
+    let mut replicas = [1, 2, 3];
+    let leader = cluster.leader(1).await;
+    replicas.sort_by_key(|id| *id == leader);
+    for id in replicas {
         cluster.stop(id).await;
         cluster.start_this_release(id);
         eventually("the replica is ready", TIMEOUT, || cluster.run(id, &["health"]).status.success()).await;

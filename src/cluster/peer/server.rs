@@ -2,13 +2,17 @@
 
 use super::history_sync::HistorySource;
 use super::identity::Caller;
+use crate::feed::Feed;
 use crate::invite::{InvitationService, Reception};
+use crate::raft::types::TypeConfig;
 use crate::replica::Replica;
+use crate::store::{OldLeader, check_entries};
 use crate::wire::{self, AppendResult, ErrorCode, TransferResult};
 use futures::StreamExt;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use quorumscale_state::ReplicaId;
 use quorumscale_util::request_id::TraceId;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use tonic::{Request, Response, Status, Streaming};
 use tracing::{Instrument, Span};
@@ -62,6 +66,23 @@ fn stopping() -> Status {
     Status::unavailable("this replica is stopping")
 }
 
+type Appends = (Streaming<wire::AppendRequest>, Arc<Feed>, Arc<AtomicBool>);
+
+/// Reads a leader's next request. One whose entries are too old is the last, and reaches Raft without them.
+async fn next_append((mut messages, feed, is_refused): Appends) -> Option<(AppendEntriesRequest<TypeConfig>, Appends)> {
+    if is_refused.load(Ordering::Relaxed) {
+        return None;
+    }
+    let request = messages.next().await?.and_then(|message| Ok(AppendEntriesRequest::try_from(message)?));
+    let mut request =
+        request.inspect_err(|status| tracing::debug!("a leader's stream ended: {}", status.message())).ok()?;
+    if check_entries(&feed.view(), &request.entries).is_err() {
+        request.entries.clear();
+        is_refused.store(true, Ordering::Relaxed);
+    }
+    Some((request, (messages, feed, is_refused)))
+}
+
 #[tonic::async_trait]
 impl wire::Peer for PeerService {
     async fn append(
@@ -71,22 +92,22 @@ impl wire::Peer for PeerService {
         let caller = caller(&request)?;
         let replica = self.replica()?;
         check_own_data(&replica, caller).await?;
-        let (feed, (refuse, mut refusal)) = (replica.node.feed().clone(), tokio::sync::mpsc::unbounded_channel());
-        let requests = tokio_stream::StreamExt::map_while(request.into_inner(), move |message| {
-            let request = message.and_then(|m| Ok(AppendEntriesRequest::try_from(m)?));
-            let request =
-                request.inspect_err(|status| tracing::debug!("a leader's stream ended: {}", status.message())).ok()?;
-            let checked = crate::store::check_entries(&feed.view(), &request.entries);
-            checked.map_err(|error| refuse.send(error)).ok().map(|()| request)
+        let (feed, is_refused) = (replica.node.feed().clone(), Arc::new(AtomicBool::new(false)));
+        let requests = futures::stream::unfold((request.into_inner(), feed, is_refused.clone()), next_append);
+        let has_conflict = is_refused.clone();
+        let responses = replica.node.raft().stream_append(requests).map(move |response| {
+            let appended: AppendResult = response.map_err(|_| stopping())?;
+            // The leader was only looking for the end of this replica's log, and may send a snapshot next.
+            has_conflict.fetch_and(appended.is_ok(), Ordering::Relaxed);
+            Ok(wire::AppendResponse::from(&appended))
         });
-        let responses = replica.node.raft().stream_append(requests).map(|response| match response {
-            Ok(appended) => Ok(wire::AppendResponse::from(&appended as &AppendResult)),
-            Err(_) => Err(stopping()),
-        });
-        let refusal = futures::stream::poll_fn(move |_| std::task::Poll::Ready(refusal.try_recv().ok())).map(|error| {
-            tracing::error!("{error}");
-            Err(Status::failed_precondition(error.to_string()))
-        });
+        let refusal =
+            futures::stream::once(async move { is_refused.load(Ordering::Relaxed) }).filter_map(|is_refused| {
+                std::future::ready(is_refused.then(|| {
+                    tracing::error!("{OldLeader}");
+                    Err(Status::failed_precondition(OldLeader.to_string()))
+                }))
+            });
         Ok(Response::new(responses.chain(refusal).boxed()))
     }
 

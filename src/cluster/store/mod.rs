@@ -39,7 +39,7 @@ pub use disk::{ColumnFamily, Pair};
 pub use identity::StoredReplica;
 pub use idle_trim::IdleTrim;
 pub use install::SnapshotReceiver;
-pub use migrate::check_entries;
+pub use migrate::{OldLeader, check_entries};
 pub use offline::{InitialContents, OfflineStore, StoreContents};
 pub use quorumscale_cluster_types::REPLACE;
 pub use quorumscale_cluster_types::StoreError;
