@@ -32,16 +32,16 @@ enum Command {
     /// Create an API key
     #[command(visible_aliases = ["c", "new"])]
     Create(Create),
-    /// Expire an API key immediately
+    /// Expire an API key immediately, and revoke what was created with it unless the key expires itself
     #[command(visible_aliases = ["revoke", "exp", "e"])]
     Expire {
         #[command(flatten)]
         selector: Selector,
-        /// Also revoke the keys, clients, tokens, webhooks and invitations that were created with it
+        /// List what was revoked, and revoke it even if the key is your own or was already deleted
         #[arg(long)]
         cascade: bool,
     },
-    /// Delete an API key
+    /// Delete an API key, and revoke what was created with it unless the key deletes itself
     #[command(visible_aliases = ["remove", "del"])]
     Delete(Selector),
 }
@@ -112,11 +112,29 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
                 let lines: String = done.results.iter().map(|line| super::table::sanitize(line) + "\n").collect();
                 return context.show(format!("{lines}Key expired"), &done);
             }
+            confirm(context, &selector).await?;
             let response: Value = context.client()?.send("expiring API key", V1::expireApiKey, &body).await?;
             context.show("Key expired", &response)
         }
-        Command::Delete(selector) => delete(context, &selector).await,
+        Command::Delete(selector) => {
+            confirm(context, &selector).await?;
+            delete(context, &selector).await
+        }
     }
+}
+
+async fn confirm(context: &mut Context<'_>, selector: &Selector) -> Result<(), Error> {
+    let id = match selector.key_ref()? {
+        KeyRef::Id(id) => Some(id.to_string()),
+        KeyRef::Prefix(prefix) if context.can_ask() => {
+            let is_named =
+                |key: &ApiKey| key.prefix.contains(prefix) || prefix.starts_with(key.prefix.trim_end_matches('*'));
+            keys(&context.client()?).await?.into_iter().find(is_named).map(|key| key.id)
+        }
+        KeyRef::Prefix(_) => None,
+    };
+    let Some(id) = id else { return Ok(()) };
+    super::impact::confirm_revocation(context, format!("api-key:{id}")).await
 }
 
 impl Selector {

@@ -38,6 +38,19 @@ impl Preview {
     }
 }
 
+/// Lets a person confirm a revocation that reaches other credentials. A script's revocation never waits.
+pub(super) async fn confirm_revocation(context: &mut Context<'_>, target: String) -> Result<(), Error> {
+    if !context.can_ask() {
+        return Ok(());
+    }
+    let lines = list(&fetch(context, &[&target]).await.unwrap_or_default());
+    if lines.is_empty() {
+        Ok(())
+    } else {
+        context.require_confirmation(&format!("{}\nRevoke {target}?", lines.join("\n")))
+    }
+}
+
 pub(super) async fn fetch(context: &mut Context<'_>, targets: &[&String]) -> Result<Impact, Error> {
     context.client()?.send("checking the consequences", V1::previewImpact, &json!({ "targets": targets })).await
 }

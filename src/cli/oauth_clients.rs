@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
-use super::table::Table;
+use super::table::{Cell, Table};
 use super::tags;
 use clap::{Args, Subcommand};
 use quorumscale_api::route::{CURRENT_TAILNET, V2};
@@ -46,7 +46,7 @@ enum Command {
     /// Omitted flags keep their current values, and the secret stays the same. Existing tokens lose any scopes and tags
     /// that you remove.
     Update(Update),
-    /// Delete an OAuth client and revoke its tokens
+    /// Delete an OAuth client, and revoke its tokens and what was created with them
     #[command(visible_aliases = ["remove", "del"])]
     Delete(Selector),
 }
@@ -129,6 +129,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
                 return Err(Error::message("--id is required"));
             }
             let _: Value = find(context, ACTION, &id, KEY_TYPE).await?;
+            super::impact::confirm_revocation(context, format!("oauth-client:{id}")).await?;
             let _: Value = context.client()?.call(ACTION, V2::deleteKey.at([&CURRENT_TAILNET, &id])).await?;
             context.show(format!("OAuth client {id} deleted"), &json!({ "id": id }))
         }
@@ -173,7 +174,11 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
             client.id.as_str().into(),
             client.scopes.join(",").into(),
             client.tags.join(",").into(),
-            client.description.as_str().into(),
+            if client.invalid {
+                Cell::good(format!("{} (suspended)", client.description), false)
+            } else {
+                client.description.as_str().into()
+            },
             go_format::table_time(&client.created).into(),
         ]);
     }

@@ -39,6 +39,8 @@ pub(super) const EXAMPLES: &[&str] = &[
     "users merge daniel --into dan",
     "users set-end-date dan 90d",
     "users offboard dan --dry-run",
+    "users orphans",
+    "users adopt oauth-client:CLIENT_ID",
     "users move-provider --from https://old.example.com --to https://id.example.com --dry-run",
 ];
 
@@ -62,16 +64,21 @@ enum Command {
     /// Rename a user
     #[command(visible_alias = "mv")]
     Rename(Rename),
-    /// Disable a user: their nodes, auth keys and console sessions lose access until they are enabled
+    /// Disable a user: their nodes, sessions and all secrets that they may know stop working until they are enabled
     #[command(visible_alias = "suspend")]
-    Disable(Selector),
+    Disable {
+        #[command(flatten)]
+        selector: Selector,
+        #[command(flatten)]
+        preview: super::impact::Preview,
+    },
     /// Re-enable a user who was disabled by an admin or the identity provider
     #[command(visible_alias = "restore")]
     Enable(Selector),
     /// List each user's role, status and identity provider groups
     #[command(visible_alias = "groups")]
     Roles,
-    /// Set the role of a local user: admin, network-admin, auditor or member
+    /// Set the role of a user whom an admin created: admin, network-admin, auditor or member
     SetRole {
         #[arg(value_name = "ROLE")]
         role: String,
@@ -126,7 +133,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::List(filter) => list(context, &filter).await,
         Command::Destroy(args) => destroy(context, &args).await,
         Command::Rename(args) => rename(context, args).await,
-        Command::Disable(selector) => disable(context, &selector).await,
+        Command::Disable { selector, preview } => disable(context, &selector, &preview).await,
         Command::Enable(selector) => enable(context, &selector).await,
         Command::People(command) => people::run(context, command).await,
         Command::Roles => roles(context).await,
@@ -206,9 +213,16 @@ async fn rename(context: &mut Context<'_>, args: Rename) -> Result<(), Error> {
     context.show(if is_named && updates { "User renamed, and policy updated" } else { "User renamed" }, &response.user)
 }
 
-async fn disable(context: &mut Context<'_>, selector: &Selector) -> Result<(), Error> {
+async fn disable(
+    context: &mut Context<'_>,
+    selector: &Selector,
+    preview: &super::impact::Preview,
+) -> Result<(), Error> {
     let client = context.client()?;
     let User { id, name, email, .. } = find_one(context, &client, selector).await?;
+    if !preview.proceeds(context, format!("access:{id}")).await? {
+        return Ok(());
+    }
     let response: UserResponse = client.send("disabling user", V1::disableUser.at([&id]), &json!({})).await?;
     let program = context.invocation();
     let mut text = format!("User {name} is disabled. To undo this, run \"{program} users enable --identifier {id}\".");

@@ -3,7 +3,9 @@
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_config::{Config, LiveConfig, key};
-use quorumscale_controllers::{policy_monitor, regional_routing, route_approver, router_prober, services};
+use quorumscale_controllers::{
+    orphan_monitor, policy_monitor, regional_routing, route_approver, router_prober, services,
+};
 use quorumscale_dns::{DnsSettings, watch_extra_records};
 use quorumscale_netmap::{ClientSettings, Environment, Hub};
 use quorumscale_policy::CompiledPolicies;
@@ -61,6 +63,7 @@ pub(super) fn start_hub(sources: MapSources, of: fn(&Config) -> ClientSettings, 
         route_approver::run(it, rules.clone(), stopped.clone())
     });
     spawn_restarting(stop, cluster, "the policy monitor", policy_monitor::run);
+    spawn_restarting(stop, cluster, "the monitor of orphaned credentials", orphan_monitor::run);
     services::start(cluster, &hub, policies, stop);
     hub
 }

@@ -2,6 +2,7 @@
 
 mod move_provider;
 mod offboard;
+mod orphans;
 
 use super::lookup::id_of;
 use crate::cli::context::Context;
@@ -44,7 +45,7 @@ pub(super) enum Command {
         #[arg(value_name = "NAME")]
         name: String,
     },
-    /// Delete a user's sign-in methods and sessions, and print a new invitation
+    /// Delete a user's sign-in methods and sessions, revoke their keys, and print a new invitation
     Reset {
         #[arg(value_name = "NAME")]
         name: String,
@@ -73,6 +74,14 @@ pub(super) enum Command {
     },
     /// Disable a user, and revoke or transfer everything that they own or created
     Offboard(offboard::Offboard),
+    /// List the credentials that are suspended because someone who may know their secrets has left
+    Orphans,
+    /// Replace a credential's secret and take it over, so that it no longer depends on its creator
+    Adopt {
+        /// An ID from "users orphans" or "users offboard --dry-run", such as auth-key:7
+        #[arg(value_name = "CREDENTIAL")]
+        credential: String,
+    },
     /// Move everyone from one identity provider to another, with their nodes and keys
     ///
     /// Change oidc.issuer first. People are recognized by their verified addresses, unless you pass --same-subjects.
@@ -92,13 +101,17 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
                 // This fails with the usual advice about an unknown name.
                 super::lookup::preferred_id(context, &name, false).await?;
             }
-            context.require_confirmation(&format!("Delete the passkeys, password and sessions of {name:?}?"))?;
+            context.require_confirmation(&format!(
+                "Delete the passkeys, password and sessions of {name:?}, and revoke their keys?"
+            ))?;
             invite(context, json!({"name": name, "reset": true})).await
         }
         Command::Approve { user } => approve(context, &user).await,
         Command::Merge { user, into } => merge(context, &user, &into).await,
         Command::SetEndDate { user, time } => set_end_date(context, &user, time).await,
         Command::MoveProvider(args) => move_provider::run(context, args).await,
+        Command::Orphans => orphans::list(context).await,
+        Command::Adopt { credential } => orphans::adopt(context, &credential).await,
         Command::Offboard(args) => offboard::run(context, args).await,
     }
 }
@@ -106,7 +119,7 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
 async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
     let invite: UserInvite =
         context.client()?.with_min_timeout(EMAIL_TIMEOUT).send("inviting user", V1::inviteUser, &body).await?;
-    context.show(&invite.url, &invite)?;
+    context.show(invite.url.clone().unwrap_or_default(), &invite)?;
     invite.email_error.iter().for_each(|error| context.warn(&sanitize(error)));
     if context.format == Format::Human {
         let step = match invite.email_state.as_deref() {

@@ -49,7 +49,8 @@ pub enum Concern {
     /// Offline alerts or the cleanup of absent nodes cannot do what their settings ask for.
     OfflineNodes,
     OidcRefresh,
-
+    /// A SCIM token is suspended, or the upgrade is about to suspend credentials.
+    OrphanedCredentials,
     OtherSecret,
     Outside,
     PlainHttp,
@@ -103,6 +104,7 @@ impl Concern {
             | Self::JoinsDegraded
             | Self::JoinsFail
             | Self::JoinsUnverified
+            | Self::OrphanedCredentials
             | Self::PlainHttp
             | Self::PolicyNotDelivered => Placement::ClusterNote,
             _ => Placement::ReplicaNote,

@@ -24,7 +24,7 @@ pub(crate) fn operations() -> Vec<Operation> {
             V1::previewImpact,
             post,
             "/impact",
-            "Shows the consequences of a deletion or a new base domain",
+            "Shows the consequences of a deletion, a revocation or a new base domain",
             preview,
         )
         .changes_nothing()
@@ -36,7 +36,8 @@ pub(crate) fn operations() -> Vec<Operation> {
 
 #[derive(Deserialize, JsonSchema)]
 struct PreviewImpact {
-    /// Any of `node:ID`, `user:ID` (with their nodes), `svc:NAME` and `domain`.
+    /// Any of `node:ID`, `user:ID` (with their nodes), `svc:NAME`, `domain`, `access:ID` (disabling that user),
+    /// `api-key:ID`, `oauth-client:ID`, `federated-identity:ID` and `session:ID`.
     targets: Vec<String>,
 }
 

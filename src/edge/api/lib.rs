@@ -141,6 +141,7 @@ pub fn operations() -> Permitted {
         group(people::invites::operations(), InviteUsers, InviteUsers),
         group(people::access::operations(), ReadTailnet, ManageAccess),
         group(people::lifecycle::operations(), ReadTailnet, ManageAccess),
+        group(people::orphans::operations(), ReadTailnet, Administer),
         group(scim::operations(), ReadTailnet, ManageAccess),
         group(preauthkeys::operations(), ReadAuthKeys, ManageAuthKeys),
         admin(apikeys::operations()),

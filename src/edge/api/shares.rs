@@ -73,8 +73,7 @@ pub struct SentShare {
     /// When the invitation can no longer be accepted. Accepted shares don't expire.
     pub expires_at: String,
     pub is_open: bool,
-    /// The secret with which the other tailnet accepts. It is `null` unless the invitation is open and the caller may
-    /// share nodes.
+    /// The secret with which the other tailnet accepts. Only the response to the share's creation contains it.
     pub code: Option<String>,
     /// A link to the console that contains the code.
     pub url: Option<String>,
@@ -155,8 +154,7 @@ struct AcceptShare {
 }
 
 impl SentShare {
-    fn of(options: &Options, principal: &Principal, view: &View, share: &Share) -> Self {
-        let (code, url) = secrets(options, principal, view, share).unzip();
+    fn of(options: &Options, view: &View, share: &Share) -> Self {
         Self {
             id: share.id.to_string(),
             node_id: share.terms.node.to_string(),
@@ -167,8 +165,8 @@ impl SentShare {
             created_at: share.created.to_string(),
             expires_at: (share.created + INVITATION_LIFETIME).to_string(),
             is_open: share.is_open(now(&options.cluster, view)),
-            code,
-            url,
+            code: None,
+            url: None,
             recipients: share.recipients.iter().map(|(_, name)| name.clone()).collect(),
             problem: None,
         }
@@ -210,11 +208,7 @@ fn why_unreachable(view: &View, received: &sharing::ReceivedShare, is_active: bo
     })
 }
 
-async fn list(
-    State(options): State<Arc<Options>>,
-    principal: Principal,
-    ReadState(view): ReadState,
-) -> Json<ShareList> {
+async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<ShareList> {
     let (mut guests, mut active) = (BTreeMap::<_, GuestNode>::new(), BTreeSet::new());
     for (viewer, guest) in options.policies.guests().iter() {
         active.extend(guest.inbound.iter().chain(&guest.outbound).filter_map(|permit| match permit.reason {
@@ -234,7 +228,7 @@ async fn list(
     guests.values_mut().flat_map(|guest| [&mut guest.reaches, &mut guest.reached_by]).for_each(|names| names.sort());
     let sent = |share: &Share| SentShare {
         problem: (!share.recipients.is_empty() && !active.contains(&share.id)).then(|| why_unused(&view, share).into()),
-        ..SentShare::of(&options, &principal, &view, share)
+        ..SentShare::of(&options, &view, share)
     };
     let received = |received: &sharing::ReceivedShare| ReceivedShare {
         problem: why_unreachable(&view, received, active.contains(&received.share)).map(Into::into),
@@ -258,7 +252,9 @@ async fn create(
     let ports = ports.iter().map(|text| parse_ports(text)).collect::<Result<_, _>>()?;
     let terms = Terms { node, is_multi_use, allows_exit_node, email: String::new(), sharer, ports };
     let (view, shares) = invite(&options, ctx, vec![terms]).await?;
-    Ok(Json(SentShare::of(&options, &principal, &view, shares.first().ok_or_else(|| not_found(""))?)))
+    let share = shares.first().ok_or_else(|| not_found(""))?;
+    let (code, url) = secrets(&options, &principal, &view, share).unzip();
+    Ok(Json(SentShare { code, url, ..SentShare::of(&options, &view, share) }))
 }
 
 async fn show_offer(

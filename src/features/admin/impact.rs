@@ -7,7 +7,8 @@ use ipnet::IpNet;
 use quorumscale_config::duration::display_prometheus;
 use quorumscale_dns::ExtraRecord;
 use quorumscale_policy::{PolicyView, mentions};
-use quorumscale_state::people::{assets::AssetId, offboarding};
+use quorumscale_state::people::assets::{Asset, AssetId};
+use quorumscale_state::people::{chain, local_user, offboarding, suspension};
 use quorumscale_state::{
     DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, User, funnel_domains, trash,
 };
@@ -38,11 +39,15 @@ pub struct Dns<'a> {
     pub extra_records: &'a [ExtraRecord],
 }
 
-/// `targets` are `node:ID`, `user:ID`, `svc:NAME` or `domain`.
+/// `targets` are `node:ID`, `user:ID`, `access:ID`, `svc:NAME`, `domain` or a credential.
 pub fn of(view: &State, policy: &PolicyView, dns: &Dns, targets: &[String]) -> Result<Impact, OperationError> {
     let mut change = Change::default();
     for target in targets.iter().collect::<BTreeSet<_>>() {
-        let unknown = || format!("target {target:?} not found: use node:ID, user:ID, svc:NAME or domain");
+        let unknown = || {
+            format!(
+                "target {target:?} not found: use node:ID, user:ID, access:ID, api-key:ID, oauth-client:ID, svc:NAME or domain"
+            )
+        };
         change.add(view, target).ok_or_else(|| OperationError::not_found(unknown()))?;
     }
     Ok(change.impact(view, policy, dns))
@@ -54,6 +59,9 @@ struct Change<'v> {
     users: Vec<&'v User>,
     services: Vec<&'v Service>,
     renames_domain: bool,
+    /// The users who would be disabled.
+    disabled: Vec<&'v User>,
+    revoked: Vec<AssetId>,
 }
 
 impl<'v> Change<'v> {
@@ -65,6 +73,11 @@ impl<'v> Change<'v> {
                 self.nodes.extend(view.nodes_of_user(user.id).map(|node| (node.id, &**node)));
                 self.users.push(user);
             }
+            Some(("access", id)) => self.disabled.push(view.user(read_id(id).ok()?)?),
+            Some(("api-key" | "oauth-client" | "federated-identity", _)) => {
+                self.revoked.push(AssetId::credential(target)?)
+            }
+            Some(("session", id)) => self.revoked.push(AssetId::Session(id.into())),
             None if target == "domain" => self.renames_domain = true,
             _ => self.services.push(view.service(target)?),
         }
@@ -74,6 +87,7 @@ impl<'v> Change<'v> {
     fn impact(&self, view: &State, policy: &PolicyView, dns: &Dns) -> Impact {
         let parts = [
             self.owned(view),
+            self.credentials(view),
             self.routes(view, policy, dns),
             self.hosted(view),
             self.lock_keys(view),
@@ -113,6 +127,30 @@ impl<'v> Change<'v> {
                 self.nodes.values().filter(|node| node.ephemeral).map(|node| &node.given_name),
             ),
         ]
+    }
+
+    fn credentials(&self, view: &State) -> Vec<Option<String>> {
+        let named = |asset: Asset| format!("{} ({})", asset.id, asset.name);
+        let leavers = || self.users.iter().chain(&self.disabled);
+        let known = leavers().flat_map(|user| suspension::depending_on(view, user));
+        // Deleting a user revokes their API keys.
+        let known = known.filter(|asset| self.users.is_empty() || !matches!(asset.id, AssetId::ApiKey(_)));
+        let duplicates = self.disabled.iter().flat_map(|user| local_user::duplicates(view, user));
+        let nodes = self.disabled.iter().flat_map(|user| view.nodes_of_user(user.id));
+        let created =
+            self.revoked.iter().filter(|_| view.has_current_rules()).flat_map(|id| chain::descendants(view, id));
+        let mut sentences = vec![
+            listing("These nodes lose access", nodes.map(|node| &node.given_name)),
+            listing("Also disables these users, who have the same address", duplicates.map(|user| &user.name)),
+        ];
+        // Each of these may be a program that stops, so none is left out.
+        sentences.extend(known.map(|it| Some(format!("Suspends {} until an admin adopts it.", named(it)))));
+        let (keys, others): (Vec<_>, Vec<_>) = created.partition(|asset| matches!(asset.id, AssetId::AuthKey(_)));
+        sentences.extend(
+            others.into_iter().map(|it| Some(format!("Also revokes {}, which was created with it.", named(it)))),
+        );
+        sentences.push(listing("Also revokes the auth keys that were created with it", keys.into_iter().map(named)));
+        sentences
     }
 
     fn routes(&self, view: &State, policy: &PolicyView, dns: &Dns) -> Vec<Option<String>> {

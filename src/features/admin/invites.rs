@@ -28,7 +28,7 @@ pub struct InviteRequest {
     pub email: String,
     /// Sets the user's role: admin, network-admin, auditor or member.
     pub role: String,
-    /// Deletes the user's current sign-in methods and sessions.
+    /// Deletes the user's current sign-in methods and sessions, and revokes their keys.
     pub reset: bool,
 }
 
@@ -41,7 +41,9 @@ pub struct UserInvite {
     pub role: String,
     /// Whether the user existed before this invitation, so that the link gives access to their nodes.
     pub is_existing_user: bool,
-    pub url: String,
+    /// The link, which only the response to its creation contains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
     pub inviter_id: Option<String>,
     pub expires_at: String,
     /// When the mail server accepted the link.
@@ -74,7 +76,7 @@ pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, Opera
         email: user.email.clone(),
         role: user.access.role.name().into(),
         is_existing_user: user.created < invite.created,
-        url: console_url(options, &format!("invite={}", key(options, invite).ok_or_else(gone)?)),
+        url: None,
         inviter_id: invite.inviter.map(|user| user.to_string()),
         expires_at: invite.expires.to_string(),
         emailed_at: None,
@@ -87,6 +89,11 @@ pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, Opera
         (None, None) => {}
     }
     Ok(shown)
+}
+
+fn with_link(options: &Options, view: &View, id: &str) -> Result<UserInvite, OperationError> {
+    let key = invites::get(view, id, view.clock()).ok().and_then(|invite| key(options, invite)).ok_or_else(gone)?;
+    Ok(UserInvite { url: Some(console_url(options, &format!("invite={key}"))), ..get(options, view, id)? })
 }
 
 impl UserInvite {
@@ -147,7 +154,7 @@ pub async fn create(
     let edit = InviteEdit::Create { inviter, invites: invites.collect::<Result<_, _>>()? };
     write.commit("inviting user", &format!("{requests:?}"), PeopleEdit::Invite(edit)).await?;
     let view = options.cluster.view();
-    let mut created = ids(&write).iter().map(|id| get(options, &view, id)).collect::<Result<Vec<_>, _>>()?;
+    let mut created = ids(&write).iter().map(|id| with_link(options, &view, id)).collect::<Result<Vec<_>, _>>()?;
     let unsent = created.iter_mut().filter(|invite| invite.email_state.is_none());
     let (messages, unsent): (Vec<_>, Vec<_>) = unsent.filter_map(|it| Some((message(options, it).ok()?, it))).unzip();
     let deliveries = mail::send(options, messages)
@@ -159,12 +166,13 @@ pub async fn create(
     Ok(created)
 }
 
-pub async fn email(options: &Options, invite: &UserInvite) -> Result<(), OperationError> {
-    mail::send_or_fail(options, vec![message(options, invite)?]).await
+pub async fn email(options: &Options, id: &str) -> Result<(), OperationError> {
+    let invite = with_link(options, &*options.cluster.linearizable().await?, id)?;
+    mail::send_or_fail(options, vec![message(options, &invite)?]).await
 }
 
 fn message(options: &Options, invite: &UserInvite) -> Result<Message, OperationError> {
-    let UserInvite { id, user, email, url, expires_at, .. } = invite;
+    let UserInvite { id, user, email, url: Some(url), expires_at, .. } = invite else { return Err(gone()) };
     if email.is_empty() || mail::mailer(options).is_none() {
         return Err(OperationError::conflict("this needs smtp.host and the user's address: send the link yourself"));
     }

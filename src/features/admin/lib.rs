@@ -12,6 +12,7 @@ pub mod absence;
 pub mod access;
 pub mod accounts;
 pub mod addresses;
+pub mod adoption;
 pub mod api_keys;
 pub mod attributes;
 mod audit;

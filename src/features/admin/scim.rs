@@ -44,7 +44,7 @@ pub async fn connect(
         None => current.map_or(LinkBy::Email, |current| current.link_by),
     };
     let (issuer, mut write) = (new.issuer(options, current)?, SecretWrite::new(options, ctx));
-    let token = |write: &SecretWrite| format!("hskey-scim-{}-{}", &write.secret("prefix")[..12], write.secret("token"));
+
     let is_confined = new.issuer.is_none()
         && current
             .filter(|it| !it.issuer.is_empty())
@@ -64,6 +64,10 @@ pub async fn connect(
         )
         .await?;
     Ok((token(&write), new))
+}
+
+pub(crate) fn token(write: &SecretWrite) -> String {
+    format!("hskey-scim-{}-{}", &write.secret("prefix")[..12], write.secret("token"))
 }
 
 pub async fn disconnect(options: &Options, ctx: WriteContext, domain: &str) -> Result<(), OperationError> {

@@ -82,8 +82,12 @@ pub async fn delete(
     write(options, ctx, "deleting user", command).await.map(drop)
 }
 
-/// Sets the role of a local user.
+/// Sets the role of a user whom an admin created.
 pub async fn set_role(options: &Options, ctx: WriteContext, user: &User, role: Role) -> Result<(), OperationError> {
+    if !user.provider_id.is_empty() && person(&options.cluster.view(), user.id).roles.is_some() {
+        let edit = PeopleEdit::AssignRole { user: user.id, role };
+        return edit_people(options, ctx, "setting the role", edit).await.map(drop);
+    }
     if !user.provider_id.is_empty() {
         return Err(OperationError::conflict(format!(
             "{} comes from an identity provider: to set their role, add their email address or one of their groups \

@@ -6,6 +6,7 @@ pub mod delegation_monitor;
 pub mod dns_challenges;
 pub mod event_recorder;
 pub mod leader_tasks;
+pub mod orphan_monitor;
 pub mod policy_monitor;
 pub mod regional_routing;
 pub mod route_approver;

@@ -11,6 +11,7 @@ pub fn describe<'a>(all: impl IntoIterator<Item = &'a Oidc>, addresses: &[&str])
         trusts_usernames: (provider.usernames != Usernames::KeepStored)
             .then_some(provider.usernames == Usernames::Trusted),
         listed: addresses.iter().filter(|it| lists(provider, it)).map(|it| it.to_ascii_lowercase()).collect(),
+        is_email_unverified: false,
     };
     all.into_iter().map(describe).collect()
 }

@@ -6,6 +6,7 @@ use quorumscale_cluster::Cluster;
 use quorumscale_state::AlertKind::{self, *};
 use quorumscale_state::Unapproved::Pending;
 use quorumscale_state::people::access::{self, RequestStatus};
+use quorumscale_state::people::suspension;
 use quorumscale_state::{Alert, AlertData, Command, ConditionGroup, HostHealth, MAX_CONDITIONS, NodeId, State, Time};
 use quorumscale_util::live::Live;
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,6 +119,11 @@ fn find(view: &State, kind: AlertKind, now: Time) -> Box<dyn Iterator<Item = Con
                 (it.id.to_string(), Alert::data(&[("user", &user.name), ("group", &it.group), ("reason", &it.reason)]))
             }))
         }
+        CredentialSuspended => Box::new(suspension::orphans(view).into_iter().map(|orphan| {
+            let id = orphan.asset.id.to_string();
+            let time = orphan.works_until.map_or("now".into(), |time| time.to_string());
+            (format!("{id} {time}"), Alert::data(&[("credential", &id), ("reason", &orphan.reason), ("from", &time)]))
+        })),
         // These are events rather than conditions.
         ReplicaDown | ReplicaBack | QuorumLost | QuorumRestored | ClockCorrected | BackupFailed | UserNeedsApproval
         | UserApproved | NodeOffline | NodeOnline => Box::new(std::iter::empty()),

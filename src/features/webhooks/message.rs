@@ -38,6 +38,12 @@ fn describe_alert(alert: &Alert, quote: fn(&str) -> String) -> String {
                 field("expiration")
             )
         }
+        CredentialSuspended => format!(
+            "Credential {} is suspended from {} until an admin adopts it, because {}",
+            field("credential"),
+            field("from"),
+            field("reason")
+        ),
         NodeOffline => format!("Node {node} is offline"),
         NodeOnline => format!("Node {node} is back online"),
         RouteUnavailable => format!("Route {} has no healthy router", field("route")),

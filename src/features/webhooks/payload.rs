@@ -89,6 +89,7 @@ fn alert_data(alert: &Alert, context: &Context) -> Value {
         kind if kind.is_request() => "approve",
         AlertKind::RouteUnavailable => "network",
         AlertKind::ServiceUnavailable => "services",
+        AlertKind::CredentialSuspended => "keys",
         _ => "cluster",
     };
     let mut data = json!(alert.data);

@@ -1,5 +1,6 @@
 //! The claims of an OAuth access token, and the permissions that they grant in the current state.
 
+use crate::people::{assets::AssetId, suspension};
 use crate::{CLOCK_TOLERANCE, Scope, State, Tag, TailnetId, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -26,6 +27,9 @@ pub struct Token {
     /// Set if a client of the default tailnet obtained the token for a hosted tailnet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tailnet: Option<TailnetId>,
+    /// The client's [`rotations`](crate::OauthClient::rotations) when it obtained the token.
+    #[serde(default, skip_serializing_if = "crate::credential::oauth::is_zero")]
+    pub rotations: u32,
 }
 
 /// The workload that obtained a token through a federated identity.
@@ -56,8 +60,12 @@ impl Token {
 
     /// Returns the token's current permissions, or `None` if it was revoked. Does not check the expiry.
     pub fn grant(&self, view: &State) -> Option<Grant> {
+        if suspension::is_suspended(view, &AssetId::client(&self.client)) {
+            return None;
+        }
         let Some(workload) = &self.workload else {
-            return view.oauth_client(&self.client).map(|client| self.limit_to(&client.scopes, &client.tags));
+            let client = view.oauth_client(&self.client).filter(|client| client.rotations == self.rotations)?;
+            return Some(self.limit_to(&client.scopes, &client.tags));
         };
         let identity = view.federated_identity(&self.client)?;
         let is_trusted = identity.trust_version == workload.trust_version;

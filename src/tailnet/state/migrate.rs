@@ -6,7 +6,7 @@
 
 use crate::apply::Transaction;
 use crate::people::assets::AssetId;
-use crate::people::{identity, issuance};
+use crate::people::{assets, chain, identity, issuance, suspension};
 use crate::table::{ApiKeyOwners, AuthKeyCreators, ClockTable};
 use crate::{ApiKeyId, AuthKeyId, Done, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, audit, tailnets};
 
@@ -26,6 +26,10 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
         identity::schedule_links(txn);
     }
     if is_switch {
+        issuance::adopt_by_creators(txn);
+        chain::recover(txn);
+        assets::mark_listed(txn);
+        suspension::begin_handover(txn);
         convert_hosted(txn);
     }
 }

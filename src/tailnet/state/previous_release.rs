@@ -11,8 +11,8 @@ use crate::people::assets::AssetId;
 use crate::sharing::ShareEdit;
 use crate::table::{ApiKeyOwners, AuthKeyCreators, Table};
 use crate::{
-    COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, Missing, Outcome, Owner, PreAuthKey, Refused, State, Tag,
-    TailnetId, UserId,
+    AlertKind, COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, Missing, Outcome, Owner, PreAuthKey, Refused,
+    State, Tag, TailnetId, UserId, WebhookEdit,
 };
 
 /// The format of the previous release, and the oldest one whose rules this release has. `migrate` converts older data.
@@ -46,7 +46,19 @@ impl State {
 /// A new command is excluded automatically. A new field or nested variant of an existing one needs a case here.
 pub fn understands(command: &Command) -> bool {
     let name: &str = command.into();
-    COMMANDS.split(' ').any(|known| known == name)
+    !is_new_for_people(command) && COMMANDS.split(' ').any(|known| known == name)
+}
+
+fn is_new_for_people(command: &Command) -> bool {
+    match command {
+        Command::People(edit) | Command::Salted { edit, .. } => {
+            matches!(edit, PeopleEdit::Adopt(_) | PeopleEdit::AssignRole { .. })
+        }
+        Command::EditWebhooks {
+            edit: WebhookEdit::Create { subscriptions, .. } | WebhookEdit::Subscribe { subscriptions, .. },
+        } => subscriptions.iter().any(|name| name.as_str() == AlertKind::CredentialSuspended.name()),
+        _ => false,
+    }
 }
 
 /// Returns an outcome as it is stored and sent to other replicas. The previous release has text in place of some types.

@@ -48,6 +48,8 @@ impl<C: Into<Conflict>> From<C> for Refused {
 /// An item that a command names, but that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, thiserror::Error)]
 pub enum Missing {
+    #[error("there is no credential {0:?} to adopt: see \"quorumscale users orphans\"")]
+    Credential(String),
     #[error("no access request has the ID {0}: see \"quorumscale access list\"")]
     AccessRequest(u64),
     #[error("the trash has no tailnet {0:?}: see \"quorumscale trash list\"")]
@@ -224,6 +226,17 @@ pub enum UserConflict {
     ProviderRemoved(String),
     #[error("user {user} is disabled: ask an admin to run \"quorumscale users enable --identifier {id}\"")]
     Disabled { user: String, id: UserId },
+    #[error(
+        "{0} is suspended, because someone who may know its secret has left or was reset: ask an admin to run \
+         \"quorumscale users adopt {0}\""
+    )]
+    SuspendedCredential(String),
+    #[error("{0} cannot be adopted through itself or a credential that it created: use another one")]
+    OwnAdoption(String),
+    #[error("user {0} may know this credential's secret, so it cannot give them their rights back: use another one")]
+    OwnComeback(UserId),
+    #[error("user {user} gets the role {role} from their identity provider: change oidc.roles first")]
+    ProvidedRole { user: String, role: String },
     #[error("you cannot approve your own request: ask another admin")]
     OwnRequest,
     #[error("request {0} is no longer pending")]

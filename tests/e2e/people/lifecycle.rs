@@ -79,7 +79,9 @@ async fn offboarding_revokes_or_transfers_everything() {
     bob.ok("POST", "/v2/tailnet/-/webhooks", webhook).await;
     let invites =
         bob.ok("POST", "/v2/tailnet/-/user-invites", json!([{"email": "eve@example.com", "role": "admin"}])).await;
-    assert_eq!(bob.ok("GET", "/v2/tailnet/-/user-invites", json!({})).await, invites);
+    let mut listed = invites.clone();
+    listed[0].as_object_mut().unwrap().remove("inviteUrl");
+    assert_eq!(bob.ok("GET", "/v2/tailnet/-/user-invites", json!({})).await, listed, "the link is shown once");
     cluster.set_policy(1, POLICY);
     let tagged = bob.ok("POST", "/preauthkey", json!({"aclTags": ["tag:db"], "reusable": true})).await;
     for name in ["server", "workstation"] {

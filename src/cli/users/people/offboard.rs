@@ -55,9 +55,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
     context.require_confirmation(&format!("{plan}\nOffboard user {user}?"))?;
     let body = json!({"transfer": args.transfer, "to": to, "revoke": args.revoke});
     let done: Offboarded = context.client()?.send("offboarding user", V1::offboardUser.at([&id]), &body).await?;
-    if args.transfer.iter().any(|id| !id.starts_with("node:")) {
-        context.warn(&format!("user {user} may still know the transferred keys and links: replace them soon"));
-    }
+
     let lines: String = done.results.iter().map(|line| sanitize(line) + "\n").collect();
     context.show(context.scoped(&format!("{lines}User {user} is disabled and can no longer sign in.")), &done)
 }

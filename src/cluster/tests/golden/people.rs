@@ -55,8 +55,13 @@ pub(super) fn edits(state: &State) -> Vec<PeopleEdit> {
 pub(super) fn identities(state: &State, issuer: (ApiKeyId, Role)) -> Vec<Envelope> {
     let (from, to) = ("https://old.example.org".to_owned(), "https://new.example.org".to_owned());
     let (address, user) = ("moved@example.org".to_owned(), state.users().find(|user| !user.is_disabled()).unwrap().id);
-    let provider =
-        Provider { issuer: from.clone(), is_primary: true, trusts_usernames: None, listed: [address.clone()].into() };
+    let provider = Provider {
+        issuer: from.clone(),
+        is_primary: true,
+        trusts_usernames: None,
+        is_email_unverified: false,
+        listed: [address.clone()].into(),
+    };
     let login = ProviderUser {
         provider_id: format!("{from}/1"),
         name: None,
@@ -86,6 +91,11 @@ pub(super) fn identities(state: &State, issuer: (ApiKeyId, Role)) -> Vec<Envelop
         edit(PeopleEdit::MoveProvider(ProviderMove { from, to, same_subjects: false })),
         edit(PeopleEdit::Rename { user, name: "renamed".into(), author: "admin".into() }),
         Envelope { caller: Credential::ApiKey(issuer.0, issuer.1).into(), ..key.into() },
+        edit(PeopleEdit::Adopt(quorumscale_state::people::suspension::Adoption {
+            credential: format!("api-key:{}", created.id),
+            prefix: "ad0b7ed00001".into(),
+            hash: quorumscale_state::SecretHash::of("adopted"),
+        })),
         edit(PeopleEdit::RevokeChain(created.id)),
     ]
 }

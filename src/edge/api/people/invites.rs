@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        operation!(V1::listUserInvites, get, "/invites", "Lists open invitations, with their links", list),
+        operation!(V1::listUserInvites, get, "/invites", "Lists open invitations", list),
         operation!(V1::inviteUser, post, "/invites", "Invites a new or existing user to create an account", invite)
             .audits(&["user.invite", "account.reset"])
             .errors(&[404]),

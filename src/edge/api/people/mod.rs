@@ -6,6 +6,7 @@ pub mod emails;
 pub mod invites;
 pub mod lifecycle;
 pub(crate) mod logins;
+pub mod orphans;
 pub(crate) mod reachable;
 mod session;
 pub(crate) mod sign_in;

@@ -166,6 +166,7 @@ async fn imported_oauth_secret_is_rehashed_on_use() {
     // The hash of `0123456789abcdef` repeated four times, from Go's Argon2id with Headscale's parameters.
     let hash = "$argon2id$v=19$m=19456,t=2,p=1$MDEyMzQ1Njc4OWFiY2RlZg$lJBBYBKi91BlOyc9ZMxM+a83YdemBVvkvwQU1CzgHvk";
     let client = OauthClient {
+        rotations: 0,
         id: "0123456789ab".into(),
         hash: KeyHash::try_from(hash.to_owned()).unwrap(),
         scopes: ["users:read".parse().unwrap()].into(),
@@ -190,6 +191,7 @@ async fn unused_imported_key_is_rate_limited() {
     let world = World::new();
     let noise = PrivateKey::generate();
     let client = OauthClient {
+        rotations: 0,
         id: "0123456789ab".into(),
         hash: KeyHash::try_from(SLOW.to_owned()).unwrap(),
         scopes: ["auth_keys:read".parse().unwrap()].into(),

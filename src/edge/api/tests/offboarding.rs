@@ -39,6 +39,39 @@ async fn api_key_ends_with_its_owner() {
 }
 
 #[tokio::test]
+async fn leavers_secrets_stop_until_they_are_adopted() {
+    let world = World::new();
+    world.user("carol").await;
+    let (network, key) = (world.network(), world.api_key(json!({"owner": "carol"})).await);
+    let ci = Secret::Bearer(text(&key.ok(&network, "POST", "/apikey", json!({"owner": "ci"})).await, "/apiKey"));
+    let tagged = json!({"aclTags": ["tag:db"], "reusable": true});
+    let tagged = text(&key.ok(&network, "POST", "/preauthkey", tagged).await, "/preAuthKey/key");
+    let preview = world.ok("POST", "/impact", json!({"targets": ["access:1"]})).await.to_string();
+    assert!(preview.contains("Suspends auth-key:1") && preview.contains("Suspends api-key:2"), "{preview}");
+
+    world.ok("POST", "/user/1/disable", Value::Null).await;
+    assert!(world.log_in(1, &tagged).await.unwrap_err().to_string().contains("users adopt auth-key:1"));
+    let orphans = world.ok("GET", "/orphans", Value::Null).await;
+    let ids: Vec<_> = orphans["orphans"].as_array().unwrap().iter().map(|it| text(it, "/id")).collect();
+    assert_eq!(ids, ["auth-key:1", "api-key:2"]);
+
+    let adopt = async |id: &str| text(&world.ok("POST", "/orphans/adopt", json!({"id": id})).await, "/secret");
+    world.log_in(2, &adopt("auth-key:1").await).await.unwrap();
+    assert!(works(&world, &Secret::Bearer(adopt("api-key:2").await)).await);
+    assert!(world.log_in(3, &tagged).await.is_err() && !works(&world, &ci).await);
+    assert_eq!(world.ok("GET", "/orphans", Value::Null).await["orphans"], json!([]));
+}
+
+#[tokio::test]
+async fn invitation_link_is_shown_only_to_its_creator() {
+    let world = World::new();
+    let created = world.ok("POST", "/invites", json!({"name": "carol"})).await;
+    assert!(text(&created, "/url").contains("hskey-invite-"));
+    let listed = world.ok("GET", "/invites", Value::Null).await;
+    assert!(listed["invites"][0]["id"] == created["id"] && !listed.to_string().contains("hskey-invite-"), "{listed}");
+}
+
+#[tokio::test]
 async fn write_is_rejected_if_its_credential_was_revoked_in_the_meantime() {
     let world = World::new();
     world.api_key(json!({})).await;

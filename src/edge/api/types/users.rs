@@ -43,4 +43,6 @@ pub struct UserRole {
     pub refreshed_at: Option<String>,
     /// `admin`, `network-admin`, `auditor` or `member`.
     pub role: String,
+    /// Whether an admin created the user, and can therefore set their role.
+    pub has_editable_role: bool,
 }

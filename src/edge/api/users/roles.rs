@@ -22,7 +22,7 @@ pub fn operations() -> Vec<Operation> {
     vec![
         operation!(V1::listUserRoles, get, "/roles", "Lists the roles and groups of all users", list),
         operation!(V1::setUserRole, put, "/roles/{id}", "Sets the role of a local user", set)
-            .audits(&["user.access", "user.disable"])
+            .audits(&["user.access", "user.disable", "user.role"])
             .description("Users from an identity provider get their role from `oidc.roles`.")
             .needs(Permission::ManageUsers),
     ]
@@ -43,6 +43,8 @@ pub(super) fn render(view: &quorumscale_state::State, user: &User) -> types::Use
         name: user.name.clone(),
         refreshed_at: view.refresh_token(user.id).map(|token| token.refreshed.to_string()),
         role: user.access.role.name().into(),
+        has_editable_role: user.provider_id.is_empty()
+            || quorumscale_state::people::person(view, user.id).roles.is_some(),
     }
 }
 

@@ -120,7 +120,7 @@ struct ShareParty {
 }
 
 impl DeviceInvite {
-    fn of(options: &Options, principal: &Principal, view: &View, share: &Share) -> Self {
+    fn of(view: &View, share: &Share) -> Self {
         Self {
             id: share.id.to_string(),
             created: timestamp(share.created),
@@ -130,7 +130,7 @@ impl DeviceInvite {
             multi_use: share.terms.is_multi_use,
             allow_exit_node: share.terms.allows_exit_node,
             email: share.terms.email.clone(),
-            invite_url: shares::secrets(options, principal, view, share).map(|(_, url)| url),
+            invite_url: None,
             accepted: share.was_accepted,
             accepted_by: share.recipients.first().map(|(id, name)| Recipient { id: id.0, login_name: name.clone() }),
         }
@@ -152,15 +152,10 @@ fn find<'v>(view: &'v View, text: &str) -> Result<&'v Share, OperationError> {
     text.parse().ok().and_then(|id| view.share(id)).ok_or_else(|| shares::not_found(text))
 }
 
-async fn list(
-    State(options): State<Arc<Options>>,
-    principal: Principal,
-    Path(id): Path<String>,
-    ReadState(view): ReadState,
-) -> Result<Json<Vec<DeviceInvite>>, OperationError> {
+async fn list(Path(id): Path<String>, ReadState(view): ReadState) -> Result<Json<Vec<DeviceInvite>>, OperationError> {
     let node = device(&view, &id)?;
     let own = view.shares().filter(|share| share.terms.node == node);
-    Ok(Json(own.map(|share| DeviceInvite::of(&options, &principal, &view, share)).collect()))
+    Ok(Json(own.map(|share| DeviceInvite::of(&view, share)).collect()))
 }
 
 async fn create(
@@ -182,16 +177,15 @@ async fn create(
     };
     let (view, created) = invite(&options, ctx, all.into_iter().map(terms).collect()).await?;
     send(&options, &principal, &view, created.iter().filter(|share| !share.terms.email.is_empty()).collect()).await?;
-    Ok(Json(created.iter().map(|share| DeviceInvite::of(&options, &principal, &view, share)).collect()))
+    let with_link = |share| DeviceInvite {
+        invite_url: shares::secrets(&options, &principal, &view, share).map(|(_, url)| url),
+        ..DeviceInvite::of(&view, share)
+    };
+    Ok(Json(created.iter().map(with_link).collect()))
 }
 
-async fn show(
-    State(options): State<Arc<Options>>,
-    principal: Principal,
-    Path(id): Path<String>,
-    ReadState(view): ReadState,
-) -> Result<Json<DeviceInvite>, OperationError> {
-    Ok(Json(DeviceInvite::of(&options, &principal, &view, find(&view, &id)?)))
+async fn show(Path(id): Path<String>, ReadState(view): ReadState) -> Result<Json<DeviceInvite>, OperationError> {
+    Ok(Json(DeviceInvite::of(&view, find(&view, &id)?)))
 }
 
 async fn delete(

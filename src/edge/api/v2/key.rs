@@ -4,6 +4,7 @@ use super::timestamp;
 use crate::types::{DeviceCapabilities, KeyCapabilities, NewDevices, TailnetKey};
 use quorumscale_state::Issuer;
 use quorumscale_state::people::issuance::person_behind;
+use quorumscale_state::people::{assets::AssetId, suspension};
 use quorumscale_state::{ApiKey, FederatedIdentity, OauthClient, Owner, PreAuthKey, State as View, Time};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -48,7 +49,8 @@ impl From<TailnetKey> for Key {
 impl Key {
     /// Converts an OAuth client that is in `view`.
     pub fn client(view: &View, known: &OauthClient) -> Self {
-        Self { updated: timestamp(view.oauth_client_updated(known)), ..client(known).into() }
+        let invalid = suspension::is_suspended(view, &AssetId::client(&known.id));
+        Self { updated: timestamp(view.oauth_client_updated(known)), ..TailnetKey { invalid, ..client(known) }.into() }
     }
 
     /// Converts a federated identity.

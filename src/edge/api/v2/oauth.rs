@@ -15,6 +15,7 @@ use quorumscale_admin::auth::token::{LIFETIME, Token, Workload};
 use quorumscale_admin::auth::{Authenticator, ClientSecret};
 use quorumscale_admin::error::OperationError;
 use quorumscale_cluster::Cluster;
+use quorumscale_state::people::{assets::AssetId, suspension};
 #[allow(clippy::disallowed_types, reason = "an operator's token can name a tailnet")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Scope, Tag, TailnetId};
@@ -169,18 +170,20 @@ impl TokenRequest {
         }
         let secret = self.secret().ok_or_else(|| TokenError::invalid_client(INVALID))?;
         let client = authenticator.client(&secret).await.map_err(|error| TokenError::of_lookup(&error, INVALID))?;
-        self.issue(authenticator.cluster(), &client.id, &client.scopes, &client.tags, None)
+        self.issue(authenticator.cluster(), (&client.id, client.rotations), &client.scopes, &client.tags, None)
     }
 
     /// Responds with a token for an authenticated client that has these scopes and tags.
     pub fn issue(
         &self,
         cluster: &Cluster,
-        client: &str,
+        (client, rotations): (&str, u32),
         scopes: &BTreeSet<Scope>,
         tags: &BTreeSet<Tag>,
         workload: Option<Workload>,
     ) -> Result<Response, TokenError> {
+        suspension::check(&cluster.view(), &AssetId::client(client))
+            .map_err(|refused| TokenError::invalid_client(&refused.to_string()))?;
         let token = Token {
             client: client.into(),
             until: cluster.now() + LIFETIME,
@@ -188,6 +191,7 @@ impl TokenRequest {
             tags: self.tags(scopes, tags)?,
             workload,
             tailnet: self.tailnet(cluster, scopes)?,
+            rotations,
         };
         let scope = token.scopes.as_ref().unwrap_or(scopes).iter().map(Scope::as_str).collect::<Vec<_>>().join(" ");
         let text = quorumscale_admin::auth::token::write(&token, cluster);

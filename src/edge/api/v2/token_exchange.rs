@@ -68,7 +68,7 @@ impl Exchanger<'_> {
         })?;
         let workload = Workload { subject: subject.clone(), trust_version: *trust_version, job: rand::random() };
         let response =
-            form.issue(self.authenticator.cluster(), id, &settings.scopes, &settings.tags, Some(workload))?;
+            form.issue(self.authenticator.cluster(), (id, 0), &settings.scopes, &settings.tags, Some(workload))?;
         tracing::info!(identity = id, subject, "exchanged workload token");
         Ok(response)
     }

@@ -42,7 +42,9 @@ struct UserInvite {
     email: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     last_email_sent_at: Option<String>,
-    invite_url: String,
+    /// Only the response to the invitation's creation contains the link.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    invite_url: Option<String>,
 }
 
 impl UserInvite {
@@ -125,6 +127,5 @@ async fn delete(
 }
 
 async fn resend(State(options): State<Arc<Options>>, Path(id): Path<String>) -> Result<Json<Empty>, OperationError> {
-    let invite = invites::get(&options, &*options.cluster.linearizable().await?, &id)?;
-    invites::email(&options, &invite).await.map(|()| Json(Empty {}))
+    invites::email(&options, &id).await.map(|()| Json(Empty {}))
 }

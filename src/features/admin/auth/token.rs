@@ -63,6 +63,7 @@ mod tests {
             tags: None,
             workload: None,
             tailnet: None,
+            rotations: 0,
         };
         let text = write(&token, &cluster);
         assert_eq!(read(&cluster, &text), Some(token.clone()));

@@ -128,6 +128,7 @@ fn oauth_client(row: &Row, users: &BTreeSet<UserId>) -> Result<Decision<OauthCli
         (Err(error), _) | (_, Err(error)) => return skip(SkipReason::InvalidValue(error)),
     };
     Ok(Ok(OauthClient {
+        rotations: 0,
         hash,
         scopes: scopes.into_iter().collect(),
         tags,

@@ -15,7 +15,10 @@ impl Oidc {
         ip: IpAddr,
     ) -> Result<User, LoginError> {
         let (new, cluster) = (claims.to_user(&idp.rules), &self.environment.cluster);
-        let all = providers::describe(self.providers.iter().map(|it| &it.rules), &[&claims.email, &claims.username]);
+        let mut all =
+            providers::describe(self.providers.iter().map(|it| &it.rules), &[&claims.email, &claims.username]);
+        let is_unverified = new.email.is_some() && claims.email_verified != Some(true);
+        all.iter_mut().for_each(|provider| provider.is_email_unverified = is_unverified);
         let caller = Caller { providers: all, ..AuditAuthor::ProviderUser.into() };
         let command = Command::PutProviderUser(ProviderUser { shares_name: true, ..new.clone() });
         let done = cluster.acting_as(caller).submit(origin(&new.provider_id, ip), command).await?;

@@ -42,10 +42,17 @@ impl Features {
     pub fn next_due(state: &State) -> Option<Time> {
         let access_end = state.indexes.features.access_end.get_min().map(|(time, _)| *time);
         let links = (!state.tables.pending_links.is_empty()).then(|| state.clock());
-        [trash::next_due(state), outbox::next_due(state), retired_relays::next_due(state), access_end, links]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            trash::next_due(state),
+            outbox::next_due(state),
+            retired_relays::next_due(state),
+            access_end,
+            links,
+            people::suspension::handover_end(state),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     pub fn expire(txn: &mut Transaction) -> Result<(), Refused> {

@@ -208,7 +208,7 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
         Command::CreateOauthClient { id, hash, scopes, tags, note } => {
             let (id, hash, scopes, tags, note) =
                 (id.clone(), (*hash).into(), scopes.clone(), tags.clone(), note.clone());
-            oauth::create(txn, OauthClient { id, hash, scopes, tags, created: Time::default(), note })
+            oauth::create(txn, OauthClient { id, hash, scopes, tags, created: Time::default(), note, rotations: 0 })
         }
         Command::DeleteOauthClient { id } => oauth::delete(txn, id),
         Command::UpdateOauthClient { id, settings } => oauth::update(txn, id, settings),

@@ -309,6 +309,8 @@ fn of_people(edit: &PeopleEdit, state: &State) -> Rules {
             tailnet(Revocation).removing(true)
         }
         Access(AccessEdit::SetEndDate { .. })
+        | Adopt(_)
+        | AssignRole { .. }
         | Directory(DirectoryEdit::Connect(..) | DirectoryEdit::Provision { .. })
         | RequireApproval(_) => tailnet(Revocation),
     }

@@ -22,6 +22,13 @@ pub struct OauthClient {
     pub created: Time,
     #[serde(default, skip_serializing_if = "KeyNote::is_empty")]
     pub note: KeyNote,
+    /// How often the secret was replaced, which revokes the tokens that the former one obtained.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub rotations: u32,
+}
+
+pub(crate) fn is_zero(number: &u32) -> bool {
+    *number == 0
 }
 
 /// Formats the client for logs and audit entries: `OAuth client 0123456789ab (Terraform)`.

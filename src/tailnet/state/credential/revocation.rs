@@ -21,8 +21,15 @@ impl State {
         // A link is used up by a write, so a stale replica cannot accept it.
         let was_in_use = |id: &String| earlier.console_session(id).is_some_and(|it| !it.is_link() && now < it.expires);
         revokes!(users, |(user, _)| self.active_role(user.id) < earlier.active_role(user.id))
-            || revokes!(api_keys, |(before, after)| key_role(self, after) < key_role(earlier, before))
+            || revokes!(api_keys, |(before, after)| key_role(self, after) < key_role(earlier, before)
+                || before.prefix != after.prefix)
             || new.console_sessions.changed_keys(&old.console_sessions).iter().any(was_in_use)
+            || new
+                .issuances
+                .changed_keys(&old.issuances)
+                .iter()
+                .any(|row| new.issuances.get(row).is_some_and(|it| it.is_exposed))
+            || revokes!(handover, |_| false)
             || revokes!(oauth_clients, |_| true)
             || revokes!(federated_identities, |_| true)
             || revokes!(directories, |(before, after)| before.token != after.token)

@@ -4,6 +4,7 @@ use super::self_service;
 use crate::apply::Transaction;
 use crate::credential::{keys, retired_tags};
 use crate::node::{names, posture, session};
+use crate::people::{assets::AssetId, suspension};
 use crate::table::Nodes;
 use crate::user::provider;
 use crate::{
@@ -269,12 +270,13 @@ pub(crate) fn check_key(txn: &Transaction, key: &PreAuthKey) -> Result<(), Refus
 }
 
 impl State {
-    /// Fails if an auth key is suspended because its user or one of its tags has lost access.
+    /// Fails if an auth key is suspended because its user, its creator or one of its tags has lost access.
     pub fn check_auth_key_owner(&self, key: &PreAuthKey) -> Result<(), Refused> {
         match &key.owner {
             Owner::User(user) => user::check_enabled(self, *user).and(provider::check_key(self, *user, key.id)),
             Owner::Tags(tags) => retired_tags::check_key(self, tags, key.id),
-        }
+        }?;
+        suspension::check(self, &AssetId::AuthKey(key.id))
     }
 }
 

@@ -28,6 +28,9 @@ pub struct Provider {
     pub trusts_usernames: Option<bool>,
     /// Those of the command's addresses that are in `allowed_domains`, `allowed_users` or `roles`, in lowercase.
     pub listed: BTreeSet<String>,
+    /// Whether the login's email address is accepted although the provider has not verified it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_email_unverified: bool,
 }
 
 /// How far a source is trusted with a particular address, from least to most.
@@ -99,6 +102,15 @@ impl<'a> Addresses<'a> {
     pub(super) fn vouched(&self, login: &ProviderUser) -> Vec<String> {
         let name = login.name.iter().filter(|_| self.source.trusts_usernames() == Some(true));
         login.email.iter().chain(name).filter(|it| it.contains('@') && !self.is_reserved(it)).cloned().collect()
+    }
+
+    /// Returns the addresses in a login that are enough to sign in as the local user who has them.
+    pub(super) fn proven(&self, login: &ProviderUser) -> Vec<String> {
+        let Some(provider) = self.source.provider else { return Vec::new() };
+        let email = login.email.clone().filter(|_| !provider.is_email_unverified);
+        let mut all = self.vouched(&ProviderUser { email, ..login.clone() });
+        all.retain(|address| self.providers.len() == 1 || self.source.claim(address) > Claim::Additional);
+        all
     }
 
     /// Removes the addresses from `profile` that its user may not have. Returns the users to store first: they lose

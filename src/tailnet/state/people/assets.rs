@@ -10,8 +10,8 @@ use crate::table::{
     UserInvites, Webhooks, stored_key,
 };
 use crate::{
-    ApiKeyId, AuthKeyId, Done, FederationEdit, NodeId, Outcome, Owner, PreAuthKey, Refused, Role, State, Time, User,
-    UserId, Webhook, node, sharing, webhook,
+    ApiKeyId, AuthKeyId, Done, FederatedIdentity, FederationEdit, NodeId, Outcome, Owner, PreAuthKey, Refused, Role,
+    State, Time, User, UserId, Webhook, node, sharing, webhook,
 };
 
 pub struct Asset {
@@ -19,7 +19,7 @@ pub struct Asset {
     pub name: String,
 }
 
-#[derive(strum::Display)]
+#[derive(PartialEq, Eq, strum::Display)]
 pub enum AssetId {
     #[strum(to_string = "node:{0}")]
     Node(NodeId),
@@ -99,16 +99,31 @@ pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issua
     all
 }
 
-/// Returns the open links that a user could read in a list while they had an admin's rights.
+/// Returns the open links that a user could read in the previous release's lists while they had an admin's rights.
 pub(super) fn readable(state: &State, user: &User, person: &Person) -> Vec<Asset> {
     let is_admin = user.access.role == Role::Admin && !user.is_disabled();
-    let could_read = |created| is_admin || Some(created) < person.admin_until;
-    let invites = invites::valid(state, state.clock()).filter(|it| it.user != user.id && could_read(it.created));
-    let shares = state.shares().filter(|share| share.is_open(state.clock()) && could_read(share.created));
+    let could_read = |id: AssetId, created| {
+        let was_listed = !state.has_current_rules() || issuance::of(state, &id).is_some_and(|it| it.was_listed);
+        was_listed && (is_admin || Some(created) < person.admin_until)
+    };
+    let invites = invites::valid(state, state.clock())
+        .filter(|it| it.user != user.id && could_read(AssetId::Invitation(it.id.clone()), it.created));
+    let shares = state
+        .shares()
+        .filter(|share| share.is_open(state.clock()) && could_read(AssetId::Share(share.id), share.created));
     let invites = invites.map(|it| Asset { id: AssetId::Invitation(it.id.clone()), name: invitee(state, it).into() });
     invites
         .chain(shares.map(|it| Asset { id: AssetId::ShareLink(it.id), name: shared_node(state, it).into() }))
         .collect()
+}
+
+/// Marks the links that are open at the upgrade, for [`readable`].
+pub(crate) fn mark_listed(txn: &mut Transaction) {
+    let invites = invites::valid(txn, txn.now()).map(|invite| AssetId::Invitation(invite.id.clone()));
+    let shares = txn.shares().filter(|share| share.is_open(txn.now())).map(|share| AssetId::Share(share.id));
+    for id in invites.chain(shares).collect::<Vec<_>>() {
+        issuance::edit(txn, &id, |issuance| issuance.was_listed = true);
+    }
 }
 
 fn invitee<'s>(state: &'s State, invite: &invites::Invite) -> &'s str {
@@ -129,7 +144,33 @@ macro_rules! edit {
     };
 }
 
+pub(super) use edit;
+
 impl AssetId {
+    /// Parses the ID of a credential that can be adopted.
+    pub fn credential(text: &str) -> Option<Self> {
+        Some(match text.split_once(':')? {
+            ("auth-key", id) => Self::AuthKey(id.parse().ok()?),
+            ("api-key", id) => Self::ApiKey(id.parse().ok()?),
+            ("oauth-client", id) => Self::OauthClient(id.into()),
+            ("federated-identity", id) => Self::FederatedIdentity(id.into()),
+            ("webhook", id) => Self::Webhook(id.parse().ok()?),
+            ("scim-token", domain) => Self::ScimToken(domain.into()),
+            _ => return None,
+        })
+    }
+
+    /// Returns the OAuth client or federated identity that has a client ID.
+    pub fn client(id: &str) -> Self {
+        let is_federated = id.starts_with(FederatedIdentity::ID_PREFIX);
+        if is_federated { Self::FederatedIdentity(id.into()) } else { Self::OauthClient(id.into()) }
+    }
+
+    /// Returns true if knowing a secret is enough to use this.
+    pub fn has_secret(&self) -> bool {
+        matches!(self, Self::AuthKey(_) | Self::ApiKey(_) | Self::OauthClient(_) | Self::ScimToken(_))
+    }
+
     /// Identifies the record among those of all tables.
     pub(super) fn row(&self) -> String {
         hex::encode(match self {

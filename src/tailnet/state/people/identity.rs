@@ -7,7 +7,10 @@
 use super::addresses::{Addresses, Provider};
 use super::admission::Inherited;
 use super::directory::{Directory, DirectoryUser, LinkBy};
-use super::{Person, accounts, all, assets, directory, edit_person, find, invites, merge, moving, person, provider_id};
+use super::{
+    Person, accounts, all, assets, directory, edit_person, find, invites, local_user, merge, moving, person,
+    provider_id,
+};
 use crate::apply::Transaction;
 use crate::table::{PendingLinks, RefreshTokens, Users};
 use crate::user::provider;
@@ -33,6 +36,7 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
         let user = user.id;
         assign(txn, user, id)?;
     }
+    local_user::link_login(txn, login, providers)?;
     let is_same = |user: &User, record: Option<&DirectoryUser>| {
         user.provider_id == *id
             || vouched.iter().any(|address| user.has_label(address))
@@ -105,6 +109,11 @@ enum Evidence {
 
 /// Returns false if linking a provisioned user to a matching login needs an admin's decision.
 fn may_link(state: &State, user: &User, record: &DirectoryUser, identity: &str) -> bool {
+    // A record that reached a local user through an address that it no longer has may be someone else's.
+    let is_doubtful = record.content.was_readdressed && person(state, user.id).roles.is_some();
+    if is_doubtful && record.content.profile.is_active {
+        return false;
+    }
     let is_certain = evidence(state, record, identity, &[]).is_some();
     // A mistyped address must not give one person's nodes or account another's rights.
     let Some(login) = state.user_by_provider_id(identity) else { return is_certain || !record.content.was_readdressed };

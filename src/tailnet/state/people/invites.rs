@@ -1,11 +1,12 @@
 //! Single-use invitations to create a built-in account.
 
-use super::{Rewind, accounts, audited, find, has_lost_admin_role, renaming};
+use super::{Rewind, accounts, audited, directory, find, has_lost_admin_role, renaming, suspension};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{UserInvites, Users};
 use crate::{Done, Limit, Missing, Refused, Role, State, Time, User, UserConflict, UserId, user};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 use std::time::Duration;
 
 const LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -15,7 +16,7 @@ const MAX_INVITES: usize = 5000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invite {
     pub id: String,
-    /// Encrypted rather than hashed, because Tailscale's API lists and resends links.
+    /// Encrypted rather than hashed, so that the link can be emailed again.
     pub secret: String,
     pub user: UserId,
     /// The invitation is revoked when this user is disabled or stops being an admin.
@@ -103,6 +104,9 @@ fn create(txn: &mut Transaction, inviter: Option<UserId>, new: &NewInvite) -> Re
     user::check_enabled(txn, user)?;
     if new.resets {
         accounts::delete(txn, user);
+        if txn.has_current_rules() {
+            suspension::after_reset(txn, &find(txn, user)?)?;
+        }
     } else if accounts::get(txn, user).is_some() {
         return Err(UserConflict::HasAccount(name.clone()).into());
     }
@@ -122,7 +126,13 @@ fn find_or_create_user(txn: &mut Transaction, new: &NewInvite) -> Result<User, R
         let candidates = txn.users().filter(|user| user.has_label(&new.name));
         candidates.min_by_key(|user| accounts::get(txn, user.id).is_none())
     };
-    let Some(user) = txn.user_by_name(&new.name).or_else(labeled).map(|user| User::clone(user)) else {
+    // The person may have arrived under another name already.
+    let arrived = || {
+        let has_arrived = |user: &&Arc<User>| !user.provider_id.is_empty() || directory::user(txn, user.id).is_some();
+        let holders = txn.users().filter(|user| user.email.eq_ignore_ascii_case(&new.email) && !new.email.is_empty());
+        holders.filter(|_| txn.has_current_rules() && !new.resets).find(has_arrived)
+    };
+    let Some(user) = txn.user_by_name(&new.name).or_else(labeled).or_else(arrived).map(|user| User::clone(user)) else {
         if new.resets {
             return Err(Refused::UserNotFound);
         }

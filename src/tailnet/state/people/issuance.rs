@@ -2,19 +2,18 @@
 //!
 //! The person and the issuing credential are stored at creation, so a later name or label changes nothing. API keys,
 //! sessions and invitations work only while everyone in their chain is admitted. The others belong to the tailnet's
-//! infrastructure, and last until an admin decides about them while offboarding.
+//! infrastructure, and [`suspension`] decides when they work.
 
 use super::assets::AssetId;
-use super::{Person, admission, assets, directory, edit_person, person};
-use crate::apply::{Edited, Transaction};
-use crate::credential::{console, keys};
+use super::{Person, admission, assets, chain, directory, edit_person, person, suspension};
+use crate::apply::Transaction;
+use crate::credential::console;
 use crate::table::{
     ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Issuances, OauthClients, People,
     PreAuthKeys, Shares, Table, UserInvites, Users, Webhooks,
 };
 use crate::{
-    ApiKeyId, AuditTarget, Command, Credential, Done, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit,
-    audit, previous_release, user,
+    Command, Credential, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit, previous_release, user,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -34,6 +33,15 @@ pub(crate) struct Issuance {
     pub awaits_owner: bool,
     /// The people who have been demoted since. The credential has at most their current roles.
     pub demoted: BTreeSet<UserId>,
+    /// The people who had left before the upgrade. The credential works until the end of the handover.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub excused: BTreeSet<UserId>,
+    /// Whether the account of one of the people was reset, so that an intruder may know the secret.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_exposed: bool,
+    /// Whether this is a link from before the upgrade, which every admin could read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_listed: bool,
 }
 
 macro_rules! credentials {
@@ -110,12 +118,7 @@ pub(crate) fn adopt(txn: &mut Transaction, key: &AssetId, person: UserId) {
 /// Returns the highest role that the people behind a credential allow, or `None` if one of them is not admitted.
 pub(crate) fn role_limit(state: &State, id: &AssetId) -> Option<Role> {
     let Some(issuance) = of(state, id) else { return Some(Role::Admin) };
-    issuance.people.iter().try_fold(Role::Admin, |limit, user| match admission::of(state, *user) {
-        // An admin who changes the provider needs their key to move the users. Keys from a provider's session do end.
-        Err(exclusion) if exclusion != admission::Exclusion::ProviderRemoved => None,
-        _ if issuance.demoted.contains(user) => Some(limit.min(state.user(*user)?.access.role)),
-        _ => Some(limit),
-    })
+    issuance.people.iter().try_fold(Role::Admin, |limit, user| Some(limit.min(issuance.role_allowed_by(state, *user)?)))
 }
 
 /// Returns the person who acts through a credential.
@@ -134,6 +137,16 @@ pub fn person_behind(state: &State, credential: &Issuer) -> Option<UserId> {
 }
 
 impl Issuance {
+    /// Returns the highest role that one of the people allows, or `None` if they are not admitted.
+    pub(super) fn role_allowed_by(&self, state: &State, user: UserId) -> Option<Role> {
+        match admission::of(state, user) {
+            // An admin who changes the provider needs their key to move the users. Keys from a provider's session do end.
+            Err(exclusion) if exclusion != admission::Exclusion::ProviderRemoved => None,
+            _ if self.demoted.contains(&user) => Some(state.user(user)?.access.role),
+            _ => Some(Role::Admin),
+        }
+    }
+
     fn with_person(mut self, person: Option<UserId>) -> Self {
         self.person = person.or(self.person);
         self.people.extend(person);
@@ -143,6 +156,7 @@ impl Issuance {
     fn shared_with(mut self, editor: Self) -> Self {
         self.people.extend(editor.people);
         self.demoted.extend(editor.demoted);
+        self.excused.extend(editor.excused);
         editor.issuers.into_iter().for_each(|row| self.add_issuer(row));
         self
     }
@@ -155,7 +169,7 @@ impl Issuance {
         self.issuers.push(row);
     }
 
-    fn below(state: &State, issuer: AssetId) -> Self {
+    pub(super) fn below(state: &State, issuer: AssetId) -> Self {
         let mut child = Self { awaits_owner: false, ..of(state, &issuer).cloned().unwrap_or_default() };
         child.add_issuer(issuer.row());
         child
@@ -230,6 +244,23 @@ pub(super) fn store(txn: &mut Transaction, id: &AssetId, issuance: Issuance) {
     }
 }
 
+pub(crate) fn edit(txn: &mut Transaction, id: &AssetId, change: impl FnOnce(&mut Issuance)) {
+    let mut issuance = of(txn, id).cloned().unwrap_or_default();
+    change(&mut issuance);
+    store(txn, id, issuance);
+}
+
+/// Gives an issuance to the credentials whose own records name their creator: imported ones, and those from before
+/// format 12.
+pub(crate) fn adopt_by_creators(txn: &mut Transaction) {
+    let clients = txn.oauth_clients().map(|it| (AssetId::OauthClient(it.id.clone()), it.note.creator));
+    let identities = txn.federated_identities().map(|it| (AssetId::FederatedIdentity(it.id.clone()), it.creator));
+    let tokens = directory::all(txn).map(|(domain, it)| (AssetId::ScimToken(domain.into()), it.creator));
+    for (id, creator) in clients.chain(identities).chain(tokens).collect::<Vec<_>>() {
+        creator.inspect(|creator| adopt(txn, &id, *creator));
+    }
+}
+
 /// Records the credentials that a command has created, and follows the users that it has changed.
 pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Result<(), Refused> {
     // Imported secrets are hashed, so the admin who imports them doesn't learn them.
@@ -246,8 +277,15 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
             store(txn, &id, issuance);
         }
     }
+    match command {
+        _ if !txn.has_current_rules() => {}
+        Some(Command::Import { .. }) => adopt_by_creators(txn),
+        Some(command) => chain::follow(txn, command)?,
+        None => {}
+    }
     let mut has_revoked = false;
     for id in txn.touched_users() {
+        suspension::follow_user(txn, id)?;
         has_revoked |= follow_user(txn, id)?;
     }
     if has_revoked {
@@ -377,12 +415,17 @@ pub(crate) fn forget(txn: &mut Transaction, table: u8, key: &dyn Fn() -> Vec<u8>
 
 fn replace(issuance: &Issuance, from: UserId, to: UserId) -> Issuance {
     let follow = |user| if user == from { to } else { user };
-    let [people, demoted] = [&issuance.people, &issuance.demoted].map(|all| all.iter().copied().map(follow).collect());
-    Issuance { person: issuance.person.map(follow), people, demoted, ..issuance.clone() }
+    let [people, demoted, excused] =
+        [&issuance.people, &issuance.demoted, &issuance.excused].map(|all| all.iter().copied().map(follow).collect());
+    Issuance { person: issuance.person.map(follow), people, demoted, excused, ..issuance.clone() }
 }
 
 pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: UserId) {
-    if let Some(issuance) = of(txn, id).map(|issuance| replace(issuance, from, to)) {
+    if let Some(mut issuance) = of(txn, id).map(|issuance| replace(issuance, from, to)) {
+        // A transfer doesn't make a leaver forget a secret, so it stays suspended until an admin adopts it.
+        if txn.has_current_rules() && txn.offboarded == Some(from) && id.has_secret() {
+            issuance.people.insert(from);
+        }
         store(txn, id, issuance);
     }
 }
@@ -391,31 +434,4 @@ pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
     for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&from)) {
         txn.put::<Issuances>(key.clone(), replace(issuance, from, into));
     }
-}
-
-/// Expires an API key, and revokes everything that was created with it, directly or not.
-pub(super) fn revoke_with_descendants(txn: &mut Transaction, key: ApiKeyId) -> Result<Edited, Refused> {
-    let (mut rows, mut results) = (BTreeSet::from([AssetId::ApiKey(key).row()]), Vec::new());
-    let descends = |rows: &BTreeSet<_>, issuance: &Issuance| issuance.issuers.iter().any(|row| rows.contains(row));
-    // A long chain is stored in overlapping parts.
-    let mut known = 0;
-    while std::mem::replace(&mut known, rows.len()) < rows.len() {
-        for (row, issuance) in txn.tables.issuances.iter() {
-            if descends(&rows, issuance) {
-                rows.insert(row.clone());
-            }
-        }
-    }
-    // A leaked key has often been deleted already.
-    if txn.api_key(key).is_some() || rows.len() == 1 {
-        keys::expire_api_key(txn, key)?;
-    }
-    for assets::Asset { id, name } in assets::select(txn, None, &|issuance| descends(&rows, issuance)) {
-        id.revoke(txn)?;
-        results.push(format!("Revoked {id} ({name})"));
-    }
-    console::end_invalid(txn);
-    let prefix = &txn.api_key(key).map_or(key.to_string(), |key| key.prefix.clone());
-    let subject = audit::event::Subject::new(prefix, AuditTarget::ApiKey(key), Some(prefix));
-    Ok(Edited::audited(Done::Changes(results.clone()), "apikey.expire", subject, results.join("; ")))
 }

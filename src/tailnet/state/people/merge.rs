@@ -70,8 +70,11 @@ pub(super) fn obstacle(state: &State, source: &User, target: &User) -> Option<Re
 
 /// Returns true if a provisioned user and a login keep their role and their rules when they become one.
 pub(super) fn is_lossless(state: &State, provisioned: &User, login: &User) -> bool {
-    provisioned.access.role <= login.access.role
-        && check_policy(state, [provisioned, login], &profile(state, provisioned, login, login)).is_ok()
+    provisioned.access.role <= login.access.role && keeps_rules(state, provisioned, login, login)
+}
+
+pub(super) fn keeps_rules(state: &State, source: &User, target: &User, login: &User) -> bool {
+    check_policy(state, [source, target], &profile(state, source, target, login)).is_ok()
 }
 
 fn check_policy(state: &State, users: [&User; 2], merged: &User) -> Result<(), Refused> {
@@ -137,6 +140,7 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
         person.admin_until = person.admin_until.max(moved.admin_until);
         person.former_record = person.former_record.take().or(moved.former_record);
         person.keeps_name |= keeps_name;
+        person.roles = person.roles.or(moved.roles);
         (person.needs_approval, person.moves_to, person.withheld_address) = (needs_approval, moves_to, None);
     });
     admission::set_suspended(txn, into, needs_approval || has(Exclusion::Admin) || has(Exclusion::Directory))?;

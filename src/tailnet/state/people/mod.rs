@@ -5,23 +5,29 @@
 //! | Who is this? | [`identity`] |
 //! | Who owns this address? | [`addresses`] |
 //! | Is this person admitted? | [`admission`] |
+//! | Is this someone whom an admin invited? | [`local_user`] |
 //! | Whose credential is this? | [`issuance`] |
+//! | Does it work after they have left? | [`suspension`] |
+//! | What ends when it is revoked? | [`chain`] |
 
 pub mod access;
 pub mod accounts;
 pub mod addresses;
 pub mod admission;
 pub mod assets;
+pub mod chain;
 pub mod creators;
 pub mod directory;
 pub mod end_date;
 pub mod identity;
 pub mod invites;
 pub mod issuance;
+pub mod local_user;
 pub mod moving;
 pub mod offboarding;
 pub mod provider_id;
 pub mod renaming;
+pub mod suspension;
 pub mod throttle;
 
 mod merge;
@@ -58,6 +64,9 @@ pub struct Person {
     /// The directory's last record of the user, by which a new one is recognized.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_record: Option<directory::DirectoryUser>,
+    /// Set for a local user whom a login or a directory has reached through their address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub roles: Option<local_user::Roles>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -84,6 +93,12 @@ pub enum PeopleEdit {
     },
     /// Expires an API key, and revokes everything that was created with it.
     RevokeChain(ApiKeyId),
+    Adopt(suspension::Adoption),
+    /// Sets the role that a local user has kept since their first login through a provider.
+    AssignRole {
+        user: UserId,
+        role: Role,
+    },
 }
 
 impl PeopleEdit {
@@ -97,7 +112,9 @@ impl PeopleEdit {
             Self::Offboard(offboarding) => return offboarding.apply(txn),
             Self::MoveProvider(change) => return change.apply(txn),
             Self::Rename { user, name, author } => return renaming::rename(txn, *user, name, author),
-            Self::RevokeChain(key) => return issuance::revoke_with_descendants(txn, *key),
+            Self::RevokeChain(key) => return chain::revoke_key(txn, *key),
+            Self::Adopt(adoption) => return adoption.apply(txn),
+            Self::AssignRole { user, role } => return local_user::assign_role(txn, *user, *role),
             Self::CountAttempt(buckets) => throttle::count(txn, buckets)?,
             Self::RequireApproval(true) => txn.put::<UserApproval>((), ()),
             Self::RequireApproval(false) => txn.delete::<UserApproval>(&()),
@@ -181,6 +198,21 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
         end_date::keep_disabled(txn, *user);
     }
     for id in txn.touched_users() {
+        let provided = match command {
+            Some(Command::SetUserAccess { user, access, .. }) if *user == id => Some(access.role),
+            _ => None,
+        };
+        local_user::settle_role(txn, id, provided);
+        let was_enabled = txn.record_before::<Users>(&id).is_some_and(|before| !before.suspended);
+        if let Ok(user) = find(txn, id)
+            && user.suspended
+            && (was_enabled || txn.offboarded == Some(id))
+            && !person(txn, id).needs_approval
+        {
+            local_user::block_duplicates(txn, &user);
+        }
+    }
+    for id in txn.touched_users() {
         match find(txn, id) {
             Ok(user) => follow_user(txn, &user),
             Err(_) => forget_user(txn, id),
@@ -232,6 +264,7 @@ pub(crate) fn reindex(ix: &mut Indexes, user: &UserId, old: Option<&Person>, new
 
 /// Expires the access requests and end dates that are due.
 pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
+    suspension::expire(txn);
     let mut expired = Vec::new();
     while let Some((_, user)) = txn.indexes.features.access_end.get_min().filter(|(end, _)| *end <= txn.now()).copied()
     {
@@ -257,5 +290,6 @@ pub(crate) fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time)
     }
     invites::rewind(txn, expiry);
     accounts::rewind(txn);
+    suspension::rewind(txn);
     throttle::clear(txn);
 }

@@ -1,7 +1,7 @@
 //! Revokes or transfers everything that a person owns or created.
 
 use super::assets::{Asset, AssetId};
-use super::{Person, accounts, assets, creators, directory, edit_person, find, person};
+use super::{Person, accounts, assets, creators, directory, edit_person, find, local_user, person, suspension};
 use crate::apply::{Edited, Transaction};
 use crate::{Done, Node, Owner, Refused, State, User, UserConflict, UserId, funnel_domains, people, user};
 use serde::{Deserialize, Serialize};
@@ -64,11 +64,13 @@ impl Offboarding {
         results.extend(
             lock_keys.iter().map(|key| format!("Still trusted: run \"tailscale lock remove {key}\" on a signing node")),
         );
+        let duplicates = local_user::duplicates(txn, &user).into_iter();
+        results.extend(duplicates.map(|it| format!("Disabled user:{} ({}), who has the same address", it.id, it.name)));
         accounts::delete(txn, user.id);
         directory::keep_disabled(txn, user.id);
         edit_person(txn, user.id, |person| {
-            let Person { keeps_name, moves_to, former_record, .. } = person.clone();
-            *person = Person { keeps_name, moves_to, former_record, ..Person::default() };
+            let Person { keeps_name, moves_to, former_record, roles, .. } = person.clone();
+            *person = Person { keeps_name, moves_to, former_record, roles, ..Person::default() };
         });
         Ok(Edited::audited(Done::Changes(results.clone()), "user.offboard", people::subject(&user), results.join("; ")))
     }
@@ -107,6 +109,10 @@ impl Offboarding {
             }
             asset.id.transfer(txn, user.id, &recipient)?;
             results.push(format!("Transferred {id} ({}) to {}", asset.name, recipient.name));
+            if suspension::is_suspended(txn, &asset.id) {
+                results
+                    .push(format!("{id} is suspended until it has a new secret: run \"quorumscale users adopt {id}\""));
+            }
         }
         Ok(results)
     }

@@ -16,7 +16,7 @@ use super::{
     ClockTable, ClusterEvents, Conditions, ConfiguredDnsNames, ConsoleSessions, CountersTable, DailyUsage, Directories,
     DirectoryGroups, DirectoryUsers, DnsRecords, DnsTable, DuplicateSessions, FederatedIdentities, FileSettingsTable,
     FormerLockEntries, FormerLocks, FormerNames, FormerUrlNodes, FormerUrls, ForwardingReportTable, FunnelDomains,
-    FunnelTable, Guests, HourlyUsage, IdTokenKeyTable, ImpliedRoutes, Imports, Incarnations, IngressNodes,
+    FunnelTable, Guests, Handover, HourlyUsage, IdTokenKeyTable, ImpliedRoutes, Imports, Incarnations, IngressNodes,
     IngressReports, Invitations, Issuances, LockActivationTable, LockConsentTable, LockEntries, LockKeys,
     LogObjectTime, LogStreamTable, LoginRetryDeadlines, Logins, NodeSignatures, Nodes, OauthClientUpdates,
     OauthClients, OfflineAlerts, OnlineSince, Outbox, PendingLinks, People, PodReplicas, PolicyHistory, PolicyTable,
@@ -119,6 +119,7 @@ declare! {
         names_user(Stays, |it| it.inviter.as_mut()),
     ];
     PendingLinks: Exempt, Portable, unaudited(), [];
+    Handover: Exempt, Portable, unaudited(), [];
     SignInBuckets: Exempt, Portable, unaudited(), [];
     Directories: Counted, Portable, audited(|_| Target::Tailnet, |domain, it| audit::fields::directory(domain, it)), [
         names_user(Stays, |it| it.creator.as_mut()),

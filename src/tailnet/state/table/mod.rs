@@ -308,6 +308,7 @@ tables! {
     126 AbsenceClock absence_clock: Single<(), absence::ObservedTime>, index::none, write_set::none;
     127 WakeAddresses wake_addresses: ById<NodeId, wake::MacAddress>, index::none, write_set::none;
     128 FunnelDomains funnel_domains: ByKey<String, Vec<funnel_domains::DomainHost>>, index::none, write_set::none;
+    129 Handover handover: Single<(), Time>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -192,7 +192,7 @@ fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused
         record(txn, &tailnet, "tailnet.create", &format!("domain {}", settings.base_domain));
         let Some((id, hash)) = new.client.clone() else { return Ok(Done::Nothing) };
         let (scopes, tags, note) = ("all".parse().into_iter().collect(), Default::default(), KeyNote::default());
-        oauth::create(txn, OauthClient { id, hash: hash.into(), scopes, tags, created: txn.now(), note })
+        oauth::create(txn, OauthClient { id, hash: hash.into(), scopes, tags, created: txn.now(), note, rotations: 0 })
     })?;
     commit(root, id, Some(state), writes)?;
     Ok(id)

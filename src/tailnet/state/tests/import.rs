@@ -265,6 +265,7 @@ fn import_drops_pending_logins() {
 fn oauth_client_is_imported_and_adopted() {
     let hash = format!("$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHQ${}", "A".repeat(43));
     let client = OauthClient {
+        rotations: 0,
         id: "0123456789ab".into(),
         hash: KeyHash::try_from(hash).expect("a hash"),
         scopes: BTreeSet::from(["all".parse().expect("a scope")]),

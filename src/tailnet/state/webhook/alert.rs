@@ -4,6 +4,7 @@
 
 use super::apply::{append, edit_queue};
 use crate::apply::Transaction;
+use crate::people::{assets::AssetId, suspension};
 use crate::table::{AttemptedAlerts, Conditions, WebhookAlerts};
 use crate::{
     ClusterEventKind, ClusterHistory, Done, MAX_WEBHOOK_BACKLOG, Outcome, ReplicaId, State, Time, WebhookAttempt,
@@ -51,6 +52,7 @@ pub enum AlertKind {
     UserApproved,
     NodeOffline,
     NodeOnline,
+    CredentialSuspended,
 }
 
 /// The conditions of one kind that one observer keeps track of. Each causes one alert when it begins.
@@ -141,7 +143,11 @@ impl State {
         let names = [kind.name(), if kind.is_request() { APPROVALS } else { CLUSTER_HEALTH }];
         let subscribed =
             self.webhooks().filter(|webhook| webhook.subscriptions.iter().any(|name| names.contains(&name.as_str())));
-        subscribed.map(|webhook| webhook.id).collect()
+        // A suspended endpoint still gets the one alert that explains its silence.
+        let is_active = |id: &u64| {
+            kind == AlertKind::CredentialSuspended || !suspension::is_suspended(self, &AssetId::Webhook(*id))
+        };
+        subscribed.map(|webhook| webhook.id).filter(is_active).collect()
     }
 
     /// Returns the conditions that have been reported and have not ended.

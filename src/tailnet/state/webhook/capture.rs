@@ -3,6 +3,7 @@
 
 use super::apply::{edit_queue, enqueue};
 use crate::apply::{Cause, Transaction};
+use crate::people::{assets::AssetId, suspension};
 use crate::table::{ForwardingReportTable, Nodes, PolicyTable, Users};
 use crate::{
     BrokenForwarding, Command, Done, Node, NodeId, Outcome, Owner, Refused, State, Tag, Time, User, UserId,
@@ -171,7 +172,8 @@ fn publish(txn: &mut Transaction, kind: WebhookEventKind, actor: Option<&str>, s
 }
 
 fn subscribers(state: &State, kind: WebhookEventKind) -> Vec<u64> {
-    state.webhooks().filter(|webhook| webhook.is_subscribed(kind)).map(|webhook| webhook.id).collect()
+    let subscribed = state.webhooks().filter(|webhook| webhook.is_subscribed(kind)).map(|webhook| webhook.id);
+    subscribed.filter(|id| !suspension::is_suspended(state, &AssetId::Webhook(*id))).collect()
 }
 
 fn truncate(text: &str) -> String {

@@ -21,7 +21,7 @@ const V1: &Rules = &[
         listAbsentNodes \
         listGroups \
         getHttps \
-        listAccessRequests listUserAssets listScimConnections \
+        listAccessRequests listOrphans listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients listTailnets getTailnetUsage listShares \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
         getDebugBundle \
@@ -37,7 +37,7 @@ const V1: &Rules = &[
         removeNameservers setBaseDomain changeSettings"),
     (Admin, "", "setFunnelDomain deleteFunnelDomain \
         previewShare \
-        enableHttps disableHttps listEmails \
+        enableHttps disableHttps listEmails adoptCredential \
         listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
         mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \
         restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \

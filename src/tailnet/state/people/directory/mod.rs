@@ -9,7 +9,7 @@ mod user_edits;
 pub(crate) use user_edits::{Memberships, memberships, restore};
 pub(super) use user_edits::{detach, forget, keep_disabled};
 
-use super::{addresses, assets, identity, issuance, update_groups};
+use super::{addresses, assets, identity, issuance, suspension, update_groups};
 use crate::apply::{Edited, Transaction};
 use crate::table::{Directories, DirectoryGroups, DirectoryUsers};
 use crate::{Done, Limit, Missing, Refused, SecretHash, State, Time, UserConflict, UserId};
@@ -122,7 +122,8 @@ pub(super) fn may_name(state: &State, domain: &str, address: &str) -> bool {
 
 /// Returns the domain that a token provisions.
 pub fn authenticate(state: &State, token: SecretHash) -> Option<&str> {
-    all(state).find(|(_, directory)| directory.token == Some(token)).map(|(domain, _)| domain)
+    let (domain, _) = all(state).find(|(_, directory)| directory.token == Some(token))?;
+    (!suspension::is_suspended(state, &assets::AssetId::ScimToken(domain.into()))).then_some(domain)
 }
 
 pub fn user(state: &State, id: UserId) -> Option<&DirectoryUser> {

@@ -6,8 +6,8 @@ use super::{
 use crate::apply::{Edited, Transaction};
 use crate::people::assets::AssetId;
 use crate::people::{
-    Person, addresses, admission, assets, audited, directory, edit_person, end_date, find, identity, person,
-    update_groups,
+    Person, addresses, admission, assets, audited, directory, edit_person, end_date, find, identity, local_user,
+    person, update_groups,
 };
 use crate::table::{DirectoryGroups, DirectoryUsers, Users};
 use crate::user::{create, delete_with_nodes, set_disabled, validate};
@@ -36,6 +36,7 @@ pub(super) fn put(
         record.content.was_readdressed = old.content.was_readdressed || has_changed && identity::is_in_use(txn, user);
     }
     let known = recognize(txn, known, &record)?;
+    let known = local_user::link_record(txn, known, &record)?;
     let is_same = |user: &User, other: Option<&_>| {
         is_same_person(&record, user, other) || identity::has_subject(txn, &record, user)
     };
@@ -139,6 +140,7 @@ pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Resu
         set_disabled(txn, login, true)?;
     }
     let user = find(txn, id)?;
+    local_user::block_duplicates(txn, &user);
     if admission::of(txn, id) == Err(admission::Exclusion::Admin) {
         txn.nodes_of_user(id)
             .map(|node| node.id)
@@ -152,10 +154,10 @@ pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Resu
     }
     delete_with_nodes(txn, id)?;
     profile::pass_on(txn, domain, id, &user.email);
-    // A deleted user cannot be offboarded, so this is the only list of what they have left behind.
     let assets = assets::owned(txn, &user).into_iter().map(|asset| asset.id);
     let remaining: Vec<_> = assets.filter(|id| !matches!(id, AssetId::ApiKey(_))).map(|id| id.to_string()).collect();
-    let detail = if remaining.is_empty() { String::new() } else { format!("still valid: {}", remaining.join(", ")) };
+    let fate = if txn.has_current_rules() { "left behind" } else { "still valid" };
+    let detail = if remaining.is_empty() { String::new() } else { format!("{fate}: {}", remaining.join(", ")) };
     audited("user.delete", &user, detail)
 }
 

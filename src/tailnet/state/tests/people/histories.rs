@@ -52,6 +52,8 @@ struct Company {
     sends_subject: bool,
     uses_address_as_name: bool,
     terraform: ApiKeyId,
+    /// The OAuth clients that belong to no one anymore.
+    adopted: Vec<String>,
     machines: u8,
 }
 
@@ -76,6 +78,7 @@ impl Company {
             random: Random::seed_from_u64(seed),
             people: ["ann", "ben", "terraform"].map(human).into(),
             revoked: Vec::new(),
+            adopted: Vec::new(),
             issuer: MAIN.into(),
             subject_prefix: "id".into(),
             verifies_email: seed % 3 != 1,
@@ -155,8 +158,7 @@ impl Company {
             return self.revoke(who, |held| matches!(held, Held::Laptop(_)));
         }
         (human.announced, human.has_logged_in, human.rejected) = (None, false, false);
-        // The tailnet keeps its OAuth clients.
-        human.held.retain(|held| !matches!(held, Held::Client(_)));
+
         self.revoke(who, |_| true);
     }
 
@@ -208,8 +210,58 @@ impl Company {
         }];
         let invite = PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites });
         world.run_as(through(Some(derived)), Command::People(invite)).unwrap();
-        let client = Held::Client(oauth_client(world, derived));
-        self.people[who].held.extend([Held::Key(own), Held::Key(derived), Held::Invitation(id), client]);
+        let client = oauth_client(world, derived);
+        let second = Held::Client(oauth_client_as(world, with_token(world, &client)));
+        let created = [Held::Key(own), Held::Key(derived), Held::Invitation(id), Held::Client(client), second];
+        match self.random.random_range(0..4) {
+            0 => {
+                world.ok(Command::ExpireApiKey { id: own });
+                self.revoked.extend(created);
+            }
+            1 => {
+                world.run_as(through(Some(own)), Command::ExpireApiKey { id: own }).unwrap();
+                self.people[who].held.extend(created.into_iter().skip(1));
+            }
+            _ => self.people[who].held.extend(created),
+        }
+    }
+
+    fn adopt_client(&mut self, who: usize) {
+        let held = &mut self.people[who].held;
+        if let Some(Held::Client(id)) = held.extract_if(.., |held| matches!(held, Held::Client(_))).next() {
+            adopt(&mut self.world, &format!("oauth-client:{id}")).unwrap();
+            self.adopted.push(id);
+        }
+    }
+
+    /// An admin invites a person by address before the provider or the directory has mentioned them.
+    fn invite_first(&mut self, who: usize) {
+        let (name, email) = (self.unique("invited"), self.people[who].address.clone());
+        let (display_name, profile_pic_url) = Default::default();
+        let create = Command::CreateUser { name, email: email.clone(), display_name, profile_pic_url };
+        let Done::User(user) = self.world.ok(create) else { panic!("not a user") };
+        self.people[who].announced = Some(email);
+        self.set_password(who, user.id);
+        self.add_laptop(who, user.id);
+        if self.verifies_email && self.random.random() {
+            assert!(self.log_in(who));
+        } else {
+            let is_inactive = self.random.random();
+            self.provision(who, is_inactive);
+            self.people[who].held.retain(|held| !matches!(held, Held::Session(_)));
+        }
+        assert_eq!(self.user(who), Some(user.id));
+    }
+
+    /// Lets a year pass, in which one person's end date comes and the trash is emptied.
+    fn pass_year(&mut self) {
+        let user = self.user(0);
+        user.inspect(|user| set_end_date(&mut self.world, *user, YEAR / 2));
+        (0..12).for_each(|_| advance(&mut self.world, YEAR / 12));
+        for held in self.revoked.iter().chain(&self.people[0].held) {
+            assert!(!self.grants_access(held), "{held:?} works after a year");
+        }
+        assert!(works(&self.world, self.terraform) && self.adopted.iter().all(|id| client_works(&self.world, id)));
     }
 
     /// An admin resets the account, and the person chooses a new password.
@@ -223,7 +275,7 @@ impl Company {
         let create = AccountEdit::Create { invite: id.clone(), methods, session: session(world, user, &id) };
         edit(world, PeopleEdit::Account(create.into())).unwrap();
         let (_, session) = sign_in(world, &id).unwrap();
-        self.revoke(who, |held| matches!(held, Held::Password(_) | Held::Session(_)));
+        self.revoke(who, |held| !matches!(held, Held::Laptop(_)));
         self.people[who].held.extend([Held::Password(id), Held::Session(session)]);
     }
 
@@ -277,7 +329,7 @@ impl Company {
     }
 
     fn step(&mut self) {
-        let (who, action) = (self.random.random_range(0..self.people.len()), self.random.random_range(0..22));
+        let (who, action) = (self.random.random_range(0..self.people.len()), self.random.random_range(0..25));
         println!("{}: action {action}", self.people[who].name);
         self.world.wait(1);
         let (user, human) = (self.user(who), &mut self.people[who]);
@@ -310,6 +362,8 @@ impl Company {
             (17, Some(user), _) if human.is_admitted() => self.merge_with_local_user(who, user),
             (18 | 19, _, Some(address)) if human.is_admitted() => self.create_credentials(who, &address),
             (20 | 21, Some(user), _) if human.is_admitted() => self.set_password(who, user),
+            (22, ..) => self.adopt_client(who),
+            (23 | 24, None, _) if human.is_admitted() => self.invite_first(who),
             _ => {}
         }
         if !self.people[who].is_admitted() {
@@ -327,12 +381,12 @@ impl Company {
             Held::Session(id) => Credential::Session(id.clone(), Role::Member).is_valid(state, *now),
             Held::Invitation(id) => invites::get(state, id, *now).is_ok(),
             Held::Password(password) => sign_in(&mut self.world.clone(), password).is_some(),
-            Held::Client(id) => state.oauth_client(id).is_some(),
+            Held::Client(id) => client_works(&self.world, id),
         }
     }
 
     fn check(&self) {
-        assert!(works(&self.world, self.terraform));
+        assert!(works(&self.world, self.terraform) && self.adopted.iter().all(|id| client_works(&self.world, id)));
         self.revoked.iter().for_each(|held| assert!(!self.grants_access(held), "{held:?} was revoked"));
         let mut users = BTreeSet::new();
         for (who, human) in self.people.iter().enumerate() {
@@ -340,11 +394,7 @@ impl Company {
             assert!(user.is_none_or(|user| users.insert(user)), "{name} shares a user");
             // An invitation also ends when another admin who could read it leaves.
             for held in human.held.iter().filter(|held| !matches!(held, Held::Invitation(_))) {
-                assert_eq!(
-                    self.grants_access(held),
-                    human.is_admitted() || matches!(held, Held::Client(_)),
-                    "{name}: {held:?}"
-                );
+                assert_eq!(self.grants_access(held), human.is_admitted(), "{name}: {held:?}");
                 if let Held::Password(password) = held
                     && human.is_admitted()
                 {
@@ -401,6 +451,7 @@ fn access_follows_the_decisions_about_real_people() {
             }
             company.check();
         }
+        company.pass_year();
         // This is what a backup holds.
         company.world.check_rows();
     }

@@ -132,12 +132,12 @@ fn upgrade_does_not_bind_a_key_to_a_later_namesake() {
 }
 
 #[test]
-fn descendants_of_a_key_are_revoked_only_on_request() {
+fn descendants_of_a_rotated_key_are_revoked_only_on_request() {
     let mut world = World::new();
     let (old, other) = (api_key(&mut world, None, ""), api_key(&mut world, None, ""));
     let rotated = api_key(&mut world, Some(old), "");
     let client = oauth_client(&mut world, rotated);
-    world.ok(Command::ExpireApiKey { id: old });
+    world.run_as(through(Some(old)), Command::ExpireApiKey { id: old }).unwrap();
     assert!(works(&world, rotated));
     edit(&mut world, PeopleEdit::RevokeChain(old)).unwrap();
     assert!(works(&world, other) && !works(&world, rotated) && world.state.oauth_client(&client).is_none());
@@ -154,13 +154,16 @@ fn links_that_a_former_admin_could_read_are_revoked() {
         |world| set_role(world, BOB, Role::Member),
     ];
     for (end, role) in endings.into_iter().flat_map(|end| [(end, Role::Admin), (end, Role::Auditor)]) {
-        let mut world = World::new();
+        // Only the previous release lists links.
+        let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
         set_role(&mut world, BOB, role);
         invite(&mut world, None, "carol").unwrap();
+        world.format = COMMAND_FORMAT;
+        invite(&mut world, None, "dan").unwrap();
         let before = world.state.clone();
         end(&mut world);
         assert_eq!(invites::get(&world.state, "carol", world.now).is_ok(), role == Role::Auditor);
-        assert!(world.state.has_revoked_since(&before));
+        assert!(invites::get(&world.state, "dan", world.now).is_ok() && world.state.has_revoked_since(&before));
     }
 }
 
@@ -282,7 +285,8 @@ fn share_that_ends_with_its_owner_is_not_reported_as_transferred() {
 fn cascade_follows_a_long_chain_from_a_deleted_key() {
     let mut world = World::new();
     let newest = (0..60).fold(None, |issuer, _| Some(api_key(&mut world, issuer, ""))).unwrap();
-    world.ok(Command::DeleteApiKey { id: ApiKeyId(17) });
+    world.run_as(through(Some(ApiKeyId(17))), Command::DeleteApiKey { id: ApiKeyId(17) }).unwrap();
+    assert!(works(&world, newest));
     edit(&mut world, PeopleEdit::RevokeChain(ApiKeyId(17))).unwrap();
     assert!(works(&world, ApiKeyId(16)) && !works(&world, newest));
 }

@@ -95,7 +95,10 @@ fn transferred_key_keeps_registering_nodes_for_the_same_user() {
     let transfer = Some((carol.id, ["auth-key:1".to_owned()].into()));
     edit(&mut world, PeopleEdit::Offboard(Offboarding { user: BOB, transfer, revoke: Default::default() })).unwrap();
     assert_eq!(ids(offboarding::assets(&world.state, &carol)), ["auth-key:1"]);
-    let node = world.register("0", registration(1));
+    adopt(&mut world, "auth-key:1").unwrap();
+    let prefix = world.state.pre_auth_key(AuthKeyId(1)).unwrap().prefix.clone();
+    let register = Command::RegisterWithKey { prefix, hash: SecretHash::of("new"), registration: registration(1) };
+    let Done::Node(node) = world.ok(register) else { panic!("not a node") };
     assert_eq!(world.get(node).owner, Owner::User(ALICE));
 }
 

@@ -3,8 +3,10 @@
 mod guessing;
 mod histories;
 mod identities;
+mod invited;
 mod leaving;
 mod provisioning;
+mod secrets;
 mod signing_in;
 mod temporary_access;
 
@@ -82,6 +84,7 @@ fn with_providers(main: &str, address: &str) -> Caller {
         issuer: issuer.into(),
         is_primary: issuer == main,
         trusts_usernames: None,
+        is_email_unverified: false,
         listed: (issuer == main && address.ends_with("@example.com")).then(|| address.into()).into_iter().collect(),
     };
     Caller { providers: vec![provider(main), provider(PARTNER)], ..Caller::default() }
@@ -128,10 +131,12 @@ fn put_record(world: &mut World, caller: Caller, domain: &str, record: Record) -
     let revision =
         Revision { replaces: record.id.map(|id| (id, version(id))), attributes: "{}".into(), name, external_id };
     let profile = Profile { display_name: String::new(), email: record.email.into(), is_active: !record.is_inactive };
-    let Done::Provisioned(id) = provision(world, caller, domain, Provision::PutUser(revision, profile))? else {
-        panic!("no ID")
-    };
-    Ok(id)
+    match provision(world, caller, domain, Provision::PutUser(revision, profile))? {
+        Done::Provisioned(id) => Ok(id),
+        // This is the previous release's form.
+        Done::Changes(ids) => Ok(ids[0].parse().unwrap()),
+        other => panic!("no ID in {other:?}"),
+    }
 }
 
 fn through(key: Option<ApiKeyId>) -> Caller {
@@ -147,12 +152,54 @@ fn api_key(world: &mut World, issuer: Option<ApiKeyId>, owner: &str) -> ApiKeyId
 }
 
 fn oauth_client(world: &mut World, issuer: ApiKeyId) -> String {
+    oauth_client_as(world, through(Some(issuer)))
+}
+
+fn oauth_client_as(world: &mut World, caller: Caller) -> String {
     let (id, hash, (scopes, tags, note)) =
         (format!("k{}", world.state.index()), SecretHash::of("secret"), Default::default());
-    world
-        .run_as(through(Some(issuer)), Command::CreateOauthClient { id: id.clone(), hash, scopes, tags, note })
-        .unwrap();
+    request(world, caller, Command::CreateOauthClient { id: id.clone(), hash, scopes, tags, note }).unwrap();
     id
+}
+
+/// Runs a command that the audit log records.
+fn request(world: &mut World, caller: Caller, command: Command) -> Outcome {
+    let name = match &caller.credential {
+        Some(Credential::ApiKey(id, _)) => format!("API key {id}"),
+        _ => "operator".into(),
+    };
+    let origin = Some(Origin { actor: Some(Actor::Operator(name.clone())), ..Origin::new(name, "192.0.2.1") });
+    let proposal = Proposal { origin, ..world.proposal(Envelope { caller, ..command.into() }) };
+    world.apply(&proposal)
+}
+
+/// Returns a new token of an OAuth client, unless the client is deleted or suspended.
+fn token(world: &World, client: &str) -> Option<Credential> {
+    let (rotations, until) = (world.state.oauth_client(client)?.rotations, world.now + Duration::from_secs(HOUR));
+    let token = access_token::Token {
+        client: client.into(),
+        until,
+        scopes: None,
+        tags: None,
+        workload: None,
+        tailnet: None,
+        rotations,
+    };
+    let grant = token.grant(&world.state)?;
+    Some(Credential::Token(token.into(), grant.into()))
+}
+
+fn with_token(world: &World, client: &str) -> Caller {
+    token(world, client).unwrap().into()
+}
+
+fn client_works(world: &World, client: &str) -> bool {
+    token(world, client).is_some()
+}
+
+fn adopt(world: &mut World, credential: &str) -> Outcome {
+    let (prefix, hash) = (format!("new{}", world.state.index()), SecretHash::of("new"));
+    edit(world, PeopleEdit::Adopt(suspension::Adoption { credential: credential.into(), prefix, hash }))
 }
 
 fn works(world: &World, key: ApiKeyId) -> bool {

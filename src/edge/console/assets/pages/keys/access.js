@@ -57,9 +57,10 @@ export const accessCells = ({ scopes, tags }) => [
  */
 export function clientMenu(noun, { id }, edit, reload) {
   const [name, text] = [`${noun} ${id}`, "Its tokens will stop working immediately."];
+  const target = `${id.startsWith("fed-") ? "federated-identity" : "oauth-client"}:${id}`;
   return menu(`Actions for ${name}`, [
     { label: "Edit", icon: "edit", writes: true, action: edit },
-    confirmedItem({ verb: "Delete", name, text }, () => request("DELETE", `${KEYS}/${id}`), reload),
+    confirmedItem({ verb: "Delete", name, text, target }, () => request("DELETE", `${KEYS}/${id}`), reload),
   ]);
 }
 

@@ -65,22 +65,11 @@ function keyMenu(key, reload) {
   const { id, owner } = key;
   const name = owner ? `API key ${id} (${owner})` : `API key ${id}`;
   const text = "Scripts that use this key will stop working, and its console sessions will be signed out.";
+  const target = `api-key:${id}`;
   return menu(`Actions for ${name}`, [
     !isExpired(key) &&
-      confirmedItem({ verb: "Expire", name, text }, () => request("POST", "/apikey/expire", { id }), reload),
-    {
-      ...confirmedItem(
-        {
-          verb: "Revoke",
-          name,
-          text: "Use this if the key has leaked. It also revokes the keys, clients, tokens, webhooks and invitations that were created with it.",
-        },
-        () => request("POST", "/apikey/revoke-chain", { id }),
-        reload,
-      ),
-      label: "Revoke with all it created",
-    },
-    confirmedItem({ verb: "Delete", name, text }, () => request("DELETE", `/apikey/?id=${id}`), reload),
+      confirmedItem({ verb: "Expire", name, text, target }, () => request("POST", "/apikey/expire", { id }), reload),
+    confirmedItem({ verb: "Delete", name, text, target }, () => request("DELETE", `/apikey/?id=${id}`), reload),
   ]);
 }
 

@@ -7,6 +7,7 @@ import { authKeys } from "./authkeylist.js";
 import { federatedIdentities } from "./federated.js";
 import { idTokens } from "./idtokens.js";
 import { oauthClients } from "./oauth.js";
+import { orphans } from "./orphans.js";
 import { sessions } from "./sessions.js";
 
 const TABS = [
@@ -31,6 +32,7 @@ export default async function keys(app) {
     "div",
     { class: "keys" },
     pageHeader({ title: "Keys", description: "Credentials for machines, scripts and the console." }),
+    await orphans(app),
     tabs("Kinds of keys", links),
     current ? await current.render(app) : emptyState({ icon: "key", title: "This tab does not exist" }),
   );

@@ -6,6 +6,7 @@ import { confirm } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
 import { relativeTime } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
+import { consequences } from "../trash/undo.js";
 
 /** @typedef {import("../../ui/types").Field} Field */
 /** @typedef {() => Promise<void>} Reload */
@@ -33,13 +34,14 @@ export const createButton = (label, action) => writeButton(label, action, { clas
 
 /**
  * Returns a menu item that asks for confirmation before it invalidates a credential.
- * @param {{ verb: "Delete" | "Expire" | "Revoke" | "Rotate", name: string, text: string }} question
+ * @param {{ verb: "Delete" | "Expire" | "Revoke" | "Rotate", name: string, text: string, target?: string }} question
  * @param {() => Promise<unknown>} send
  * @param {Reload} reload
  */
-export function confirmedItem({ verb, name, text }, send, reload) {
+export function confirmedItem({ verb, name, text, target }, send, reload) {
   const action = async () => {
-    if (!(await confirm({ title: `${verb} ${name}?`, text, action: verb }))) return;
+    const impact = target && (await consequences([target]));
+    if (!(await confirm({ title: `${verb} ${name}?`, text: impact ? [text, impact] : text, action: verb }))) return;
     await send();
     notify(`${verb}d ${name}.`);
     await reload();

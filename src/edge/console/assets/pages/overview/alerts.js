@@ -17,7 +17,7 @@ export function tailnetAlerts() {
     if (performance.now() - loadedAt < RELOAD_INTERVAL) return;
     loadedAt = performance.now();
     // A request fails during an outage, which the page already reports.
-    const results = await Promise.allSettled([lockAlert(), !isHosted() && funnelAlert()]);
+    const results = await Promise.allSettled([lockAlert(), orphanAlert(),  !isHosted() && funnelAlert()]);
     redraw(element, ...results.map((result) => result.status === "fulfilled" && result.value));
   }
   return { element, refresh };
@@ -29,6 +29,12 @@ async function lockAlert() {
   const { lockedOut } = await get("/lock");
   const link = h("a", { href: "#/lock" }, "Review and sign");
   return lockedOut > 0 && callout("warn", `Tailnet lock is blocking ${count(lockedOut, "machine")}`, link);
+}
+
+async function orphanAlert() {
+  const { orphans } = await get("/orphans");
+  const link = h("a", { href: "#/keys" }, "Adopt or delete");
+  return orphans.length > 0 && callout("warn", `Former admins have left ${count(orphans.length, "credential")}`, link);
 }
 
 async function funnelAlert() {

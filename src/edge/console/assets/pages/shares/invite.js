@@ -42,7 +42,7 @@ export async function share({ id, givenName, approvedRoutes, availableRoutes }) 
 }
 
 /** @param {SentShare} sent */
-export function showInvitation({ node, url, code, isMultiUse, expiresAt }) {
+function showInvitation({ node, url, code, isMultiUse, expiresAt }) {
   return dialog(`Invitation to use ${node}`, (close) => [
     h(
       "p",

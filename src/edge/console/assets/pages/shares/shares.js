@@ -15,7 +15,6 @@ import { notify } from "../../ui/toast.js";
 import { redraw } from "../cluster/follow.js";
 import { few } from "../machines/labels.js";
 import { acceptPage, pasteCode } from "./accept.js";
-import { showInvitation } from "./invite.js";
 
 /** @typedef {import("./types").SentShare} SentShare */
 /** @typedef {import("./types").ReceivedShare} ReceivedShare */
@@ -72,7 +71,6 @@ function sentTable(canWrite) {
       ? `${count(share.recipients.length, "user loses", "users lose")} access immediately, and the link stops working.`
       : "The link stops working immediately.";
     return menu(`Actions for share ${share.id} of ${share.node}`, [
-      Boolean(share.url) && { label: "Show link", icon: "link", action: () => showInvitation(share) },
       canWrite && endItem(share.id, "Revoke", `Revoke this share of ${share.node}?`, text),
     ]);
   };

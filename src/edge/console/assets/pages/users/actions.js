@@ -75,8 +75,10 @@ export async function enableUser(user) {
 
 /** @param {User} user */
 export async function disableUser(user) {
-  const text =
-    "Their machines, auth keys and console sessions lose access, as do the API keys that they own or created, and any invitation links that they could read. Tagged machines are not affected.";
+  const text = [
+    "Their machines, keys and console sessions lose access. Tagged machines are not affected.",
+    await consequences([`access:${user.id}`]),
+  ];
   if (!(await confirm({ title: `Disable ${user.name}?`, text, action: "Disable user" }))) return;
   await request("POST", `/user/${user.id}/disable`);
   notify(`Disabled ${user.name}.`);

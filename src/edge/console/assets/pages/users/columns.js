@@ -118,7 +118,7 @@ export function edits({ user, access, hasAccount = false, endsAt }, reload) {
   const item = (label, icon, run) => ({ label, icon, writes: true, action: () => run().then(reload) });
   return [
     "separator",
-    !user.provider && {
+    access.hasEditableRole && {
       label: "Edit role",
       icon: "shield",
       writes: true,

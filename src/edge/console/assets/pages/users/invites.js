@@ -41,13 +41,13 @@ function showLink({ user, role, email, url, expiresAt, emailError, emailState, i
         : emailState === "queued"
           ? `This link is being emailed to ${email}.`
           : "Send them this link.",
-      " It works once, until ",
+      " It is shown only now, and works once, until ",
       date(expiresAt),
       ".",
       isExistingUser && ` Anyone who opens it can sign in as the existing user ${user}.`,
       ` Their role is ${ROLES.find(({ value }) => value === role)?.label ?? role}.`,
     ),
-    copyable(url),
+    copyable(url ?? ""),
     h("div", { class: "actions" }, button("Done", close, { class: "main" })),
   ]);
 }
@@ -72,16 +72,21 @@ export async function inviteUser() {
  */
 export async function inviteAgain({ name, email, provider }, reset) {
   const text =
-    "Their passkeys, password and sessions are deleted, and you get a new invitation link. Their machines stay connected.";
+    "Their passkeys, password and sessions are deleted, their keys are revoked, and you get a new invitation link. Other credentials that they created are suspended until an admin adopts them. Their machines stay connected.";
   if (reset && !(await confirm({ title: `Reset the account of ${name}?`, text, action: "Reset" }))) return;
   // A name that two users share refers to the local one.
   await showLink(await request("POST", "/invites", { name: (provider && email) || name, reset }));
 }
 
+/** @param {Invite} invite */
+async function replaceLink({ user, email }) {
+  await showLink(await request("POST", "/invites", { name: email || user }));
+}
+
 export function createOwnAccount() {
   return form("Create your account", [NAME, EMAIL], "Continue", async (values) => {
     const { url } = await request("POST", "/invites", { ...values, role: "admin" });
-    location.assign(new URL(url).hash);
+    location.assign(new URL(url ?? "").hash);
   });
 }
 
@@ -122,7 +127,7 @@ export async function openInvites(app) {
     h(
       "div",
       { class: "actions" },
-      button("Show link", () => showLink(invite), { class: "small" }),
+      writeButton("New link", () => replaceLink(invite), { class: "small" }),
       writeButton("Revoke", () => request("DELETE", `/invites/${invite.id}`).then(resync), { class: "small" }),
     ),
   ];

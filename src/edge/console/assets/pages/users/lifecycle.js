@@ -61,7 +61,7 @@ export async function offboardUser(user) {
     })),
     {
       ...(await otherUser(user, "Transfer to")),
-      hint: `Transferred items keep their secrets, which ${user.name} may know.`,
+      hint: `${user.name} may know the secrets, so transferred keys are suspended until you adopt them on the Keys page.`,
       when: (values) => chosen(assets, values, "Transfer").length > 0,
     },
   ];

@@ -50,6 +50,7 @@ const CATEGORIES = [
       certificateExpiring: "Certificate expires soon",
       routeUnavailable: "Route has no healthy router",
       serviceUnavailable: "Service has no healthy host",
+      credentialSuspended: "Credential suspended",
       nodeOffline: "Watched machine offline",
       nodeOnline: "Watched machine back online",
     },

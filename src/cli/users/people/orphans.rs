@@ -1,0 +1,36 @@
+//! The `users orphans` and `users adopt` commands.
+
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use crate::cli::go_format;
+use crate::cli::table::{Cell, Color, Table};
+use quorumscale_api::people::orphans::{Adopted, Orphan, Orphans};
+use quorumscale_api::route::V1;
+use serde_json::json;
+
+pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let Orphans { orphans } = context.client()?.call("listing credentials", V1::listOrphans).await?;
+    if orphans.is_empty() {
+        return context.show("No credentials need to be adopted.", &orphans);
+    }
+    let mut table = Table::new(&["ID", "Name", "Reason", "Status"]);
+    for Orphan { id, name, reason, works_until } in &orphans {
+        let status = match works_until {
+            Some(time) => Cell::colored(format!("works until {}", go_format::table_time(time)), Color::Yellow),
+            None => Cell::good("suspended", false),
+        };
+        table.row(vec![id.as_str().into(), name.as_str().into(), reason.as_str().into(), status]);
+    }
+    context.show(table.render(context.terminal.style()), &orphans)?;
+    context.eprintln(&format!("To keep one, run \"{} users adopt ID\". Delete the others.", context.invocation()));
+    Ok(())
+}
+
+pub(super) async fn adopt(context: &mut Context<'_>, id: &str) -> Result<(), Error> {
+    let body = json!({ "id": id });
+    let adopted: Adopted = context.client()?.send("adopting the credential", V1::adoptCredential, &body).await?;
+    let Some(secret) = &adopted.secret else { return context.show("Credential adopted", &adopted) };
+    context.show(secret, &adopted)?;
+    context.eprintln("This secret is shown only once. Give it to the programs that used the former one.");
+    Ok(())
+}

@@ -1,0 +1,47 @@
+// The credentials whose creators have left.
+
+import { get, request } from "../../core/api.js";
+import { badge } from "../../ui/badges.js";
+import { writeButton } from "../../ui/buttons.js";
+import { confirm, reveal } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
+import { date } from "../../ui/format.js";
+import { section } from "../../ui/layout.js";
+import { cell, pagedTable } from "../../ui/table.js";
+import { notify } from "../../ui/toast.js";
+import { identifier, reloadable } from "./shared.js";
+
+/** @param {import("../../types").App} app */
+export function orphans(app) {
+  return reloadable(app, async (reload) => {
+    const rows = (await get("/orphans")).orphans.map(({ id, name, reason, worksUntil }) => [
+      cell(name, identifier(id)),
+      reason,
+      worksUntil ? h("span", {}, "Works until ", date(worksUntil)) : badge("Suspended", "warn"),
+      app.canWrite && writeButton("Adopt", () => adopt(id, name).then(reload), { class: "small" }),
+    ]);
+    if (rows.length === 0) return h("div");
+    return section(
+      {
+        title: "Credentials to adopt",
+        description: "Someone who has left may know these secrets. Adopt the ones that you need, and delete the others.",
+        manual: "guides/accounts#adopt-a-leavers-credentials",
+      },
+      pagedTable(["Credential", "Reason", "Status", "Actions"], rows, ""),
+    );
+  });
+}
+
+/**
+ * @param {string} id
+ * @param {string} name
+ */
+async function adopt(id, name) {
+  const text = id.startsWith("federated-identity:")
+    ? "Check that its rules admit only your own workloads."
+    : "It gets a new secret, and the former one stops working.";
+  if (!(await confirm({ title: `Adopt ${name}?`, text, action: "Adopt" }))) return;
+  const { secret } = await request("POST", "/orphans/adopt", { id });
+  if (secret) await reveal("The new secret", secret);
+  else notify(`Adopted ${name}.`);
+}

@@ -1,0 +1,37 @@
+//! Replaces the secrets of credentials whose creators have left.
+
+use crate::auth::CLIENT_PREFIX;
+use crate::error::OperationError;
+use crate::secret::SecretWrite;
+use crate::{Options, api_keys, auth_keys, scim};
+use quorumscale_cluster::WriteContext;
+use quorumscale_state::SecretHash;
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::assets::AssetId;
+use quorumscale_state::people::suspension::Adoption;
+use quorumscale_webhooks::secrets::signing_secret;
+
+/// Returns the new secret. A federated identity has none.
+pub async fn adopt(options: &Options, ctx: WriteContext, credential: &str) -> Result<Option<String>, OperationError> {
+    let id = AssetId::credential(credential).ok_or_else(|| {
+        OperationError::bad_request(format!(
+            "{credential:?} is not a credential: use an ID from \"quorumscale users orphans\", such as auth-key:7"
+        ))
+    })?;
+    let mut write = SecretWrite::new(options, ctx);
+    let prefix = |write: &SecretWrite| write.secret("prefix")[..12].to_owned();
+    let hashed = if matches!(id, AssetId::ScimToken(_)) { scim::token(&write) } else { write.secret("key") };
+    let adoption = Adoption { credential: credential.into(), prefix: prefix(&write), hash: SecretHash::of(&hashed) };
+    write.commit("adopting the credential", credential, PeopleEdit::Adopt(adoption)).await?;
+    let key = |start: &str, prefix: &str| Some(format!("{start}{prefix}-{}", write.secret("key")));
+    Ok(match id {
+        AssetId::ApiKey(_) => key(api_keys::KEY_START, &prefix(&write)),
+        AssetId::AuthKey(_) => key(auth_keys::KEY_START, &prefix(&write)),
+        AssetId::OauthClient(id) => key(CLIENT_PREFIX, &id),
+        AssetId::ScimToken(_) => Some(scim::token(&write)),
+        AssetId::Webhook(id) => {
+            options.cluster.view().webhook(id).map(|webhook| String::clone(&signing_secret(&options.cluster, webhook)))
+        }
+        _ => None,
+    })
+}

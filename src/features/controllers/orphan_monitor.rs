@@ -1,0 +1,38 @@
+//! Reports in `cluster status` the suspensions that an admin may not expect.
+
+use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_state::State;
+use quorumscale_state::people::assets::AssetId;
+use quorumscale_state::people::{directory, suspension};
+use std::time::Duration;
+
+/// Listing the credentials scans all of them.
+const INTERVAL: Duration = Duration::from_secs(3);
+
+/// Runs until the future is dropped.
+pub async fn run(cluster: Cluster) {
+    let mut applied = cluster.applied();
+    loop {
+        cluster.report(Concern::OrphanedCredentials, problem(&cluster.view()));
+        if applied.changed().await.is_err() {
+            return std::future::pending().await;
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+fn problem(view: &State) -> Option<String> {
+    let tokens = directory::all(view).filter(|(_, directory)| directory.token.is_some());
+    if let Some(id) =
+        tokens.map(|(domain, _)| AssetId::ScimToken(domain.into())).find(|id| suspension::is_suspended(view, id))
+    {
+        return Some(format!(
+            "a SCIM token is suspended, so people who leave are not deactivated: run \"quorumscale users adopt {id}\""
+        ));
+    }
+    let end = suspension::handover_end(view)?;
+    suspension::orphans(view)
+        .iter()
+        .any(|orphan| orphan.works_until.is_some())
+        .then(|| format!("the credentials of former admins stop working at {end}: see \"quorumscale users orphans\""))
+}

@@ -1,0 +1,237 @@
+//! Suspends the tailnet's credentials while someone who may know their secrets has no right to them.
+//!
+//! OAuth clients, federated identities, SCIM tokens, webhooks and auth keys serve the tailnet, so they are not deleted
+//! when their creator leaves. They stop until that person has their rights again, or until an admin adopts them, which
+//! replaces the secret.
+
+use super::assets::{self, Asset, AssetId, edit};
+use super::issuance::{self, Issuance};
+use super::{admission, directory};
+use crate::apply::{Edited, Transaction};
+use crate::credential::console;
+use crate::table::{
+    ApiKeys, Directories, FederatedIdentities, Handover, Issuances, OauthClients, PreAuthKeys, Users, Webhooks,
+};
+use crate::{Done, Missing, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// How long the credentials of people who left before the upgrade keep working.
+pub const HANDOVER: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+
+/// A credential that needs an admin's decision.
+pub struct Orphan {
+    pub asset: Asset,
+    pub reason: String,
+    /// When it stops working, unless it already has.
+    pub works_until: Option<Time>,
+}
+
+/// Replaces a credential's secret, and makes the caller the only one who knows it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Adoption {
+    pub credential: String,
+    /// The new prefix of an API key or auth key.
+    pub prefix: String,
+    pub hash: SecretHash,
+}
+
+/// Returns the people behind a credential who have since lost the right to create it.
+fn leavers<'s>(state: &'s State, id: &AssetId, issuance: &'s Issuance) -> impl Iterator<Item = UserId> + 's {
+    let (mut needed, mut owner) = (Role::Admin, None);
+    match id {
+        AssetId::ApiKey(_) => needed = Role::Auditor,
+        // A member can create such a key too.
+        AssetId::AuthKey(key) => owner = state.pre_auth_key(*key).filter(|it| !it.preapproved).map(|it| &it.owner),
+        _ => {}
+    }
+    issuance.people.iter().copied().filter(move |user| {
+        let needed = if owner == Some(&Owner::User(*user)) { Role::Member } else { needed };
+        issuance.role_allowed_by(state, *user) < Some(needed)
+    })
+}
+
+/// Returns true if a credential must be refused.
+pub fn is_suspended(state: &State, id: &AssetId) -> bool {
+    issuance::of(state, id).filter(|_| state.has_current_rules()).is_some_and(|issuance| {
+        let is_excused = |user: &UserId| handover_end(state).is_some() && issuance.excused.contains(user);
+        issuance.is_exposed || leavers(state, id, issuance).any(|user| !is_excused(&user))
+    })
+}
+
+pub fn check(state: &State, id: &AssetId) -> Result<(), Refused> {
+    if is_suspended(state, id) { Err(UserConflict::SuspendedCredential(id.to_string()).into()) } else { Ok(()) }
+}
+
+/// Returns true if a credential is of use to others after its creator has left.
+pub fn is_adoptable(state: &State, id: &AssetId) -> bool {
+    match id {
+        AssetId::AuthKey(id) => state.pre_auth_key(*id).is_some_and(|key| {
+            let has_owner = !matches!(key.owner, Owner::User(user) if admission::of(state, user).is_err());
+            has_owner && (key.reusable || !key.used) && key.revoked.is_none()
+        }),
+        AssetId::ApiKey(key) => state.api_key(*key).is_some_and(|key| {
+            let is_personal = |user| state.user(user).is_some_and(|user| user.has_label(&key.owner));
+            issuance::of(state, id).is_none_or(|issuance| !leavers(state, id, issuance).any(is_personal))
+        }),
+        AssetId::OauthClient(id) => state.oauth_client(id).is_some(),
+        AssetId::FederatedIdentity(id) => state.federated_identity(id).is_some(),
+        AssetId::Webhook(id) => state.tables.webhooks.contains_key(id),
+        AssetId::ScimToken(domain) => directory::all(state).any(|(it, found)| it == domain && found.token.is_some()),
+        _ => false,
+    }
+}
+
+/// Returns the credentials that others use, and that stop when a user loses access.
+pub fn depending_on(state: &State, user: &User) -> Vec<Asset> {
+    let is_personal = |id: &AssetId| match id {
+        AssetId::AuthKey(id) => state.pre_auth_key(*id).is_some_and(|key| key.owner == Owner::User(user.id)),
+        AssetId::ApiKey(id) => state.api_key(*id).is_some_and(|key| user.has_label(&key.owner)),
+        _ => false,
+    };
+    let mut all = assets::select(state, None, &|issuance| issuance.people.contains(&user.id));
+    all.retain(|Asset { id, .. }| state.has_current_rules() && is_adoptable(state, id) && !is_personal(id));
+    all
+}
+
+/// Returns the credentials that are suspended, or will be at the end of the handover.
+pub fn orphans(state: &State) -> Vec<Orphan> {
+    let is_affected = |it: &Issuance| {
+        it.is_exposed || it.people.iter().any(|user| it.role_allowed_by(state, *user) != Some(Role::Admin))
+    };
+    if !state.has_current_rules() || !state.tables.issuances.values().any(|it| is_affected(it)) {
+        return Vec::new();
+    }
+    let describe = |asset: Asset| {
+        let issuance = issuance::of(state, &asset.id).filter(|_| is_adoptable(state, &asset.id))?;
+        let reason = match leavers(state, &asset.id, issuance).next() {
+            Some(id) => match (state.user(id), admission::of(state, id)) {
+                (None, _) => format!("user {id} was deleted"),
+                (Some(user), Ok(_)) => format!("{} is no longer an admin", user.name),
+                (Some(user), Err(_)) => format!("{} has no access", user.name),
+            },
+            None if issuance.is_exposed => "its creator's account was reset".into(),
+            None => return None,
+        };
+        // API keys have always stopped with their people.
+        let works = !is_suspended(state, &asset.id) && !matches!(asset.id, AssetId::ApiKey(_));
+        Some(Orphan { works_until: handover_end(state).filter(|_| works), asset, reason })
+    };
+    assets::select(state, None, &is_affected).into_iter().filter_map(describe).collect()
+}
+
+/// Ends everything that someone who had a user's password may have created with it.
+pub(super) fn after_reset(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
+    for Asset { id, .. } in assets::owned(txn, user) {
+        match id {
+            AssetId::Node(_) => {}
+            AssetId::Share(share) => _ = AssetId::ShareLink(share).revoke(txn)?,
+            AssetId::AuthKey(key) if txn.pre_auth_key(key).is_some_and(|it| it.owner == Owner::User(user.id)) => {
+                _ = id.revoke(txn)?
+            }
+            AssetId::ApiKey(_) | AssetId::Invitation(_) | AssetId::ReplicaInvitation(_) => _ = id.revoke(txn)?,
+            _ => issuance::edit(txn, &id, |issuance| issuance.is_exposed = true),
+        }
+    }
+    for session in txn.tables.console_sessions.clone().keys() {
+        let id = AssetId::Session(session.clone());
+        if issuance::of(txn, &id).is_some_and(|issuance| issuance.people.contains(&user.id)) {
+            id.revoke(txn)?;
+        }
+    }
+    console::end_invalid(txn);
+    Ok(())
+}
+
+impl Adoption {
+    pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
+        let id = AssetId::credential(&self.credential).filter(|id| is_adoptable(txn, id));
+        let id = id.ok_or_else(|| Missing::Credential(self.credential.clone()))?;
+        let (prefix, hash, issuance) = (self.prefix.clone(), self.hash, Issuance::by_caller(txn).0);
+        if issuance.issuers.contains(&id.row()) {
+            return Err(UserConflict::OwnAdoption(self.credential.clone()).into());
+        }
+        if txn.api_key_by_prefix(&prefix).is_some() || txn.pre_auth_key_by_prefix(&prefix).is_some() {
+            return Err(Refused::KeyPrefixTaken);
+        }
+        let (person, salt) = (issuance.person, (txn.index(), txn.now()));
+        let name = person.and_then(|id| txn.user(id)).map(|user| user.name.clone()).unwrap_or_default();
+        match &id {
+            AssetId::ApiKey(id) => {
+                edit!(txn.api_keys[id] as ApiKeys, |it| (it.prefix, it.hash, it.user) = (prefix, hash.into(), None));
+            }
+            AssetId::AuthKey(id) => edit!(txn.pre_auth_keys[id] as PreAuthKeys, |it| {
+                (it.prefix, it.hash) = (prefix, hash.into());
+                it.note.creator = it.note.creator.filter(|user| it.owner == Owner::User(*user));
+            }),
+            AssetId::OauthClient(id) => edit!(txn.oauth_clients[id] as OauthClients, |it| {
+                (it.hash, it.rotations, it.note.creator) = (hash.into(), it.rotations + 1, person);
+            }),
+            AssetId::FederatedIdentity(id) => edit!(txn.federated_identities[id] as FederatedIdentities, |it| {
+                (it.trust_version, it.creator) = (it.trust_version + 1, person);
+            }),
+            AssetId::Webhook(id) => {
+                edit!(txn.webhooks[id] as Webhooks, |it| (it.secret_salt, it.creator) = (salt, name))
+            }
+            AssetId::ScimToken(domain) => {
+                edit!(txn.directories[domain] as Directories, |it| (it.token, it.creator) = (Some(hash), person));
+            }
+            _ => {}
+        }
+        let row = id.row();
+        // The former secret may have opened sessions.
+        for session in txn.tables.console_sessions.clone().keys().map(|it| AssetId::Session(it.clone())) {
+            if issuance::of(txn, &session).is_some_and(|it| it.issuers.contains(&row)) {
+                session.revoke(txn)?;
+            }
+        }
+        issuance::store(txn, &id, issuance);
+        Ok(Edited::audited(Done::Nothing, "credential.adopt", &self.credential, ""))
+    }
+}
+
+/// Returns when the credentials of people who left before the upgrade stop working.
+pub fn handover_end(state: &State) -> Option<Time> {
+    state.tables.handover.get(&()).map(|end| **end)
+}
+
+/// Gives admins time to adopt the credentials that this release would otherwise suspend without notice.
+pub(crate) fn begin_handover(txn: &mut Transaction) {
+    for Orphan { asset: Asset { id, .. }, .. } in orphans(txn) {
+        let Some(issuance) = issuance::of(txn, &id).filter(|_| !matches!(id, AssetId::ApiKey(_))) else { continue };
+        let excused = leavers(txn, &id, issuance).collect();
+        issuance::edit(txn, &id, |issuance| issuance.excused = excused);
+        txn.put::<Handover>((), txn.now() + HANDOVER);
+    }
+}
+
+/// Keeps the handover from covering a later decision about a user, or from letting them undo an earlier one.
+pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
+    let rights = |user: &User| (!user.is_disabled()).then_some(user.access.role);
+    let (old, new) =
+        (txn.record_before::<Users>(&id).and_then(|it| rights(&it)), txn.user(id).and_then(|it| rights(it)));
+    if handover_end(txn).is_none() || old == new && txn.offboarded != Some(id) {
+        return Ok(());
+    }
+    if new > old && Issuance::by_caller(txn).0.excused.contains(&id) {
+        return Err(UserConflict::OwnComeback(id).into());
+    }
+    for (row, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| new <= old && it.excused.contains(&id))
+    {
+        let excused = issuance.excused.iter().copied().filter(|user| *user != id).collect();
+        txn.put::<Issuances>(row.clone(), Issuance { excused, ..Issuance::clone(issuance) });
+    }
+    Ok(())
+}
+
+pub(super) fn expire(txn: &mut Transaction) {
+    if handover_end(txn).is_some_and(|end| end <= txn.now()) {
+        txn.delete::<Handover>(&());
+    }
+}
+
+pub(super) fn rewind(txn: &mut Transaction) {
+    if let Some(end) = handover_end(txn) {
+        txn.put::<Handover>((), end.min(txn.now() + HANDOVER));
+    }
+}

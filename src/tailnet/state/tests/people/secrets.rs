@@ -1,0 +1,160 @@
+//! Tests what happens to the credentials that a person or another credential has created.
+
+use super::*;
+use quorumscale_state::people::assets::AssetId;
+use quorumscale_state::people::offboarding::Offboarding;
+
+/// Returns a world in which the admin Bob has created an OAuth client, which has created another, an auth key with the
+/// prefix `tagged`, and a SCIM token.
+fn with_bobs_secrets(format: u32) -> (World, [String; 2]) {
+    let mut world = World::with_format(settings(), format);
+    set_role(&mut world, BOB, Role::Admin);
+    let key = api_key(&mut world, None, "bob");
+    let first = oauth_client(&mut world, key);
+    let caller = with_token(&world, &first);
+    let second = oauth_client_as(&mut world, caller.clone());
+    let (prefix, hash, owner) = ("tagged".to_owned(), SecretHash::of("tagged"), Owner::Tags(tags(&["tag:db"])));
+    let (reusable, ephemeral, preapproved, note) = (true, false, false, KeyNote::default());
+    let create =
+        Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration: None, note, preapproved };
+    request(&mut world, caller, create).unwrap();
+    let (token, issuer) = (Some(SecretHash::of("scim")), MAIN.into());
+    let directory = Directory { token, issuer, link_by: LinkBy::Email, creator: None, is_confined: false };
+    let connect = PeopleEdit::Directory(DirectoryEdit::Connect("example.com".into(), directory));
+    world.run_as(through(Some(key)), Command::People(connect)).unwrap();
+    (world, [first, second])
+}
+
+/// Returns whether each of those credentials works.
+fn working(world: &World, clients: &[String; 2]) -> [bool; 4] {
+    let key = world.state.pre_auth_key(AuthKeyId(1)).unwrap();
+    [
+        client_works(world, &clients[0]),
+        client_works(world, &clients[1]),
+        key.revoked.is_none() && world.state.check_auth_key_owner(key).is_ok(),
+        directory::authenticate(&world.state, SecretHash::of("scim")).is_some(),
+    ]
+}
+
+fn reset(world: &mut World, name: &str) {
+    let (id, secret, email) = ("reset".to_owned(), String::new(), String::new());
+    let invites = vec![NewInvite { id, secret, name: name.into(), email, role: None, resets: true }];
+    edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites })).unwrap();
+}
+
+#[test]
+fn every_way_of_leaving_suspends_the_whole_chain_until_it_is_adopted() {
+    let endings: [fn(&mut World); 7] = [
+        |world| _ = world.ok(Command::SetUserDisabled { user: BOB, disabled: true }),
+        |world| _ = world.ok(Command::DeleteUser { id: BOB }),
+        |world| set_role(world, BOB, Role::NetworkAdmin),
+        |world| reset(world, "bob"),
+        |world| {
+            set_end_date(world, BOB, 1);
+            advance(world, 1);
+        },
+        |world| {
+            let access = UserAccess { role: Role::Admin, disabled: true, ..UserAccess::default() };
+            world.ok(Command::SetUserAccess { user: BOB, access, token: None, used_token: None });
+        },
+        |world| _ = edit(world, PeopleEdit::Merge { from: BOB, into: ALICE }).unwrap(),
+    ];
+    for (number, end) in endings.into_iter().enumerate() {
+        let (mut world, clients) = with_bobs_secrets(COMMAND_FORMAT);
+        let (before, old_token) = (world.state.clone(), with_token(&world, &clients[0]));
+        assert_eq!(working(&world, &clients), [true; 4]);
+        assert_eq!(suspension::depending_on(&before, before.user(BOB).unwrap()).len(), 4);
+        end(&mut world);
+        assert_eq!(working(&world, &clients), [false; 4], "ending {number}");
+        assert!(world.state.has_revoked_since(&before), "ending {number}");
+        assert_eq!(suspension::orphans(&world.state).len(), 4, "ending {number}");
+
+        adopt(&mut world, &format!("oauth-client:{}", clients[0])).unwrap();
+        adopt(&mut world, "auth-key:1").unwrap();
+        assert_eq!(working(&world, &clients), [true, false, true, false], "ending {number}");
+        assert!(world.state.pre_auth_key_by_prefix("tagged").is_none());
+        let enable = Command::SetUserDisabled { user: ALICE, disabled: false };
+        assert_eq!(world.run_as(old_token, enable), Err(Refused::CredentialRevoked));
+    }
+}
+
+#[test]
+fn enabling_a_user_resumes_their_credentials() {
+    let (mut world, clients) = with_bobs_secrets(COMMAND_FORMAT);
+    for disabled in [true, false] {
+        world.ok(Command::SetUserDisabled { user: BOB, disabled });
+        assert_eq!(working(&world, &clients), [!disabled; 4]);
+    }
+}
+
+#[test]
+fn transferred_secret_waits_for_a_new_one() {
+    let (mut world, clients) = with_bobs_secrets(COMMAND_FORMAT);
+    let id = format!("oauth-client:{}", clients[0]);
+    let transfer = Some((ALICE, [id.clone()].into()));
+    let results = edit(&mut world, PeopleEdit::Offboard(Offboarding { user: BOB, transfer, revoke: [].into() }));
+    assert!(format!("{results:?}").contains(&format!("users adopt {id}")), "{results:?}");
+    assert_eq!(working(&world, &clients), [false; 4]);
+    adopt(&mut world, &id).unwrap();
+    assert_eq!(working(&world, &clients), [true, false, false, false]);
+    assert_refused(adopt(&mut world, "auth-key:1"), "no credential \"auth-key:1\"");
+}
+
+#[test]
+fn reset_revokes_the_persons_keys_but_not_the_new_link() {
+    let (mut world, _) = with_bobs_secrets(COMMAND_FORMAT);
+    let other = api_key(&mut world, None, "alice");
+    let derived = api_key(&mut world, Some(ApiKeyId(1)), "ci");
+    world.key("own", Owner::User(BOB), true, false);
+    reset(&mut world, "bob");
+    assert_eq!([ApiKeyId(1), derived, other].map(|key| works(&world, key)), [false, false, true]);
+    assert!(world.state.pre_auth_key_by_prefix("own").unwrap().revoked.is_some());
+    assert!(invites::get(&world.state, "reset", world.now).is_ok());
+}
+
+#[test]
+fn revoking_a_credential_ends_what_it_created() {
+    for is_deleted in [false, true] {
+        let (mut world, clients) = with_bobs_secrets(COMMAND_FORMAT);
+        let id = ApiKeyId(1);
+        world.run_as(through(Some(id)), Command::ExpireApiKey { id }).unwrap();
+        assert_eq!(working(&world, &clients), [true; 4], "a key that expires itself is being rotated");
+        assert_eq!(chain::descendants(&world.state, &AssetId::ApiKey(id)).len(), 4);
+        world.ok(if is_deleted { Command::DeleteApiKey { id } } else { Command::ExpireApiKey { id } });
+        assert_eq!(working(&world, &clients), [false; 4]);
+    }
+    let (mut world, clients) = with_bobs_secrets(COMMAND_FORMAT);
+    world.ok(Command::DeleteOauthClient { id: clients[0].clone() });
+    assert_eq!(working(&world, &clients), [false, false, false, true]);
+}
+
+#[test]
+fn successor_that_revokes_its_predecessor_keeps_only_its_own_descendants() {
+    let mut world = World::new();
+    let old = api_key(&mut world, None, "");
+    let (successor, sibling) = (api_key(&mut world, Some(old), ""), api_key(&mut world, Some(old), ""));
+    let child = api_key(&mut world, Some(successor), "");
+    world.run_as(through(Some(successor)), Command::DeleteApiKey { id: old }).unwrap();
+    assert_eq!([successor, child, sibling].map(|key| works(&world, key)), [true, true, false]);
+}
+
+#[test]
+fn upgrade_gives_notice_before_it_suspends_a_leavers_credentials() {
+    for has_issuances in [true, false] {
+        let (mut world, clients) = with_bobs_secrets(PREVIOUS_FORMAT);
+        world.ok(Command::SetUserDisabled { user: BOB, disabled: true });
+        // Before format 12, only the audit log shows which credential created another.
+        world.rows.retain(|key, _| has_issuances || quorumscale_state::testing::table_of(key) != "issuances");
+        world.state = State::load(world.rows.clone()).unwrap();
+        world.format = COMMAND_FORMAT;
+        world.tick();
+        assert_eq!(working(&world, &clients), [true; 4]);
+        let end = Some(world.now + suspension::HANDOVER);
+        let orphans = suspension::orphans(&world.state);
+        assert!(orphans.len() >= 3 && orphans.iter().all(|orphan| orphan.works_until == end), "{has_issuances}");
+        let comeback = Command::SetUserDisabled { user: BOB, disabled: false };
+        assert_refused(world.run_as(with_token(&world, &clients[1]), comeback), "rights back");
+        advance(&mut world, suspension::HANDOVER.as_secs());
+        assert_eq!(working(&world, &clients), [false, false, false, !has_issuances]);
+    }
+}
