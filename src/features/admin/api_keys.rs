@@ -27,12 +27,11 @@ pub async fn create(
     expiration: Option<jiff::Timestamp>,
 ) -> Result<NewKey, OperationError> {
     const ACTION: &str = "creating api key";
+    principal.require_issuer()?;
+    let user = principal.depends_on;
     // A user must not be able to outlast their offboarding with a key that has no owner.
-    let creator = &principal.operator()?.owner;
-    let inherits =
-        owner.is_empty() && principal.operator()?.user.is_none() && principal.user(&options.cluster.view()).is_some();
-    let owner = if inherits { creator.clone() } else { owner };
-    let user = principal.operator()?.user;
+    let inherits = owner.is_empty() && user.is_none() && principal.user(&options.cluster.view()).is_some();
+    let owner = if inherits { principal.owner.clone() } else { owner };
     let command = |key: &NewKey| {
         let expiration = Some(key.expiration(expiration, DEFAULT_LIFETIME));
         Command::CreateApiKey {

@@ -67,7 +67,7 @@ pub async fn create(
 ) -> Result<(NewKey, PreAuthKey), OperationError> {
     check_description(&new.description)?;
     // The rules for members and tokens need the latest state, as does the lookup of the caller's user.
-    let is_plain = matches!((principal, new.user), (Principal::Operator(_), KeyUser::Named(_)));
+    let is_plain = principal.member().is_none() && principal.grant().is_none() && matches!(new.user, KeyUser::Named(_));
     let view =
         options.cluster.view_for_write(|view| is_plain && new.ownership(view, principal, action).is_ok()).await?;
     let (owner, creator) = new.ownership(&view, principal, action)?;
@@ -76,7 +76,7 @@ pub async fn create(
     } else if !new.tags.is_empty() {
         principal.check_tag_assignment(&options.policies.in_force(&view), &new.tags)?;
     }
-    let disposable = !new.reusable && matches!(principal, Principal::OauthClient(_));
+    let disposable = !new.reusable && principal.grant().is_some();
     let command = |key: &NewKey| Command::CreatePreAuthKey {
         prefix: key.prefix.clone(),
         hash: key.hash(),
@@ -139,12 +139,10 @@ impl NewAuthKey {
             (None, None, KeyUser::Named(None)) => {
                 Err(OperationError::bad_request(action).because("auth-key must be either tagged or owned by user"))
             }
-            (None, None, KeyUser::Caller) => match (principal.user(view), principal) {
+            (None, None, KeyUser::Caller) => match (principal.user(view), principal.grant()) {
                 (Some(user), _) => Ok((Owner::User(user), None)),
-                (None, Principal::OauthClient(_)) => {
-                    Err(OperationError::forbidden("an OAuth client must create tagged auth keys"))
-                }
-                (None, _) => Err(missing_owner()),
+                (None, Some(_)) => Err(OperationError::forbidden("an OAuth client must create tagged auth keys")),
+                (None, None) => Err(missing_owner()),
             },
         }
     }

@@ -109,7 +109,7 @@ pub async fn approve_own(options: &Options, me: &Myself, ctx: WriteContext, id: 
             Err(OperationError::conflict("sign in again to approve this SSH session"))
         }
         (id, Some(_)) => decide(options, ctx, id, true).await,
-        (id, None) => register(options, &Principal::Member(me.user.id), ctx, "", None, id).await.map(drop),
+        (id, None) => register(options, &Principal::as_member(me), ctx, "", None, id).await.map(drop),
     }
 }
 

@@ -86,10 +86,10 @@ fn check_added_tags(
     if let Some(tag) = added.iter().find(|tag| !policy.defines_tag(tag)) {
         return Err(OperationError::conflict(format!("tag {tag} is not defined in the policy: add it to tagOwners")));
     }
-    match principal {
-        Principal::OauthClient(_) => principal.check_tag_assignment(policy, &added),
+    match principal.grant() {
+        Some(_) => principal.check_tag_assignment(policy, &added),
         // Every role that can manage services can also change the policy.
-        Principal::Operator(_) | Principal::Member(_) => Ok(()),
+        None => Ok(()),
     }
 }
 

@@ -2,15 +2,13 @@
 
 use crate::audit::admin_action;
 use crate::auth::outage::{self, Issued};
-use crate::auth::{Authenticator, Caller, PresentedKey, Principal};
+use crate::auth::{Authenticator, PresentedKey, Principal};
 use crate::error::{ErrorKind, OperationError, unexpected};
 use crate::{Options, write};
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_operations::session::{COOKIE, LINK_LIFETIME, NewSession, SESSION_LIFETIME, SESSION_PREFIX};
-use quorumscale_state::{
-    AuditAuthor, Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time,
-};
+use quorumscale_state::{Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,11 +40,11 @@ pub async fn create_link(
     owner: String,
 ) -> Result<Link, OperationError> {
     const ACTION: &str = "creating a sign-in link";
-    let creator = principal.operator()?;
+    let issuer = principal.require_issuer()?;
     let owner =
-        [owner, creator.owner.clone(), ctx.author()].into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
-    let (origin, issuer) = (origin_of(&ctx), Some(creator.credential.clone()));
-    let link = NewSession { kind: ConsoleSessionKind::Link, role, owner: owner.clone(), issuer };
+        [owner, principal.owner.clone(), ctx.author()].into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
+    let (origin, is_socket) = (origin_of(&ctx), issuer == Issuer::Socket);
+    let link = NewSession { kind: ConsoleSessionKind::Link, role, owner: owner.clone(), issuer: Some(issuer) };
     let started = async {
         // A read detects a lost quorum sooner than a write, and does not append to the log.
         options.cluster.linearizable().await?;
@@ -55,7 +53,7 @@ pub async fn create_link(
     let (key, link) = match started.await {
         Err(WriteError::Unavailable(
             reason @ (Unavailable::NoQuorum | Unavailable::Timeout(_) | Unavailable::Refused(_)),
-        )) if creator.credential == Issuer::Socket && options.cluster.tailnet().is_default() => {
+        )) if is_socket && options.cluster.tailnet().is_default() => {
             return create_outage_link(options, origin, owner, reason.to_string()).await;
         }
         started => started.map_err(|error| OperationError::write(ACTION, error))?,
@@ -76,10 +74,10 @@ pub async fn sign_in(
         return sign_in_during_outage(options, text, from).await;
     }
     let kind = ConsoleSessionKind::Browser;
-    let (caller, session, link) = if text.starts_with(SESSION_PREFIX) {
+    let (principal, session, link) = if text.starts_with(SESSION_PREFIX) {
         let (link, authority) = authenticator.console_link(text).await?;
         let session = NewSession { kind, role: link.role, owner: link.owner.clone(), issuer: link.issuer.clone() };
-        (Caller::with_session(&options.cluster.view(), &link, &authority), session, Some(link.id.clone()))
+        (Principal::with_session(&options.cluster.view(), &link, &authority), session, Some(link.id.clone()))
     } else {
         let key = PresentedKey::parse(text).ok_or_else(invalid_key)?;
         let (key, authority) = authenticator.api_key(&key).await.map_err(|error| match error.kind() {
@@ -88,10 +86,10 @@ pub async fn sign_in(
         })?;
         let owner = if key.owner.is_empty() { format!("API key {}", key.prefix) } else { key.owner.clone() };
         let session = NewSession { kind, role: authority.role, owner, issuer: Some(Issuer::ApiKey(key.id)) };
-        (Caller::with_key(&key, &authority), session, None)
+        (Principal::with_key(&key, &authority), session, None)
     };
-    let origin = Origin { by: caller.name, from: from.into(), actor: Some(caller.actor) };
-    let started = session.start(&options.noting(caller.values).cluster, origin.into(), link).await;
+    let origin = principal.origin(from);
+    let started = session.start(&options.noting(principal.values).cluster, origin.into(), link).await;
     let (key, session) = started.map_err(|error| match error {
         WriteError::Refused(refused @ Refused::SignInLinkInvalid) => {
             OperationError::new(ErrorKind::Unauthenticated, refused.to_string())
@@ -166,9 +164,8 @@ async fn sign_in_during_outage(options: &Options, key: &str, from: &str) -> Resu
         );
         OperationError::new(ErrorKind::Unauthenticated, text)
     })?;
-    let Caller { name, actor, .. } = Caller::with_outage_session(&options.outage_sessions, &session);
-    let origin = Origin { by: name, from: from.into(), actor: Some(actor) };
-    audit(&options.acting_as(AuditAuthor::Session), origin, "console.signin", &session).await;
+    let principal = Principal::with_outage_session(&options.outage_sessions, &session);
+    audit(&options.acting_as(principal.caller()), principal.origin(from), "console.signin", &session).await;
     Ok(SignedIn { cookie: outage::COOKIE, text: key.to_string(), lifetime: outage::SESSION_LIFETIME, session })
 }
 

@@ -132,12 +132,10 @@ pub async fn set_end_date(
 
 /// Prevents admins from locking themselves out. `verb` completes "you cannot … yourself".
 fn refuse_self(principal: &Principal, user: UserId, verb: &str) -> Result<(), OperationError> {
-    match principal {
-        Principal::Operator(operator) if operator.user == Some(user) => {
-            Err(OperationError::conflict(format!("you cannot {verb} yourself: ask another admin")))
-        }
-        _ => Ok(()),
+    if principal.depends_on == Some(user) {
+        return Err(OperationError::conflict(format!("you cannot {verb} yourself: ask another admin")));
     }
+    Ok(())
 }
 
 async fn write_user(

@@ -5,7 +5,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, header};
 use base64::Engine;
 use quorumscale_admin::auth::outage::OutageSessions;
-use quorumscale_admin::auth::{Authenticator, Caller, ClientSecret, PresentedKey, token, unauthorized};
+use quorumscale_admin::auth::{Authenticator, ClientSecret, PresentedKey, Principal, token, unauthorized};
 use quorumscale_admin::error::OperationError;
 use quorumscale_state::{ConsoleSession, Time};
 use quorumscale_util::sensitive::Sensitive;
@@ -48,27 +48,24 @@ pub fn cookie(headers: &HeaderMap, wanted: &str) -> Option<Sensitive<String>> {
 pub struct CurrentSession(pub Arc<ConsoleSession>);
 
 /// Authenticates a request by its token, API key or session cookie.
-pub async fn caller(
+pub async fn principal(
     request: &mut Parts,
     authenticator: &Authenticator,
     outage: &OutageSessions,
-) -> Result<Caller, OperationError> {
+) -> Result<Principal, OperationError> {
     let Some(text) = presented(&request.headers) else {
         return of_browser(request, authenticator, outage).await;
     };
     if text.starts_with(token::PREFIX) {
         let (token, grant, view) = authenticator.token(&text).await?;
-        if let Some(workload) = &token.workload {
-            request.extensions.insert(workload.clone());
-        }
-        return Caller::with_token(&view, token, grant).ok_or_else(unauthorized);
+        return Principal::with_token(&view, token, grant).ok_or_else(unauthorized);
     }
     if ClientSecret::parse(&text).is_some() {
         let fix = "this is an OAuth client secret: exchange it for an access token at /api/v2/oauth/token";
         return Err(unauthorized().because(fix));
     }
     let (key, authority) = authenticator.api_key(&PresentedKey::parse(&text).ok_or_else(unauthorized)?).await?;
-    Ok(Caller::with_key(&key, &authority))
+    Ok(Principal::with_key(&key, &authority))
 }
 
 /// Authenticates a browser by its cookies. A regular session takes precedence over an outage session, so that it
@@ -77,18 +74,18 @@ async fn of_browser(
     request: &mut Parts,
     authenticator: &Authenticator,
     outage: &OutageSessions,
-) -> Result<Caller, OperationError> {
+) -> Result<Principal, OperationError> {
     let regular = match key_in_cookie(&request.headers) {
         Some(text) => authenticator.console_session(&text).await,
         None => Err(unauthorized()),
     };
-    let (caller, session) = match regular {
+    let (principal, session) = match regular {
         Ok((session, authority)) => {
-            (Caller::with_session(&authenticator.cluster().view(), &session, &authority), session)
+            (Principal::with_session(&authenticator.cluster().view(), &session, &authority), session)
         }
         Err(error) => {
             let session = outage_session(outage, &request.headers, Time::cluster_now()).ok_or(error)?;
-            (Caller::with_outage_session(outage, &session), session)
+            (Principal::with_outage_session(outage, &session), session)
         }
     };
     // Browsers attach cookies to requests from any page. `web::no_foreign_origin` has checked the origin, if there
@@ -99,7 +96,7 @@ async fn of_browser(
         ));
     }
     request.extensions.insert(CurrentSession(session));
-    Ok(caller)
+    Ok(principal)
 }
 
 pub fn outage_session(sessions: &OutageSessions, headers: &HeaderMap, now: Time) -> Option<Arc<ConsoleSession>> {

@@ -2,10 +2,10 @@
 
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
-use quorumscale_admin::auth::{Proof, now};
+use quorumscale_admin::auth::Principal;
 use quorumscale_cluster::Cluster;
-use quorumscale_state::{AuditAuthor, Caller, Time};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval};
@@ -17,7 +17,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub struct Lease {
     cluster: Cluster,
-    credential: Proof,
+    principal: Arc<Principal>,
 }
 
 /// How a body is terminated when its lease becomes invalid.
@@ -30,27 +30,13 @@ pub enum EndMode {
 }
 
 impl Lease {
-    pub fn new(cluster: Cluster, credential: Proof) -> Self {
-        Self { cluster, credential }
+    /// Creates a lease. `cluster` is the tailnet that the credential belongs to.
+    pub fn new(cluster: Cluster, principal: Principal) -> Self {
+        Self { cluster, principal: Arc::new(principal) }
     }
 
-    /// Returns true if the credential is still valid and still has the same permissions.
     pub fn is_valid(&self) -> bool {
-        let view = self.cluster.view();
-        match &self.credential {
-            Proof::Replicated(credential) => view.is_active() && credential.is_valid(&view, now(&self.cluster, &view)),
-            Proof::Outage(sessions, id) => sessions.contains(id, Time::cluster_now()),
-        }
-    }
-
-    /// Returns the caller of the request's writes. `is_visit` is true for a cluster operator in another tailnet.
-    pub fn caller(&self, is_visit: bool) -> Caller {
-        match &self.credential {
-            Proof::Replicated(credential) if is_visit => Caller::operator(Some(credential.clone())),
-            Proof::Replicated(credential) => credential.clone().into(),
-            // An outage session has no permission to write, but signing out is audited.
-            Proof::Outage(..) => AuditAuthor::Session.into(),
-        }
+        self.principal.is_valid(&self.cluster)
     }
 
     /// Returns a body that yields no more data once the lease is invalid.

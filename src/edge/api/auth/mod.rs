@@ -51,10 +51,10 @@ use lease::{EndMode, Lease};
 pub use limiter::{AuthAttempts, limited};
 use members::MemberGuard;
 use quorumscale_admin::auth::outage::OutageSessions;
-use quorumscale_admin::auth::{Authenticator, Caller, Operator, Permission, Principal, Proof};
+use quorumscale_admin::auth::{Authenticator, Permission, Principal};
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_cluster::journal::Journal;
-use quorumscale_state::{Actor, AuditValues, Issuer, Origin, ReplicaId, Role};
+use quorumscale_state::ReplicaId;
 use request_limits::PrincipalLimiter;
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,43 +100,42 @@ pub(crate) async fn authorize(
     let (mut parts, body) = request.into_parts();
     let home = parts.extensions.remove::<Visit>().map(|visit| visit.0);
     let authorizer = &home.as_ref().unwrap_or(&api).authorizer;
-    let mut caller = headers::caller(&mut parts, &authorizer.authenticator, &authorizer.outage_sessions).await?;
+    let mut principal = headers::principal(&mut parts, &authorizer.authenticator, &authorizer.outage_sessions).await?;
     let mut is_visit = false;
     if let Some(home) = &home {
-        let visitor = caller.as_visitor().ok_or_else(|| gateway::not_a_member(&parts.headers))?;
+        let visitor = principal.as_visitor().ok_or_else(|| gateway::not_a_member(&parts.headers))?;
         match reach(&parts) {
             Reach::Session => home.enter(&mut parts.extensions),
-            _ => (caller, is_visit) = (visitor, true),
+            _ => (principal, is_visit) = (visitor, true),
         }
     }
-    let Caller { principal, credential, name, values, actor } = caller;
-    let is_outage_session = matches!(credential, Proof::Outage(..));
     // Without a matching path, the router responds with 404.
     let path = parts.extensions.get::<MatchedPath>().cloned();
     let needed = path.as_ref().map(|path| permissions(&parts.method, path.as_str())).unwrap_or_default();
-    let (route, requester) = (path.as_ref().map_or("", MatchedPath::as_str), actor.to_string());
-    let permits = authorizer.limiter.admit(&actor, &parts.method, route, crate::scheduling::is_large(&body)).await?;
-    let lease = Lease::new(authorizer.authenticator.cluster().clone(), credential);
+    let (route, requester) = (path.as_ref().map_or("", MatchedPath::as_str), principal.actor.to_string());
+    let permits =
+        authorizer.limiter.admit(&principal.actor, &parts.method, route, crate::scheduling::is_large(&body)).await?;
+    let lease = Lease::new(authorizer.authenticator.cluster().clone(), principal.clone());
     // The request may have waited for its turn.
     if !lease.is_valid() {
         return Err(revoked().into());
     }
     if let Some(path) = &path {
         check_version(&principal, path.as_str())?;
-        principal.require(needed).map_err(|error| if is_outage_session { read_only(needed) } else { error })?;
+        principal.require(needed)?;
         if let Some(member) = principal.member() {
             authorizer.members.admit(member, needed, &mut parts).await?;
         }
     }
-    let from = peer_address(&parts.extensions);
-    identify(&mut parts.extensions, principal, Origin { by: name, from, actor: Some(actor) });
-    let stale_age = if is_outage_session { authorizer.stale_age() } else { None };
+    let stale_age = if principal.is_outage_session() { authorizer.stale_age() } else { None };
     if stale_age.is_some() {
         parts.extensions.insert(AllowStale(true));
     }
 
     let tailnet = home.as_ref().filter(|_| !is_visit).unwrap_or(&api);
-    parts.extensions.insert(tailnet.options.acting_as(quorumscale_state::Caller { values, ..lease.caller(is_visit) }));
+    parts.extensions.insert(tailnet.options.acting_as(principal.caller()));
+    let from = peer_address(&parts.extensions);
+    identify(&mut parts.extensions, principal, from);
     let mut response = crate::scheduling::run(
         &requester,
         permits,
@@ -167,46 +166,36 @@ fn revoked() -> OperationError {
     OperationError::new(ErrorKind::Unauthenticated, "your access was revoked during this request")
 }
 
-fn read_only(needed: &[Permission]) -> OperationError {
-    let action = needed.first().copied().unwrap_or(Permission::Administer).action();
-    OperationError::forbidden(format!(
-        "this is a read-only outage session, which cannot {action}: run \"quorumscale console\" again when the \
-         cluster accepts writes"
-    ))
-}
-
 /// Middleware for requests on the Unix socket. The socket's file permissions control access, so every caller is an
 /// admin.
 pub(crate) async fn trust_socket(State(replica): State<ReplicaId>, mut request: Request, next: Next) -> Response {
     let user = request.extensions().get::<SocketUser>().map(|user| user.name());
-    let name = user.as_ref().map_or("socket".into(), |user| format!("{user} on replica {replica}"));
-    let is_operator = request.extensions().get::<Arc<Options>>().is_some_and(|options| options.cluster.is_operator());
-    if let Some(options) = request.extensions_mut().get_mut::<Arc<Options>>().filter(|_| !is_operator) {
-        *options = options.noting(AuditValues::of("actor", user.clone()));
+    let mut principal = Principal::with_socket(replica, user);
+    if let Some(options) = request.extensions_mut().get_mut::<Arc<Options>>() {
+        if options.cluster.is_operator() {
+            principal = principal.as_visitor().unwrap_or(principal);
+        }
+        *options = options.acting_as(principal.caller());
     }
-    let origin = Origin {
-        by: if is_operator { format!("cluster operator: {name}") } else { name },
-        from: format!("socket of replica {replica}"),
-        actor: Some(Actor::Operator(format!("socket user {}", user.unwrap_or_default()))),
-    };
-    let operator = Operator { role: Role::Admin, owner: String::new(), credential: Issuer::Socket, user: None };
-    identify(request.extensions_mut(), Principal::Operator(operator), origin);
+    identify(request.extensions_mut(), principal, format!("socket of replica {replica}"));
     next.run(request).await
 }
 
-fn identify(extensions: &mut Extensions, principal: Principal, origin: Origin) {
+fn identify(extensions: &mut Extensions, principal: Principal, from: String) {
+    extensions.insert(principal.origin(from));
     extensions.insert(principal);
-    extensions.insert(origin);
 }
 
 /// Rejects tokens on `/api/v1`, whose responses are not divided by scope, and members on `/api/v2`, whose responses are
 /// not filtered by owner.
 fn check_version(principal: &Principal, path: &str) -> Result<(), OperationError> {
-    match (principal, path.starts_with(v2::ROOT)) {
-        (Principal::OauthClient(_), false) => {
+    match path.starts_with(v2::ROOT) {
+        false if principal.grant().is_some() => {
             Err(OperationError::forbidden("OAuth tokens are only valid for /api/v2: use an API key"))
         }
-        (Principal::Member(_), true) => Err(OperationError::forbidden("members cannot use /api/v2: ask an admin")),
+        true if principal.member().is_some() => {
+            Err(OperationError::forbidden("members cannot use /api/v2: ask an admin"))
+        }
         _ => Ok(()),
     }
 }

@@ -82,7 +82,7 @@ impl FromRequestParts<Tailnet> for WriteContext {
             None => text.to_owned(),
         };
         // The jobs of one federated identity don't trust each other either.
-        let key = match parts.extensions.get::<quorumscale_admin::auth::token::Workload>() {
+        let key = match parts.extensions.get().and_then(Principal::workload) {
             Some(workload) => format!("{key} as {}, job {:x}", workload.subject, workload.job),
             None => key,
         };

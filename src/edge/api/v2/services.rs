@@ -254,10 +254,7 @@ async fn decide(
 
 /// Checks that a token has a `devices:core` scope as well, as Tailscale does. Roles need only the operation's permission.
 fn require_device_scope(principal: &Principal, permission: Permission) -> Result<(), OperationError> {
-    match principal {
-        Principal::OauthClient(_) => principal.require(&[permission]),
-        Principal::Operator(_) | Principal::Member(_) => Ok(()),
-    }
+    if principal.grant().is_some() { principal.require(&[permission]) } else { Ok(()) }
 }
 
 /// Parses the name of a service that must exist. An invalid name is 404, because with any other status the Kubernetes
