@@ -111,7 +111,11 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 }
 
 async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
-    let response: Response = context.client()?.call("reading the audit log", filter.route(context).await?).await?;
+    let mut response: Response = context.client()?.call("reading the audit log", filter.route(context).await?).await?;
+    // `description` has the same sentence without the console's markup.
+    for entry in &mut response.records {
+        entry.typed_fields.remove("wording");
+    }
     let mut table = FittedTable::new(COLUMNS);
     for Entry { record, .. } in &response.records {
         table.row(vec![

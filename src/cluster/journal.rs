@@ -4,7 +4,9 @@
 //! in a file in the data directory, so they also survive a restart of the replica. The file exists only while there is
 //! something in it.
 
-use quorumscale_state::{AdminAction, AuditAuthor, ClusterEvent, ClusterEventKind, Origin, ReplicaId, State, Time};
+use quorumscale_state::{
+    AdminAction, AuditAuthor, AuditValues, Caller, ClusterEvent, ClusterEventKind, Origin, ReplicaId, State, Time,
+};
 use quorumscale_util::boxed;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
@@ -70,6 +72,8 @@ pub struct DeferredAudit {
     pub id: String,
     pub origin: Origin,
     pub action: AdminAction,
+    #[serde(default)]
+    values: AuditValues,
 }
 
 impl Journal {
@@ -97,8 +101,10 @@ impl Journal {
         self.0.backlog.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub fn author_of(&self, entry: &DeferredAudit) -> Option<AuditAuthor> {
-        self.authors().get(&entry.id).cloned()
+    /// Returns the caller to write an entry as.
+    pub fn caller_of(&self, entry: &DeferredAudit) -> Caller {
+        let author = self.authors().get(&entry.id).cloned();
+        Caller { values: entry.values.clone(), ..author.map(Caller::from).unwrap_or_default() }
     }
 
     fn authors(&self) -> std::sync::MutexGuard<'_, Authors> {
@@ -117,18 +123,13 @@ impl Journal {
     }
 
     /// Logs an action now, and queues its audit entry. Callers bound the number of entries.
-    pub async fn audit(&self, origin: Origin, action: AdminAction) {
-        self.audit_by(None, origin, action).await
-    }
-
-    /// Like [`Self::audit`], for a request that may have a credential.
-    pub async fn audit_by(&self, author: Option<AuditAuthor>, origin: Origin, action: AdminAction) {
+    pub async fn audit(&self, caller: Caller, origin: Origin, action: AdminAction) {
         let AdminAction { action: name, subject, detail } = &action;
         tracing::warn!(by = origin.by, from = origin.from, action = name, subject, detail, "audit entry deferred");
         let id = format!("journal-{}", hex::encode(rand::random::<[u8; 16]>()));
         self.update(|backlog| {
-            self.authors().extend(author.map(|author| (id.clone(), author)));
-            backlog.audit.push(DeferredAudit { id, origin, action });
+            self.authors().extend(caller.author().map(|author| (id.clone(), author)));
+            backlog.audit.push(DeferredAudit { id, origin, action, values: caller.values });
         });
         self.save().await;
     }
@@ -209,19 +210,20 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn deferred_entry_keeps_its_author() {
+    async fn deferred_entry_keeps_its_author_and_values() {
         let dir = tempfile::tempdir().unwrap();
-        let (journal, token) = (Journal::open(dir.path()), AuditAuthor::Token { client: "a b".into() });
+        let token = AuditAuthor::Token { client: "a b".into() };
         let action = AdminAction { action: "console.signout".into(), subject: String::new(), detail: String::new() };
         let origin = Origin::new("someone", "somewhere");
-        let id = "journal-00 \"Session\"".into();
-        journal
-            .update(|backlog| backlog.audit.push(DeferredAudit { id, origin: origin.clone(), action: action.clone() }));
-        journal.audit(origin.clone(), action.clone()).await;
-        journal.audit_by(Some(token.clone()), origin, action).await;
+        let old = serde_json::json!({"audit": [{"id": "journal-00 \"Session\"", "origin": origin, "action": action}]});
+        std::fs::write(dir.path().join(FILE_NAME), old.to_string()).unwrap();
         let journal = Journal::open(dir.path());
-        let authors: Vec<_> = journal.backlog().audit.iter().map(|entry| journal.author_of(entry)).collect();
-        assert_eq!(authors, [Some(AuditAuthor::Session), None, Some(token)]);
+        let by_token = Caller { values: AuditValues::of("role", "auditor"), ..token.into() };
+        journal.audit(Caller::default(), origin.clone(), action.clone()).await;
+        journal.audit(by_token.clone(), origin, action).await;
+        let journal = Journal::open(dir.path());
+        let callers: Vec<_> = journal.backlog().audit.iter().map(|entry| journal.caller_of(entry)).collect();
+        assert_eq!(callers, [AuditAuthor::Session.into(), Caller::default(), by_token]);
     }
 
     #[tokio::test]
@@ -232,7 +234,7 @@ mod tests {
             |time| ClusterEvent { time: Time(time), observer: ReplicaId(1), kind: ClusterEventKind::QuorumLost };
         journal.update(|backlog| backlog.events.extend((0..300).map(event)));
         let action = AdminAction { action: "console.link".into(), subject: String::new(), detail: String::new() };
-        journal.audit(Origin::new("root", "socket"), action).await;
+        journal.audit(Caller::default(), Origin::new("root", "socket"), action).await;
 
         let reopened = Journal::open(dir.path());
         assert_eq!(reopened.backlog(), journal.backlog());

@@ -71,10 +71,8 @@ pub async fn skip_entry(
         if same_kind { "and others of its kind that crash" } else { "" },
     );
     // The replicas may already be waiting at another entry.
-    options
-        .journal
-        .audit(ctx.origin.unwrap_or_else(|| quorumscale_state::Origin::new("unknown", "unknown")), action)
-        .await;
+    let origin = ctx.origin.unwrap_or_else(|| quorumscale_state::Origin::new("unknown", "unknown"));
+    options.journal.audit(options.cluster.caller_noting(Default::default()), origin, action).await;
     Ok(())
 }
 

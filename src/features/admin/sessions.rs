@@ -8,7 +8,9 @@ use crate::{Options, write};
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_operations::session::{COOKIE, LINK_LIFETIME, NewSession, SESSION_LIFETIME, SESSION_PREFIX};
-use quorumscale_state::{Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time};
+use quorumscale_state::{
+    AuditValues, Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time,
+};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -181,5 +183,6 @@ async fn end_outage_session(options: &Options, origin: Origin, id: &str) -> bool
 async fn audit(options: &Options, origin: Origin, action: &str, session: &ConsoleSession) {
     let subject = format!("outage session {} ({})", session.id, session.owner);
     let detail = format!("read-only on replica {}, at {}", options.cluster.id(), Time::cluster_now());
-    options.journal.audit_by(options.cluster.author(), origin, admin_action(action, subject, detail)).await;
+    let values = AuditValues::of("role", session.role.to_string()).with("note", detail.as_str());
+    options.journal.audit(options.cluster.caller_noting(values), origin, admin_action(action, subject, detail)).await;
 }

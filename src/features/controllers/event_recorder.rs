@@ -21,7 +21,6 @@ mod tests;
 use observer::Observer;
 use quorumscale_cluster::journal::{DeferredAudit, Journal};
 use quorumscale_cluster::{Cluster, Unavailable, WriteContext, WriteError};
-use quorumscale_state::Caller;
 use quorumscale_state::Command;
 use std::time::Duration;
 use tokio::time::{sleep_until, timeout_at};
@@ -86,9 +85,9 @@ async fn replicate(cluster: &Cluster, journal: &Journal) {
 async fn flush(cluster: &Cluster, journal: &Journal) -> Result<(), WriteError> {
     let backlog = journal.backlog();
     for entry in backlog.audit {
-        let (author, DeferredAudit { id, origin, action }) = (journal.author_of(&entry), entry);
+        let (caller, DeferredAudit { id, origin, action, .. }) = (journal.caller_of(&entry), entry);
         let ctx = WriteContext { idempotency_key: Some(id.clone()), origin: Some(origin) };
-        cluster.acting_as(author.map(Caller::from).unwrap_or_default()).submit(ctx, Command::Note(action)).await?;
+        cluster.acting_as(caller).submit(ctx, Command::Note(action)).await?;
         journal.update(|backlog| backlog.audit.retain(|entry| entry.id != id));
     }
     // Later events may resolve faults that began during an outage, so hold them until the outage has been evaluated.

@@ -1,7 +1,6 @@
 //! Converts audit log entries to the format of Tailscale's configuration audit log.
 
 mod event_kind;
-mod from_text;
 #[cfg(test)]
 mod tests;
 
@@ -33,7 +32,7 @@ pub struct LogEvent {
     /// The entry's ID, as in `GET /api/v1/audit`.
     #[serde(rename = "eventGroupID")]
     pub event_group_id: String,
-    /// `ADMIN_CONSOLE`, `CONFIG_API`, `CONTROL`, `IDENTITY_PROVIDER` or `NODE`.
+    /// `ADMIN_CONSOLE`, `CONFIG_API`, `CONTROL`, `IDENTITY_PROVIDER` or `NODE`. Empty before 0.4.0.
     pub origin: &'static str,
     pub actor: LogActor,
     pub target: LogTarget,
@@ -59,7 +58,7 @@ pub struct LogEvent {
 pub struct LogActor {
     /// The ID of a user, an OAuth client or a federated identity, or else a stable name such as `API key 3`.
     pub id: String,
-    /// `USER`, `OAUTH_CLIENT`, `NODE`, `AUTOMATED_WORKER` or `LOGSTREAM`.
+    /// `USER`, `OAUTH_CLIENT`, `NODE`, `AUTOMATED_WORKER` or `LOGSTREAM`. Empty before 0.4.0.
     pub r#type: &'static str,
     pub login_name: String,
     pub display_name: String,
@@ -150,19 +149,13 @@ impl LogEvent {
         Self::of(&entry, facts.map(|facts| AuditFacts { changes: Vec::new(), unchanged: None, ..facts }).as_ref())
     }
 
-    /// Converts an entry. Without `facts`, they are derived from its text.
+    /// Converts an entry. One from 0.3.0 or earlier has no `facts`, so it has only its stored text.
     fn of(record: &AuditRecord, facts: Option<&AuditFacts>) -> Self {
-        let resource = match facts {
-            Some(facts) => facts.resource.as_ref().and_then(|resource| id_and_name(resource, &record.subject)),
-            None => from_text::resource(&record.subject),
-        };
-        let kind = EventKind::of(&record.action, facts.map_or_else(|| from_text::particulars(record), Into::into));
+        let resource = facts.and_then(|facts| id_and_name(facts.resource.as_ref()?, &record.subject));
+        let kind = EventKind::of(&record.action, facts);
         let target = LogTarget::new(kind, resource, &record.subject);
-        // The changes of old entries are dropped to save space.
-        let typed = facts.and_then(|facts| values(record, facts));
-        let (old, new) = typed.unwrap_or_else(|| from_text::values(record, &target));
-        let (origin, actor_type, actor_id) =
-            source(record, facts.map_or_else(|| from_text::author(record), |facts| facts.author.clone()));
+        let (old, new) = facts.and_then(|facts| values(record, facts)).unwrap_or_default();
+        let (origin, actor_type, actor_id) = source(record, facts.map(|facts| &facts.author));
         Self {
             r#type: "CONFIG",
             event_group_id: record.id.to_string(),
@@ -242,19 +235,20 @@ impl LogActor {
 }
 
 /// Returns the origin, the actor's type and the actor's ID.
-fn source(record: &AuditRecord, author: AuditAuthor) -> (&'static str, &'static str, String) {
+fn source(record: &AuditRecord, author: Option<&AuditAuthor>) -> (&'static str, &'static str, String) {
     let (origin, actor_type) = match author {
-        AuditAuthor::Token { client } => return ("CONFIG_API", "OAUTH_CLIENT", client),
-        AuditAuthor::ApiKey | AuditAuthor::Socket => ("CONFIG_API", "USER"),
-        AuditAuthor::Session => ("ADMIN_CONSOLE", "USER"),
-        AuditAuthor::Node => ("NODE", "NODE"),
-        AuditAuthor::ProviderUser => ("IDENTITY_PROVIDER", "USER"),
-        AuditAuthor::Provider => ("IDENTITY_PROVIDER", "AUTOMATED_WORKER"),
-        AuditAuthor::Cluster => ("CONTROL", "AUTOMATED_WORKER"),
+        Some(AuditAuthor::Token { client }) => return ("CONFIG_API", "OAUTH_CLIENT", client.clone()),
+        Some(AuditAuthor::ApiKey | AuditAuthor::Socket) => ("CONFIG_API", "USER"),
+        Some(AuditAuthor::Session) => ("ADMIN_CONSOLE", "USER"),
+        Some(AuditAuthor::Node) => ("NODE", "NODE"),
+        Some(AuditAuthor::ProviderUser) => ("IDENTITY_PROVIDER", "USER"),
+        Some(AuditAuthor::Provider) => ("IDENTITY_PROVIDER", "AUTOMATED_WORKER"),
+        Some(AuditAuthor::Cluster) => ("CONTROL", "AUTOMATED_WORKER"),
+        None => ("", ""),
     };
     let id = match &record.actor {
         // The entry names the node's owner, whose bare ID would be read as the ID of a node.
-        Some(Actor::Member(user)) if author == AuditAuthor::Node => format!("user {user}"),
+        Some(Actor::Member(user)) if author == Some(&AuditAuthor::Node) => format!("user {user}"),
         Some(Actor::Member(user)) => user.to_string(),
         // A user keeps their ID when their role changes.
         Some(Actor::Operator(id)) => id.strip_prefix("user ").unwrap_or(id).to_owned(),

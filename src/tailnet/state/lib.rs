@@ -78,7 +78,7 @@ mod write_set;
 pub use acme_challenge::{AcmeChallenge, AcmeChallenges, AcmeDigest, AcmeDigestError, CertificateDenied};
 pub use audit::detail::{AuditAuthor, AuditChange, AuditFacts, AuditResource, AuditTarget};
 pub use audit::values::{AuditValue, AuditValues};
-pub use audit::{Actor, AdminAction, AuditRecord, Origin};
+pub use audit::{Actor, AdminAction, AuditRecord, Origin, wording};
 pub use bookkeeping::LEADER_TICK_INTERVAL;
 pub use certificate::{
     Certificate, CertificateChallenge, CertificateFailure, CertificateId, CertificateOrder, CertificateStep,

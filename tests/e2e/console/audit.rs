@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-const PHRASES: &str = include_str!("../../../src/edge/console/assets/pages/audit/phrases.js");
+const PHRASES: &str = include_str!("../../../src/tailnet/state/audit/wording/phrases.rs");
+const CATEGORIES: &str = include_str!("../../../src/edge/console/assets/pages/audit/categories.js");
 
 /// Collects the string literals that look like actions from the source files that create audit log entries.
 fn collect_actions(path: &Path, actions: &mut BTreeSet<String>) {
@@ -34,13 +35,13 @@ fn every_action_has_a_sentence() {
     collect_actions(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut recorded);
     // Those files also name these settings.
     recorded.retain(|text| !quorumscale_config::is_tailnet_wide(text));
-    let key = |line: &str| Some(line.strip_prefix("  \"")?.split_once("\":")?.0.to_owned());
+    let key = |line: &str| Some(line.trim_start().strip_prefix('"')?.split_once("\" =>")?.0.to_owned());
     let worded: BTreeSet<_> = PHRASES.lines().filter_map(key).collect();
     assert!(recorded.contains("user.create"), "the scan found {recorded:?}");
     let unmatched: Vec<_> = recorded.symmetric_difference(&worded).collect();
-    assert!(unmatched.is_empty(), "phrases.js and the server disagree about the actions {unmatched:?}");
+    assert!(unmatched.is_empty(), "phrases.rs and the code disagree about the actions {unmatched:?}");
     for (category, _) in recorded.iter().filter_map(|action| action.split_once('.')) {
-        assert!(PHRASES.contains(&format!("\n  {category}: [")), "phrases.js has no category {category}");
+        assert!(CATEGORIES.contains(&format!("\n  {category}: [")), "categories.js has no category {category}");
     }
 }
 
@@ -50,8 +51,7 @@ async fn admin_filters_and_exports_the_log() {
     cluster.create_user(1, "<b>bob");
     cluster.cli(1, "users rename -i 1 --new-name robert");
     let browser = signed_in(&cluster, 1, "admin").await;
-    values_choose_the_sentence(&browser).await;
-    entries_without_values_are_shown_as_stored(&browser).await;
+    entries_of_an_older_replica_are_shown_as_stored(&browser).await;
 
     open_page(&browser, "#/audit").await;
     browser.shows("renamed the user <b>bob to robert", PAGE_TIMEOUT).await;
@@ -95,47 +95,20 @@ async fn history_shows_who_granted_access() {
     }
     assert!(!browser.text().await.contains("dave"));
     capture(&browser, "audit-history").await;
-    sentences_do_not_need_the_text(&cluster, &browser).await;
+    sentences_have_the_values(&cluster);
     browser.press("Details of entry").await;
     browser.shows("dave@", PAGE_TIMEOUT).await;
-    typed_fields_choose_the_sentence(&browser).await;
 }
 
-async fn sentences_do_not_need_the_text(cluster: &Cluster, browser: &Chromium) {
+fn sentences_have_the_values(cluster: &Cluster) {
     for (command, expected) in [
         ("preauthkeys create --user 2 --reusable", " for dave"),
         ("apikeys create --role auditor", " with the role auditor"),
         ("policy rollback 1 --force", "restored version 1 of the access policy as version 3"),
     ] {
         cluster.ok(1, &Vec::from_iter(command.split(' ')));
-        let entries = cluster.ok(1, &["audit", "list", "-o", "json"]);
-        let script = format!(
-            "const record = {{...{entries}[0], by: '#', subject: '#', detail: '#'}};
-             const url = new URL('pages/audit/sentence.js', document.querySelector('script[type=module]').src);
-             return import(url).then((module) => module.auditSentence(record).textContent)"
-        );
-        let sentence = browser.run(&script).await;
-        assert!(sentence.as_str().is_some_and(|it| it.ends_with(expected) && !it.contains('#')), "{sentence}");
-    }
-}
-
-async fn typed_fields_choose_the_sentence(browser: &Chromium) {
-    for (action, field, expected) in [
-        ("user.rename", "name", "al renamed the user bo to new"),
-        ("user.access", "role", "al changed the role of bo from old to new"),
-        ("user.access", "groups", "al changed the groups of bo"),
-        ("node.expire", "expiry", "al disabled key expiry for bo"),
-    ] {
-        let record = json!({
-            "by": "al", "from": "", "action": action, "subject": "", "detail": "", "author": "socket",
-            "resource": {"target": "user:1", "name": "bo"}, "keyExpiry": "never", "values": {},
-            "changes": [{"target": "user:1", "field": field, "before": "old", "after": "new"}],
-        });
-        let script = format!(
-            "const url = new URL('pages/audit/sentence.js', document.querySelector('script[type=module]').src);
-             return import(url).then((module) => module.auditSentence({record}).textContent)"
-        );
-        assert_eq!(browser.run(&script).await, expected);
+        let sentence = cluster.json(1, &["audit", "list"])[0]["description"].take();
+        assert!(sentence.as_str().is_some_and(|it| it.ends_with(expected)), "{sentence}");
     }
 }
 
@@ -157,43 +130,11 @@ async fn render(browser: &Chromium, record: &Value) -> Value {
     browser.run(&script).await
 }
 
-async fn values_choose_the_sentence(browser: &Chromium) {
-    let named = |target: &str, name: &str| json!({"target": target, "name": name});
-    let owners = json!({"owner": named("user:2", "bo"), "before": "tag:a"});
-    let session = json!({"source": named("node:1", "a"), "destination": named("node:2", "b"), "login": "root"});
-    let replica = |stage: &str| json!({"subject": "replica 2", "stage": stage});
-    for (action, values, expected) in [
-        ("node.expire", json!({}), "al expired the key of web"),
-        ("node.routes.reject", json!({"exitRoutes": "0.0.0.0/0, ::/0"}), "al rejected web as an exit node"),
-        ("node.owner", owners, "al changed the owner of web from tag:a to bo"),
-        ("ssh.approve", session, "al approved an SSH session from a to b as root"),
-        ("replica.remove", replica("begun"), "al started to remove replica 2 from the cluster"),
-        ("replica.remove", replica("failed"), "al could not remove replica 2 from the cluster"),
-        ("service.rename", json!({"subject": "{1}", "name": "{actor}"}), "al renamed the service {1} to {actor}"),
-        ("node.teleport", json!({}), "al performed node.teleport on web"),
-    ] {
-        let record = json!({
-            "by": "al", "from": "::1", "action": action, "subject": "", "detail": "", "author": "session",
-            "resource": named("node:7", "web"), "keyExpiry": "now", "values": values,
-        });
-        assert_eq!(render(browser, &record).await["sentence"], expected);
-    }
-}
-
-async fn entries_without_values_are_shown_as_stored(browser: &Chromium) {
-    let by = "al (console session 1)";
-    for (action, subject, detail, expected) in [
-        ("node.expire", "node 7 (web)", "at 2030-01-01T00:00:00Z", "changed the key expiry of node 7 (web)"),
-        ("node.owner", "node 7 (web)", "now of user 2 (bo); before of tag:a", "changed the owner of node 7 (web)"),
-        ("settings.set", "dns.magic_dns, node.expiry", "now true, 1d", "changed dns.magic_dns, node.expiry"),
-        ("user.rename", "user 1 (<b>{1})", "now {actor}", "renamed the user user 1 (<b>{1})"),
-        ("replica.remove", "replica 2", "failed: no quorum", "asked to remove replica 2 from the cluster"),
-        ("node.teleport", "node 7 (web)", "far", "performed node.teleport on node 7 (web)"),
-    ] {
-        let record = json!({"by": by, "from": "::1", "action": action, "subject": subject, "detail": detail});
-        let expected = json!({"sentence": format!("{by} {expected}"), "note": detail, "links": [by]});
-        assert_eq!(render(browser, &record).await, expected);
-    }
+async fn entries_of_an_older_replica_are_shown_as_stored(browser: &Chromium) {
+    let record =
+        json!({"by": "al", "from": "::1", "action": "user.rename", "subject": "user 1 (<b>)", "detail": "now bo"});
+    let expected = json!({"sentence": "al user.rename user 1 (<b>)", "note": ["now bo"], "links": ["al"]});
+    assert_eq!(render(browser, &record).await, expected);
 }
 
 async fn filters_survive_a_reload(browser: &Chromium) {

@@ -1,8 +1,10 @@
 //! An audit log entry with its typed fields, so that clients don't have to parse its text.
 
 use super::render_record;
+use super::wording::AuditWording;
 use crate::types;
 use quorumscale_log_stream::entry::FieldChange;
+use quorumscale_state::wording::Wording;
 use quorumscale_state::{
     AuditAuthor, AuditChange, AuditRecord, AuditTarget, AuditValue, Expiry, NodeId, State, UserId,
 };
@@ -16,6 +18,9 @@ use std::collections::BTreeMap;
 pub(super) struct AuditEntry {
     #[serde(flatten)]
     record: types::AuditRecord,
+    /// The entry as a sentence. Its text can change between releases.
+    description: String,
+    wording: AuditWording,
     /// The kind of actor. Absent in entries from 0.3.0 and earlier.
     #[serde(skip_serializing_if = "Option::is_none")]
     author: Option<Author>,
@@ -86,9 +91,12 @@ impl AuditEntry {
     pub(super) fn of(view: &State, record: &AuditRecord) -> Self {
         let facts = view.audit_facts(record.id);
         let author = facts.as_ref().map(|facts| Author::of(&facts.author));
+        let wording = Wording::of(record, facts.as_ref());
         let facts = facts.unwrap_or_default();
         Self {
             record: render_record(record),
+            description: wording.description(),
+            wording: wording.into(),
             author,
             resource: facts.resource.map(|it| NamedResource { target: it.target.to_string(), name: it.name }),
             key_expiry: facts.expiry.map(|expiry| match expiry {

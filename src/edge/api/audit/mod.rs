@@ -1,6 +1,7 @@
 //! The audit log.
 
 mod entry;
+mod wording;
 
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;

@@ -123,6 +123,21 @@ async fn entries_have_typed_fields() {
 }
 
 #[tokio::test]
+async fn entries_are_worded_from_their_values() {
+    let world = World::new();
+    world.join("web", Owner::User(world.user("alice").await)).await;
+    let last = async || world.ok("GET", "/audit", Value::Null).await["records"][0].clone();
+    world.ok("POST", "/apikey", json!({"role": "auditor"})).await;
+    assert!(last().await["description"].as_str().unwrap().ends_with(" with the role auditor"));
+    world.ok("POST", "/preauthkey", json!({"user": "1"})).await;
+    let sentence = last().await["wording"]["sentence"].take();
+    let owner = json!({"kind": "value", "text": "alice", "target": "user:1"});
+    assert_eq!(sentence.as_array().unwrap().last(), Some(&owner), "{sentence}");
+    world.ok("POST", "/node/1/rename/db", Value::Null).await;
+    assert_eq!(last().await["description"], "socket renamed the machine web to db");
+}
+
+#[tokio::test]
 async fn entries_are_sorted_and_filtered() {
     let world = World::new();
     for name in ["alice", "bob", "carol"] {

@@ -2,20 +2,6 @@
 
 use quorumscale_state::{AuditFacts, AuditTarget, Expiry};
 
-/// The details that select the event when an action maps to several.
-pub(super) struct Particulars {
-    pub has_resource: bool,
-    pub is_dns: bool,
-    pub expiry: Option<Expiry>,
-}
-
-impl From<&AuditFacts> for Particulars {
-    fn from(facts: &AuditFacts) -> Self {
-        let target = facts.resource.as_ref().map(|resource| &resource.target);
-        Self { has_resource: target.is_some(), is_dns: target == Some(&AuditTarget::Dns), expiry: facts.expiry }
-    }
-}
-
 /// The three parts of one of Tailscale's events, such as `NODE.UPDATE.ACL_TAGS`.
 #[derive(Clone, Copy)]
 pub(super) struct EventKind {
@@ -26,15 +12,17 @@ pub(super) struct EventKind {
 
 impl EventKind {
     /// Returns Tailscale's event for an entry. An action without an equivalent is an update of the closest resource.
-    pub fn of(action: &str, Particulars { has_resource, is_dns, expiry }: Particulars) -> Self {
+    pub fn of(action: &str, facts: Option<&AuditFacts>) -> Self {
+        let about = facts.and_then(|facts| facts.resource.as_ref()).map(|resource| &resource.target);
         let (resource, operation) = action.split_once('.').unwrap_or((action, ""));
         let (target, action, property) = match (resource, operation) {
-            ("node", "register") | ("login", "approve") if has_resource => ("NODE", "CREATE", ""),
+            ("node", "register") => ("NODE", "CREATE", ""),
+            ("login", "approve") if about.is_some() => ("NODE", "CREATE", ""),
             ("node", "login") => ("NODE", "LOGIN", ""),
             ("node", "logout") => ("NODE", "LOGOUT", ""),
             ("node" | "login", "approve") => ("NODE", "APPROVE", ""),
             ("node", "unapprove") | ("login", "reject") => ("NODE", "REVOKE", ""),
-            ("node", "expire") => match expiry {
+            ("node", "expire") => match facts.and_then(|facts| facts.expiry) {
                 Some(Expiry::Never) => ("NODE", "DISABLE", "KEY_EXPIRY"),
                 Some(Expiry::Now) => ("NODE", "EXPIRED", "KEY_EXPIRY_TIME"),
                 _ => ("NODE", "UPDATE", "KEY_EXPIRY_TIME"),
@@ -70,7 +58,7 @@ impl EventKind {
 
             ("policy", _) => ("TAILNET", "UPDATE", "ACL"),
             ("dns", _) => ("TAILNET", "UPDATE", "DNS_CONFIG"),
-            ("settings", _) if is_dns => ("TAILNET", "UPDATE", "DNS_CONFIG"),
+            ("settings", _) if about == Some(&AuditTarget::Dns) => ("TAILNET", "UPDATE", "DNS_CONFIG"),
             ("logstream", _) => ("TAILNET", verb(operation), "LOGSTREAM_ENDPOINT"),
             _ => ("TAILNET", "UPDATE", ""),
         };

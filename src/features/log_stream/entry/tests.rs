@@ -1,5 +1,5 @@
 use super::*;
-use quorumscale_state::{Expiry, NodeId, UserId};
+use quorumscale_state::{AuthKeyId, Expiry, NodeId, UserId};
 use serde_json::json;
 
 fn record(action: &str, subject: &str, detail: &str) -> AuditRecord {
@@ -15,8 +15,23 @@ fn record(action: &str, subject: &str, detail: &str) -> AuditRecord {
     }
 }
 
+fn about(target: AuditTarget, name: Option<&str>) -> AuditFacts {
+    AuditFacts { resource: Some(AuditResource { target, name: name.map(Into::into) }), ..Default::default() }
+}
+
+fn web() -> AuditFacts {
+    about(AuditTarget::Node(NodeId(7)), Some("web-1"))
+}
+
+fn token(client: &str) -> AuditAuthor {
+    AuditAuthor::Token { client: client.into() }
+}
+
 #[test]
 fn entry_has_tailscales_fields() {
+    let (before, after) = (json!("web-1"), json!("web-2"));
+    let change = AuditChange { target: AuditTarget::Node(NodeId(7)), field: "name".into(), before, after };
+    let facts = AuditFacts { author: token("0123456789ab"), changes: vec![change], ..web() };
     let record = record("node.rename", "node 7 (web-1)", "now web-2");
     let expected = json!({
         "eventTime": "2023-11-14T22:13:20.25Z",
@@ -31,29 +46,31 @@ fn entry_has_tailscales_fields() {
         "actionDetails": "now web-2",
         "quorumscale": {"action": "node.rename", "from": "192.0.2.1"},
     });
-    assert_eq!(json!(LogEntry::new(record.time, LogEvent::of(&record, None))), expected);
+    assert_eq!(json!(LogEntry::new(record.time, LogEvent::of(&record, Some(&facts)))), expected);
 }
 
 #[test]
 fn actions_map_to_events() {
-    for (action, subject, detail, name, id) in [
-        ("node.register", "node 7 (web-1)", "", "NODE.CREATE", "7"),
-        ("login.approve", "node 7 (web-1)", "", "NODE.CREATE", "7"),
-        ("login.reject", "machine \"node 7\"", "", "NODE.REVOKE", ""),
-        ("node.expire", "node 7 (web-1)", "never", "NODE.DISABLE.KEY_EXPIRY", "7"),
-        ("node.delete", "node 7", "", "NODE.DELETE", "7"),
-        ("user.disable", "user 2 (bob (ops))", "", "USER.SUSPEND", "2"),
-        ("preauthkey.delete", "pre-auth key 3 (0123)", "", "API_KEY.REVOKE", "3"),
-        ("federatedidentity.create", "federated identity f (CI)", "", "API_KEY.CREATE", "f"),
-        ("webhook.rotate", "webhook 2 (https://example.com)", "", "WEBHOOK_ENDPOINT.UPDATE.SECRET", "2"),
-        ("service.rename", "service svc:web", "now svc:www", "SERVICE.UPDATE", "svc:web"),
-        ("service.reject", "service svc:web", "node 7 (web-1)", "SERVICE.REVOKE", "svc:web"),
-        ("policy.rollback", "policy version 4", "", "TAILNET.UPDATE.ACL", "1"),
-        ("dns.record.add", "wiki", "", "TAILNET.UPDATE.DNS_CONFIG", "1"),
-        ("logstream.create", "s3://audit/", "", "TAILNET.CREATE.LOGSTREAM_ENDPOINT", "1"),
-        ("replica.remove", "replica 3", "", "TAILNET.UPDATE", "1"),
+    let (unnamed, none) = (|target| about(target, None), AuditFacts::default);
+    let service = || unnamed(AuditTarget::Service("svc:web".parse().unwrap()));
+    for (action, facts, name, id) in [
+        ("node.register", web(), "NODE.CREATE", "7"),
+        ("login.approve", web(), "NODE.CREATE", "7"),
+        ("login.reject", none(), "NODE.REVOKE", ""),
+        ("node.expire", AuditFacts { expiry: Some(Expiry::Never), ..web() }, "NODE.DISABLE.KEY_EXPIRY", "7"),
+        ("node.delete", web(), "NODE.DELETE", "7"),
+        ("user.disable", unnamed(AuditTarget::User(UserId(2))), "USER.SUSPEND", "2"),
+        ("preauthkey.delete", unnamed(AuditTarget::AuthKey(AuthKeyId(3))), "API_KEY.REVOKE", "3"),
+        ("federatedidentity.create", unnamed(AuditTarget::Client("f".into())), "API_KEY.CREATE", "f"),
+        ("webhook.rotate", unnamed(AuditTarget::Webhook(2)), "WEBHOOK_ENDPOINT.UPDATE.SECRET", "2"),
+        ("service.rename", service(), "SERVICE.UPDATE", "svc:web"),
+        ("service.reject", service(), "SERVICE.REVOKE", "svc:web"),
+        ("policy.rollback", unnamed(AuditTarget::Policy), "TAILNET.UPDATE.ACL", "1"),
+        ("dns.record.add", unnamed(AuditTarget::Dns), "TAILNET.UPDATE.DNS_CONFIG", "1"),
+        ("logstream.create", none(), "TAILNET.CREATE.LOGSTREAM_ENDPOINT", "1"),
+        ("replica.remove", none(), "TAILNET.UPDATE", "1"),
     ] {
-        let event = LogEvent::of(&record(action, subject, detail), None);
+        let event = LogEvent::of(&record(action, "subject", ""), Some(&facts));
         assert_eq!((event.name().as_str(), event.target.id.as_str()), (name, id), "{action}");
     }
 }
@@ -61,29 +78,36 @@ fn actions_map_to_events() {
 #[test]
 fn origin_follows_the_credential() {
     let operator = |name: &str| Some(Actor::Operator(name.into()));
-    for (by, from, actor, expected) in [
-        ("root on replica 1", "socket of replica 1", operator("socket user root"), "CONFIG_API USER socket user root"),
-        ("API key 0123 (ci)", "192.0.2.1", operator("API key 3"), "CONFIG_API USER API key 3"),
-        ("OAuth client x (console session 9)", "192.0.2.1", operator("user 2"), "ADMIN_CONSOLE USER 2"),
-        ("OAuth client x (console session 9)", "192.0.2.1", operator("OAuth client x"), "CONFIG_API OAUTH_CLIENT x"),
-        ("pre-auth key 0123", "192.0.2.1", Some(Actor::Tagged("tag:ci".into())), "NODE NODE tag:ci"),
-        ("oidc https://id/1", "192.0.2.1", Some(Actor::Member(UserId(5))), "IDENTITY_PROVIDER USER 5"),
-        ("node 7 (laptop)", "192.0.2.1", Some(Actor::Member(UserId(5))), "NODE NODE user 5"),
-        ("federated identity f as ci", "192.0.2.1", operator("federated identity f"), "CONFIG_API OAUTH_CLIENT f"),
-        ("autopilot", "replica 1", None, "CONTROL AUTOMATED_WORKER autopilot"),
+    for (author, actor, expected) in [
+        (AuditAuthor::Socket, operator("socket user root"), "CONFIG_API USER socket user root"),
+        (AuditAuthor::ApiKey, operator("API key 3"), "CONFIG_API USER API key 3"),
+        (AuditAuthor::Session, operator("user 2"), "ADMIN_CONSOLE USER 2"),
+        (token("x"), operator("OAuth client x"), "CONFIG_API OAUTH_CLIENT x"),
+        (AuditAuthor::Node, Some(Actor::Tagged("tag:ci".into())), "NODE NODE tag:ci"),
+        (AuditAuthor::ProviderUser, Some(Actor::Member(UserId(5))), "IDENTITY_PROVIDER USER 5"),
+        (AuditAuthor::Node, Some(Actor::Member(UserId(5))), "NODE NODE user 5"),
+        (AuditAuthor::Cluster, operator("autopilot"), "CONTROL AUTOMATED_WORKER autopilot"),
     ] {
-        let record = AuditRecord { by: by.into(), from: from.into(), actor, ..record("user.create", "user 1", "") };
-        let LogEvent { origin, actor, .. } = LogEvent::of(&record, None);
+        let record = AuditRecord { actor, ..record("user.create", "user 1", "") };
+        let LogEvent { origin, actor, .. } = LogEvent::of(&record, Some(&AuditFacts { author, ..Default::default() }));
         assert_eq!(format!("{origin} {} {}", actor.r#type, actor.id), expected);
     }
 }
 
 #[test]
-fn truncated_lists_have_no_new_value() {
-    let new = |action, detail| json!(LogEvent::of(&record(action, "node 7 (web-1)", detail), None).new);
-    assert_eq!(new("node.tags", "tag:a, tag:b"), json!(["tag:a", "tag:b"]));
-    assert_eq!(new("node.routes", "none"), json!([]));
-    assert_eq!(new("node.routes", "10.0.0.0/8, 10.1…"), json!(null));
+fn old_entry_is_shown_as_stored() {
+    let record = AuditRecord { actor: None, ..record("node.rename", "node 7 (web-1)", "now web-2") };
+    let expected = json!({
+        "type": "CONFIG",
+        "eventGroupID": "42",
+        "origin": "",
+        "actor": {"id": record.by, "type": "", "loginName": record.by, "displayName": record.by},
+        "target": {"id": "", "name": "node 7 (web-1)", "type": "NODE", "property": "MACHINE_NAME"},
+        "action": "UPDATE",
+        "actionDetails": "now web-2",
+        "quorumscale": {"action": "node.rename", "from": "192.0.2.1"},
+    });
+    assert_eq!(json!(LogEvent::of(&record, None)), expected);
 }
 
 #[test]
@@ -105,7 +129,7 @@ fn typed_facts_take_precedence_over_the_text() {
     for (facts, expected) in [
         (AuditFacts { resource, unchanged: Some("db".into()), ..Default::default() }, json!(["8", "db", "db", "db"])),
         // An entry whose changes were dropped to save space has its values only in the text.
-        (AuditFacts::default(), json!(["", "node 7 (web-1)", "node 7 (web-1)", "web-2"])),
+        (AuditFacts::default(), json!(["", "node 7 (web-1)", null, null])),
     ] {
         let LogEvent { target, old, new, .. } = LogEvent::of(&record, Some(&facts));
         assert_eq!(json!([target.id, target.name, old, new]), expected);

@@ -40,7 +40,7 @@ pub(crate) fn record(txn: &mut Transaction, cause: Cause, done: &Done, event: Op
     let is_callers = origin.actor.is_some() || cause.command.is_some();
     let of_caller = if is_callers { txn.caller.values.clone() } else { AuditValues::default() };
     let values = values.and(of_caller);
-    // A note that has waited for a quorum has only its text.
+    // The text of a note without values is all that readers have.
     let values = Some(values).filter(|values| !values.0.is_empty() || !matches!(cause.command, Some(Command::Note(_))));
     audit::quota::append(txn, cause, done, record, EventDetail { resource, values, text, expiry, unchanged });
 }

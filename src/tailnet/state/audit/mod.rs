@@ -8,6 +8,7 @@ pub(crate) mod policy;
 pub(crate) mod quota;
 pub(crate) mod range;
 pub(crate) mod values;
+pub mod wording;
 
 use crate::index::Indexes;
 use crate::ordered::{OrdMap, OrdSet};

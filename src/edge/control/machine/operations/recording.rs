@@ -91,12 +91,13 @@ impl FailureLog {
     async fn store(&self, origin: Origin, entry: AdminAction, values: AuditValues) {
         let AdminAction { action, subject, detail } = &entry;
         tracing::warn!(action, subject, detail, "an SSH session could not be recorded");
-        let cluster = self.cluster.acting_as(self.cluster.caller_noting(values));
+        let caller = self.cluster.caller_noting(values);
+        let cluster = self.cluster.acting_as(caller.clone());
         let write = cluster.submit(origin.clone().into(), Command::Note(entry.clone()));
         let is_written = matches!(tokio::time::timeout(WRITE_TIMEOUT, write).await, Ok(Ok(_)));
         // Only the default tailnet's journal is replicated, so a hosted tailnet's entry stays in the server log.
         if !is_written && self.cluster.tailnet().is_default() && self.journal.backlog().audit.len() < MAX_DEFERRED {
-            self.journal.audit(origin, entry).await;
+            self.journal.audit(caller, origin, entry).await;
         }
     }
 }

@@ -2,7 +2,7 @@
 
 import { h } from "../../ui/dom.js";
 import { localTime, targetLink } from "./links.js";
-import { wordingOf } from "./wording.js";
+import { wordingOf } from "./sentence.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 /** @typedef {import("../../types").Children} Children */
@@ -48,14 +48,14 @@ const isObject = (value) => typeof value === "object" && value !== null && !Arra
  * @param {string | null} [focus] The target whose history is shown. Its changes replace those of other targets.
  */
 export function notableChanges(record, focus) {
-  const { covers } = wordingOf(record);
+  const covered = record.changes?.[wordingOf(record).covers ?? -1];
   const all = allChanges(record).filter(({ target, field }) => target !== "policy" || field !== "version");
   const own = all.filter(({ target }) => target === focus);
   // A user can get access as soon as they are created.
   const grantsAccess = (/** @type {Change} */ { target, field, after }) =>
     target.startsWith("user:") && ["groups", "role"].includes(field) && after !== null && after !== "member";
   const isSummarized = SUMMARIZED.test(record.action);
-  return (own.length ? own : all).filter((change) => change !== covers && (!isSummarized || grantsAccess(change)));
+  return (own.length ? own : all).filter((change) => change !== covered && (!isSummarized || grantsAccess(change)));
 }
 
 /**

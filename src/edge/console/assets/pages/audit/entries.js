@@ -6,8 +6,8 @@ import { button } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { errorText } from "../../ui/format.js";
 import { callout, emptyState } from "../../ui/layout.js";
-import { actorOf } from "./actor.js";
 import { apiFilters, fetchEntries, filterBar, hasFilters } from "./filters.js";
+import { wordingOf } from "./sentence.js";
 import { timeline } from "./timeline.js";
 
 const PAGE_SIZE = 50;
@@ -39,7 +39,7 @@ export async function entries(app) {
     try {
       const { records, next } = await fetchPage();
       if (sequence !== latest) return;
-      filters.suggestActors(records.map((record) => actorOf(record).filter));
+      filters.suggestActors(records.map((record) => wordingOf(record).actorFilter));
       const list = records.length ? timeline(records, query().get("resource")) : noEntries();
       show(results, filterSummary(), list, paging(next, trail, turnTo));
     } catch (error) {

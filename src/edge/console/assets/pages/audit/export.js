@@ -5,7 +5,6 @@ import { count } from "../../ui/format.js";
 import { menu } from "../../ui/menu.js";
 import { notify } from "../../ui/toast.js";
 import { apiFilters, fetchEntries } from "./filters.js";
-import { auditSentence } from "./sentence.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 
@@ -37,12 +36,12 @@ async function exportAs(format) {
 
 /** @param {Record<string, string>} filters */
 async function readAll(filters) {
-  /** @type {(AuditRecord & { description: string | null })[]} */
+  /** @type {(Omit<AuditRecord, "wording"> & { wording: undefined })[]} */
   const entries = [];
   for (;;) {
     // Paging by ID keeps new entries from shifting the pages.
     const records = await fetchEntries(filters, BATCH, entries.at(-1)?.id);
-    entries.push(...records.map((record) => ({ ...record, description: auditSentence(record).textContent })));
+    entries.push(...records.map((record) => ({ ...record, wording: undefined })));
     if (records.length < BATCH) return entries;
     if (entries.length === BATCH) notify("Preparing the export…");
   }

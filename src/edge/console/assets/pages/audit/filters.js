@@ -6,7 +6,7 @@ import { query } from "../../core/url.js";
 import { searchBox, select } from "../../ui/controls.js";
 import { debounce, h } from "../../ui/dom.js";
 import { filterToolbar } from "../../ui/filters.js";
-import { CATEGORIES } from "./phrases.js";
+import { CATEGORIES } from "./categories.js";
 
 const FILTERS = ["q", "by", "action", "resource", "since", "until"];
 

@@ -33,27 +33,24 @@ const KINDS = { apikey: "API key", authkey: "auth key", node: "machine", "scim-g
 /**
  * Renders the subject of an entry. A deleted resource has no page, so it is not linked.
  * @param {AuditRecord} record
+ * @param {string} label
  * @returns {Children}
  */
-export function subjectLink({ action, subject, resource, values }) {
-  if (!values) return link(subject);
+export function subjectLink({ action, resource, values }, label) {
+  if (!values) return link(label);
   const exists = !/\.(delete|remove|release)$|^service\.rename$/.test(action);
-  if (action.startsWith("settings."))
-    return subject.split(", ").map((key, n) => [n > 0 && ", ", link(key, settingHref(key))]);
-  if (/^(dns|addresses)\./.test(action)) return link(subject, exists && "#/network");
-  if (action.startsWith("logstream.")) return link(subject, exists && "#/audit/stream");
-  if (values.source && values.destination) return [valueLink(values.source), " to ", valueLink(values.destination)];
-  const label = values.subject ?? resource?.name ?? subject;
-  if (typeof label !== "string") return valueLink(label);
+  if (action.startsWith("settings.")) return link(label, settingHref(label));
+  if (/^(dns|addresses)\./.test(action)) return link(label, exists && "#/network");
+  if (action.startsWith("logstream.")) return link(label, exists && "#/audit/stream");
   const byCategory = PAGES[action.split(".")[0] ?? ""];
   const page = resource?.name ? pageOf(resource.target) : !/^(node|user)\./.test(action) && byCategory?.(label);
   return link(label, exists && page);
 }
 
-/** @param {import("./types").Value} [value] */
-export function valueLink(value = "") {
-  if (typeof value === "string") return value;
-  return "time" in value ? dateTime(value.time) : link(value.name ?? value.target, pageOf(value.target));
+/** @param {import("./types").Part} part */
+export function valueLink({ kind, text, target }) {
+  if (kind === "time") return dateTime(text);
+  return target ? link(text, pageOf(target)) : text;
 }
 
 /**

@@ -1,29 +1,41 @@
-// Renders audit log entries as sentences.
+// Renders the sentences that the server words for audit log entries.
 
 import { href } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
-import { actorOf } from "./actor.js";
+import { CATEGORIES } from "./categories.js";
 import { subjectLink, valueLink } from "./links.js";
-import { CATEGORIES, PHRASES } from "./phrases.js";
-import { PLACEHOLDER, wordingOf } from "./wording.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
+
+/**
+ * Returns an entry's wording. During an upgrade, an older replica responds without one, so the entry is shown as stored.
+ * @param {AuditRecord} record
+ * @returns {import("./types").Wording}
+ */
+export function wordingOf({ wording, by, action, subject, detail }) {
+  if (wording) return wording;
+  return {
+    sentence: [
+      { kind: "actor", text: by },
+      { kind: "words", text: ` ${action} ` },
+      { kind: "value", text: subject },
+    ],
+    note: detail ? [{ kind: "words", text: detail }] : [],
+    actorFilter: by,
+  };
+}
 
 /**
  * Returns a sentence such as "alice renamed the machine web to db", with links.
  * @param {AuditRecord} record
  */
 export function auditSentence(record) {
-  const { template, values = [] } = wordingOf(record);
-  // During an upgrade, a newer replica can record an action that this console has no phrase for.
-  const phrase = PHRASES[record.action] ?? `{actor} performed ${record.action} on {subject}`;
-  const sentence = template.replace("{phrase}", phrase);
-  const { name, filter } = actorOf(record);
-  const parts = sentence.split(PLACEHOLDER).map((part, n) => {
-    if (n % 2 === 0) return part;
-    if (part === "subject") return subjectLink(record);
-    if (part !== "actor") return h("b", { dir: "ltr" }, valueLink(record.values?.[part] ?? values[Number(part) - 1]));
-    return h("a", { class: "audit-actor", dir: "ltr", href: href("audit", { by: filter }), title: record.by }, name);
+  const { sentence, actorFilter } = wordingOf(record);
+  const actor = { class: "audit-actor", dir: "ltr", href: href("audit", { by: actorFilter }), title: record.by };
+  const parts = sentence.map((part) => {
+    if (part.kind === "words") return part.text;
+    if (part.kind === "subject") return subjectLink(record, part.text);
+    return part.kind === "actor" ? h("a", actor, part.text) : h("b", { dir: "ltr" }, valueLink(part));
   });
   return h("span", { class: "audit-sentence" }, parts);
 }
@@ -33,9 +45,8 @@ export function auditSentence(record) {
  * @param {AuditRecord} record
  */
 export function auditNote(record) {
-  const { note, remark } = wordingOf(record);
-  if (remark) return remark.split(PLACEHOLDER).map((part, n) => (n % 2 ? valueLink(record.values?.[part]) : part));
-  return note || null;
+  const { note } = wordingOf(record);
+  return note.length ? note.map(valueLink) : null;
 }
 
 /** @param {AuditRecord} record */

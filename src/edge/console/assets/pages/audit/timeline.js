@@ -6,9 +6,8 @@ import { h } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
 import { icon } from "../../ui/icons.js";
 import { definitions } from "../../ui/layout.js";
-import { actorOf } from "./actor.js";
 import { allChanges, changeList, notableChanges } from "./changes.js";
-import { auditIcon, auditNote, auditSentence } from "./sentence.js";
+import { auditIcon, auditNote, auditSentence, wordingOf } from "./sentence.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 
@@ -59,7 +58,7 @@ function entry(record, focus) {
     h(
       "div",
       { class: "audit-origin" },
-      h("span", {}, [actorOf(record).via, record.from].filter(Boolean).join(" · ")),
+      h("span", {}, [wordingOf(record).via, record.from].filter(Boolean).join(" · ")),
       h("time", { datetime: record.time, title: record.time }, CLOCK.format(new Date(record.time))),
     ),
     iconButton("chevron-right", `Details of entry ${record.id}`, () => showDetails(record)),
