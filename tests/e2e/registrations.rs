@@ -221,7 +221,9 @@ async fn swarm_reports_a_failed_command() {
     let cluster = Cluster::start(1).await;
     let (user, server) = (cluster.create_user(1, "alice"), cluster.url(1));
     let line = format!("debug swarm --user {user} -n 3 --rounds 1 --flaps 1 --settle 0s --wait 1m --servers {server}");
-    let report = cluster.json(1, &line.split(' ').chain(["--storm", "false"]).collect::<Vec<_>>());
+    let output = cluster.run(1, &line.split(' ').chain(["--storm", "false", "-o", "json"]).collect::<Vec<_>>());
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("a report");
     assert_eq!(report["complaints"], serde_json::json!(["the command failed: (exit status: 1)"]), "{report}");
 }
 

@@ -176,6 +176,12 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
     let report = quorumscale_swarm::run(plan, &|text| Box::pin(set_policy(text)), &Progress::on_terminal()).await;
     let is_clean = clean_up(context, created.as_ref(), &args, &report, &prefix).await;
     context.show(table(&report, context.terminal.style()).trim_end(), &report)?;
+    if report.has_failed_command {
+        return Err(Error::message(
+            "the command of --storm, --restart or --workday-command failed, so its phase's results are invalid: fix the \
+             command, and run the swarm again",
+        ));
+    }
     is_clean
 }
 

@@ -185,6 +185,7 @@ async fn measure(plan: Plan, set_policy: &SetPolicy<'_>, progress: &Progress) ->
     }
     progress.done();
     report.complaints = swarm.complaints.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    report.has_failed_command = swarm.has_failed_command.load(std::sync::atomic::Ordering::Relaxed);
     report.driver_cpu_s = ProcessUsage::by(&swarm.plan.dialer.pids()).usage().map(|usage| usage.cpu_s);
     report
 }
@@ -247,6 +248,7 @@ struct Swarm {
     /// The time that nodes took to replace broken streams. While this is set, a broken stream is not an error.
     recoveries: ArcSwapOption<phases::Times>,
     stopped: AtomicBool,
+    has_failed_command: AtomicBool,
     pids: Mutex<Vec<u32>>,
     complaints: Mutex<Vec<String>>,
 }
@@ -267,6 +269,7 @@ impl Swarm {
             offline: AtomicU64::new(0),
             recoveries: ArcSwapOption::empty(),
             stopped: AtomicBool::new(false),
+            has_failed_command: AtomicBool::new(false),
             complaints: Mutex::default(),
         }
     }

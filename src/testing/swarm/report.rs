@@ -37,6 +37,9 @@ pub struct Report {
     /// The first error messages of the run.
     #[serde(default)]
     pub complaints: Vec<String>,
+    /// Whether a shell command of the plan failed, so that its phase did not measure what was asked for.
+    #[serde(skip)]
+    pub has_failed_command: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reconnect: Option<Phase<Reconnect>>,
     #[serde(skip_serializing_if = "Option::is_none")]

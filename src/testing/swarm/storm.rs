@@ -147,6 +147,7 @@ pub(super) async fn shell(swarm: &Swarm, command: &str) -> String {
         Ok(Err(error)) => format!("cannot run the command: {error}"),
         Err(error) => format!("cannot run the command: {error}"),
     };
+    swarm.has_failed_command.store(true, Ordering::Relaxed);
     swarm.record_error(format!("the command failed: {failure}"));
     failure
 }
