@@ -59,15 +59,6 @@ pub struct Options {
 }
 
 impl Options {
-    /// The default number of log entries between two snapshots.
-    pub const SNAPSHOT_INTERVAL: u64 = 50_000;
-    /// The default number of log entries that are kept before a snapshot.
-    pub const KEEP_LOG: u64 = 10_000;
     /// The default interval between two comparisons of the replicas.
     pub const COMPARE_INTERVAL: Duration = Duration::from_secs(5);
-    /// The default interval between a leader's heartbeats.
-    pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);
-    /// The default time after which a follower without a leader starts an election, in addition to
-    /// the lease that the follower gave its leader. On a LAN, the lease is as long as the upper bound here.
-    pub const ELECTION_TIMEOUT: Range<Duration> = Duration::from_millis(300)..Duration::from_millis(450);
 }

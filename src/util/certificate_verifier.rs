@@ -1,4 +1,4 @@
-//! Server certificate verification for TLS clients that don't use a CA list.
+//! Server certificate verification by a function, so that each TLS client only has to state its rule.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
@@ -8,41 +8,46 @@ use std::fmt;
 
 /// Verifies server certificates with a caller-supplied function. The server must still prove possession of the
 /// certificate's private key.
-pub struct CertificateVerifier<F> {
-    verify: F,
+pub struct CertificateVerifier {
+    verify: Box<Verify>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl<F> CertificateVerifier<F>
-where
-    F: Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync,
-{
+type Verify =
+    dyn Fn(&CertificateDer<'_>, &[CertificateDer<'_>], &ServerName<'_>, UnixTime) -> Result<(), Error> + Send + Sync;
+
+impl CertificateVerifier {
     /// Returns a verifier that calls `verify` with the server's certificate and the other
     /// certificates that the server sent.
-    pub fn new(provider: &CryptoProvider, verify: F) -> Self {
+    pub fn new(
+        provider: &CryptoProvider,
+        verify: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync + 'static,
+    ) -> Self {
+        Self::with_name(provider, Box::new(move |certificate, chain, _, _| verify(certificate, chain)))
+    }
+
+    /// Like [`Self::new`], for a function that also checks the server's name and the time.
+    pub(crate) fn with_name(provider: &CryptoProvider, verify: Box<Verify>) -> Self {
         Self { verify, algorithms: provider.signature_verification_algorithms }
     }
 }
 
-impl<F> fmt::Debug for CertificateVerifier<F> {
+impl fmt::Debug for CertificateVerifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("CertificateVerifier").finish_non_exhaustive()
     }
 }
 
-impl<F> ServerCertVerifier for CertificateVerifier<F>
-where
-    F: Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync,
-{
+impl ServerCertVerifier for CertificateVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
         chain: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
+        name: &ServerName<'_>,
         _: &[u8],
-        _: UnixTime,
+        now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        (self.verify)(certificate, chain).map(|()| ServerCertVerified::assertion())
+        (self.verify)(certificate, chain, name, now).map(|()| ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(

@@ -1,15 +1,15 @@
 //! The cryptography of public TLS listeners, and the certificates that outgoing connections trust.
 
 use crate::certificate::CertificateFields;
+use crate::certificate_verifier::CertificateVerifier;
 use crate::processor::IS_FAST;
 use crate::time::Time;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls::{CertificateError, ClientConfig, Error, RootCertStore};
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io;
@@ -121,8 +121,31 @@ impl TrustStore {
             .with_safe_default_protocol_versions()
             .expect("ring should support the default TLS versions")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(self))
+            .with_custom_certificate_verifier(self.verifier())
             .with_no_client_auth()
+    }
+
+    pub fn verifier(self) -> Arc<CertificateVerifier> {
+        Arc::new(CertificateVerifier::with_name(
+            &ring::default_provider(),
+            Box::new(move |certificate, chain, name, now| self.verify(certificate, chain, name, now)),
+        ))
+    }
+
+    /// Checks that a server's certificate is trusted, and valid for a name at a time.
+    pub fn verify(
+        &self,
+        certificate: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        if self.local.contains(certificate) {
+            return verify_local(certificate, name, now);
+        }
+        let parsed = ParsedCertificate::try_from(certificate)?;
+        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, chain, now, self.algorithms.all)?;
+        verify_server_name(&parsed, name)
     }
 }
 
@@ -231,48 +254,6 @@ fn verify_local(certificate: &CertificateDer<'_>, name: &ServerName<'_>, now: Un
     verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
 }
 
-impl ServerCertVerifier for TrustStore {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        chain: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        _: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        if self.local.contains(certificate) {
-            verify_local(certificate, name, now)?;
-        } else {
-            let parsed = ParsedCertificate::try_from(certificate)?;
-            verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, chain, now, self.algorithms.all)?;
-            verify_server_name(&parsed, name)?;
-        }
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        rustls::crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        rustls::crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
-}
-
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
@@ -313,7 +294,7 @@ pub(crate) mod tests {
     fn trusted_certificate_needs_the_right_name_and_time() {
         let (plain, named) = (self_signed(vec![]), self_signed(vec!["other.test".into()]));
         let accepts = |store: &SelfSigned, server: &SelfSigned, name: &str, now| {
-            store.trust.verify_server_cert(&server.certificate, &[], &name.try_into().unwrap(), &[], now).is_ok()
+            store.trust.verify(&server.certificate, &[], &name.try_into().unwrap(), now).is_ok()
         };
         let now = UnixTime::now();
         assert!(accepts(&plain, &plain, "hooks.test", now) && accepts(&named, &named, "other.test", now));
@@ -357,7 +338,7 @@ pub(crate) mod tests {
         let SelfSigned { trust, acceptor, .. } = self_signed(vec![]);
         let config =
             ClientConfig::builder_with_provider(server_provider()).with_safe_default_protocol_versions().unwrap();
-        let config = config.dangerous().with_custom_certificate_verifier(Arc::new(trust)).with_no_client_auth();
+        let config = config.dangerous().with_custom_certificate_verifier(trust.verifier()).with_no_client_auth();
         let (near, far) = tokio::io::duplex(1 << 16);
         let connecting = TlsConnector::from(Arc::new(config)).connect("hooks.test".try_into().unwrap(), near);
         let (client, _server) = tokio::try_join!(connecting, acceptor.accept(far)).unwrap();

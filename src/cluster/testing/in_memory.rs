@@ -8,6 +8,7 @@ use crate::store::simulated::SimDisk;
 use crate::store::{Disk, Store};
 use crate::{Autopilot, Cluster, InitialState, Options, RunningReplica, WriteContext, WriteError};
 use quorumscale_state::{Command, Done, ReplicaId, Settings};
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -74,6 +75,16 @@ impl Cluster {
 }
 
 impl Options {
+    /// The default number of log entries between two snapshots.
+    pub const SNAPSHOT_INTERVAL: u64 = 50_000;
+    /// The default number of log entries that are kept before a snapshot.
+    pub const KEEP_LOG: u64 = 10_000;
+    /// The default interval between a leader's heartbeats.
+    pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);
+    /// The default time after which a follower without a leader starts an election, in addition to
+    /// the lease that the follower gave its leader. On a LAN, the lease is as long as the upper bound here.
+    pub const ELECTION_TIMEOUT: Range<Duration> = Duration::from_millis(300)..Duration::from_millis(450);
+
     /// Returns the default options for a cluster of one replica, without the checks of its disk.
     pub fn for_tests(id: ReplicaId, data_dir: PathBuf, settings: Settings) -> Self {
         Self {

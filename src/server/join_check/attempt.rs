@@ -12,7 +12,6 @@ use quorumscale_state::Time;
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use quorumscale_util::http_client::{ConnectionGuard, Stream, exchange};
 use quorumscale_util::tls::{TrustStore, check_validity};
-use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use std::fmt::Display;
@@ -107,8 +106,8 @@ impl Attempt<'_> {
         ParsedCertificate::try_from(own)
             .and_then(|parsed| rustls::client::verify_server_name(&parsed, &name))
             .map_err(|_| Failure::Certificate(format!("is not valid for {}", self.url.host())))?;
-        let verified = ROOTS.verify_server_cert(own, chain, &name, &[], UnixTime::since_unix_epoch(now.since(Time(0))));
-        Ok(verified.map_or(Trust::UnknownIssuer, |_| Trust::Trusted))
+        let verified = ROOTS.verify(own, chain, &name, UnixTime::since_unix_epoch(now.since(Time(0))));
+        Ok(verified.map_or(Trust::UnknownIssuer, |()| Trust::Trusted))
     }
 
     async fn shake_hands(&self) -> Result<(), Failure> {

@@ -33,7 +33,7 @@ fn config(trusted: TrustStore) -> ClientConfig {
         .with_protocol_versions(&[&rustls::version::TLS13])
         .expect("ring should support TLS 1.3")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(trusted))
+        .with_custom_certificate_verifier(trusted.verifier())
         .with_no_client_auth();
     // The client has no session cache, so every reconnect costs the server a key exchange and a signature.
     config.resumption = Resumption::disabled();

@@ -56,7 +56,7 @@ struct AuditQuery {
     limit: String,
 }
 
-/// Audit log entries. Older releases ignore `q` and `resource`, so the response confirms them.
+/// Audit log entries. The response confirms `q` and `resource`, which the CLI of 0.5.0 checks.
 #[derive(JsonSchema, Serialize)]
 #[schemars(rename = "AuditList")]
 struct AuditPage {
