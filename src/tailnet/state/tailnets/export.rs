@@ -3,7 +3,10 @@
 use super::ROW_PREFIX;
 use crate::table::declaration::Export;
 use crate::table::{AuditDetails, AuditTable, ClockTable, LogStreamTable, Nodes, OnlineSince, Table};
-use crate::{AuditRecord, DnsValueError, LoadError, Node, Row, State, TailnetId, bookkeeping, outbox, people, table};
+use crate::{
+    AuditRecord, DnsValueError, LoadError, Node, PREVIOUS_FORMAT, Row, State, TailnetId, bookkeeping, outbox, people,
+    table,
+};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
@@ -15,6 +18,9 @@ use std::sync::Arc;
 const MAX_UNPACKED: u64 = 512 << 20;
 
 /// A tailnet's records, as base64 of a compressed JSON list of hexadecimal keys and values.
+///
+/// From format 13 on, a JSON string precedes the list. Earlier releases don't check an export's format, so they would
+/// import records that they have no rules for. They reject this string instead, and quote it in their error.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PackedTailnet(String);
@@ -45,7 +51,11 @@ impl PackedTailnet {
     pub fn of(state: &State) -> Self {
         let encode = |row: Row| (hex::encode(row.key), String::from_utf8_lossy(&row.value.unwrap_or_default()).into());
         let rows: Vec<(String, String)> = state.tables.rows().map(encode).collect();
-        let packed = zstd::encode_all(table::stored_value(&rows).as_slice(), zstd::DEFAULT_COMPRESSION_LEVEL);
+        let format = state.command_format();
+        let notice = format!("this export has format {format}: upgrade all replicas to import it");
+        let notice = if format > PREVIOUS_FORMAT { table::stored_value(&notice) } else { Vec::new() };
+        let list = table::stored_value(&rows);
+        let packed = zstd::encode_all(notice.as_slice().chain(list.as_slice()), zstd::DEFAULT_COMPRESSION_LEVEL);
         Self(STANDARD.encode(packed.expect("compressing to memory should not fail")))
     }
 
@@ -71,7 +81,12 @@ impl PackedTailnet {
     fn rows(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, Box<dyn std::error::Error + Send + Sync>> {
         let mut json = Vec::new();
         zstd::Decoder::new(STANDARD.decode(&self.0)?.as_slice())?.take(MAX_UNPACKED).read_to_end(&mut json)?;
-        let rows: Vec<(String, String)> = serde_json::from_slice(&json)?;
+        let mut values = serde_json::Deserializer::from_slice(&json);
+        if json.starts_with(b"\"") {
+            String::deserialize(&mut values)?;
+        }
+        let rows = Vec::<(String, String)>::deserialize(&mut values)?;
+        values.end()?;
         rows.into_iter().map(|(key, value)| Ok((hex::decode(key)?, value.into_bytes()))).collect()
     }
 }
@@ -137,4 +152,27 @@ pub(super) fn rebased(exported: &State, index: u64) -> Result<State, LoadError> 
     let clock = tables.clock.get(&()).map(|clock| Arc::new(bookkeeping::Clock { index: 0, ..**clock }));
     ClockTable::set(new, (), clock);
     State::load(state.tables.rows().map(|row| (row.key, row.value.unwrap_or_default())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::COMMAND_FORMAT;
+    use crate::apply::Transaction;
+
+    #[test]
+    fn previous_release_reads_only_its_own_format() {
+        for (format, is_readable) in [(PREVIOUS_FORMAT, true), (COMMAND_FORMAT, false)] {
+            let mut state = State::default();
+            Transaction::begin(&mut state, 1, crate::Time(1), format).finish(Ok(crate::Done::Nothing));
+            let packed = PackedTailnet::of(&state);
+            assert_eq!(State::load(packed.rows().unwrap()).unwrap().command_format(), format);
+            // This is how 0.5.0 reads an export.
+            let json = zstd::decode_all(STANDARD.decode(&packed.0).unwrap().as_slice()).unwrap();
+            match serde_json::from_slice::<Vec<(String, String)>>(&json) {
+                Ok(_) => assert!(is_readable),
+                Err(error) => assert!(!is_readable && error.to_string().contains("upgrade all replicas"), "{error}"),
+            }
+        }
+    }
 }
