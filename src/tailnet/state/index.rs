@@ -117,12 +117,11 @@ pub(super) fn settings(ix: &mut Indexes, _: &(), _: Option<&Settings>, _: Option
     ix.names = Default::default();
 }
 
-/// Indexes the row with the name servers. Releases before 0.3.0 also stored all records in it.
+/// Indexes the row with the name servers.
 pub(super) fn dns(ix: &mut Indexes, _: &(), old: Option<&ManagedDns>, new: Option<&ManagedDns>) {
     let none = ManagedDns::default();
     let (old, new) = (old.unwrap_or(&none), new.unwrap_or(&none));
-    old.records.difference(&new.records).for_each(|record| ix.dns.remove_record(record));
-    new.records.difference(&old.records).for_each(|record| ix.dns.add_record(record));
+    crate::previous_release::index_dns_row(ix, old, new);
     Arc::make_mut(&mut ix.dns.managed).nameservers.clone_from(&new.nameservers);
     reset_name_hints(ix);
 }

@@ -30,6 +30,8 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
         chain::recover(txn);
         assets::mark_listed(txn);
         suspension::begin_handover(txn);
+        split_dns_row(txn);
+        end_sessions_without_issuer(txn);
         convert_hosted(txn);
     }
 }
@@ -45,6 +47,28 @@ fn merge_key_people(txn: &mut Transaction) {
         issuance::adopt(txn, &AssetId::AuthKey(AuthKeyId(*id)), **person);
         txn.delete::<AuthKeyCreators>(id);
     }
+}
+
+/// Gives each DNS record a row of its own. Releases before 0.3.0 stored them in the row with the name servers.
+fn split_dns_row(txn: &mut Transaction) {
+    let Some(mut row) = txn.tables.dns.get(&()).map(|row| crate::ManagedDns::clone(row)) else { return };
+    let records = std::mem::take(&mut row.records);
+    txn.put::<crate::table::DnsTable>((), row);
+    for record in records {
+        txn.put::<crate::table::DnsRecords>(record.row_key(), record);
+    }
+}
+
+/// Returns true in the transaction that has moved DNS records to their own rows, which is not a change to audit.
+pub(crate) fn has_split_dns_row(txn: &Transaction) -> bool {
+    txn.has_current_rules()
+        && txn.record_before::<crate::table::DnsTable>(&()).is_some_and(|row| !row.records.is_empty())
+}
+
+/// Signs out the browsers that signed in with a link or an API key before 0.3.0. No issuer can be found for their
+/// sessions, so no revocation would reach them.
+fn end_sessions_without_issuer(txn: &mut Transaction) {
+    crate::credential::console::keep_newest(txn, 0, crate::ConsoleSession::lacks_issuer);
 }
 
 /// Returns true in the transaction that converts a tailnet from before format 12, whose derived settings are missing.

@@ -124,6 +124,20 @@ pub(crate) fn is_retired(state: &State, table: u8) -> bool {
     state.has_current_rules() && [ApiKeyOwners::NUMBER, AuthKeyCreators::NUMBER].contains(&table)
 }
 
+/// Ends the sessions from before 0.3.0 at a revocation, because they may derive from the revoked credential.
+pub(crate) fn end_sessions_without_issuer(txn: &mut Transaction) {
+    if !txn.has_current_rules() {
+        crate::credential::console::keep_newest(txn, 0, crate::ConsoleSession::lacks_issuer);
+    }
+}
+
+/// Indexes the DNS records that releases before 0.3.0 stored in the row with the name servers. The previous release
+/// leaves them there until the first edit.
+pub(crate) fn index_dns_row(ix: &mut crate::index::Indexes, old: &crate::ManagedDns, new: &crate::ManagedDns) {
+    old.records.difference(&new.records).for_each(|record| ix.dns.remove_record(record));
+    new.records.difference(&old.records).for_each(|record| ix.dns.add_record(record));
+}
+
 /// A flag that is stored as `true`, because the previous release applies older rules without it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Always;

@@ -542,7 +542,7 @@ fn after(command: &Command) -> Option<Command> {
                 owner: "alice".into(),
                 created: Time::default(),
                 expires: BEGIN + Duration::from_secs(86_400),
-                issuer: None,
+                issuer: Some(Issuer::Socket),
             },
             link: None,
         },

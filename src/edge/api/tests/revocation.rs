@@ -4,7 +4,7 @@ use super::callers::{Secret, sign_in, text, token};
 use super::*;
 use axum::body::{BodyDataStream, Bytes};
 use futures::StreamExt;
-use quorumscale_state::{ConsoleSession, ConsoleSessionKind, Role};
+use quorumscale_state::Role;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// The maximum time that a test waits before failing.
@@ -164,26 +164,6 @@ async fn backup_download_stops_at_revocation() {
     assert_eq!(response.status(), 200);
     world.ok("DELETE", "/apikey/?id=1", Value::Null).await;
     assert!(response.into_body().into_data_stream().next().await.unwrap().is_err());
-}
-
-#[tokio::test]
-async fn session_without_issuer_ends_at_any_revocation() {
-    let world = World::new();
-    world.ok("POST", "/apikey", json!({})).await;
-    let session = ConsoleSession {
-        id: "aabbccddeeff".into(),
-        hash: SecretHash::of("secret"),
-        kind: ConsoleSessionKind::Browser,
-        role: Role::Admin,
-        owner: "alice".into(),
-        created: Time::default(),
-        expires: Time::now() + DAY,
-        issuer: None,
-    };
-    world.cluster.write(Command::StartConsoleSession { session, link: None }).await.unwrap();
-    assert_eq!(world.cluster.view().console_sessions().count(), 1);
-    world.ok("DELETE", "/apikey/?id=1", Value::Null).await;
-    assert_eq!(world.cluster.view().console_sessions().count(), 0);
 }
 
 #[tokio::test]

@@ -80,7 +80,12 @@ fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
     let is_later = |number| !FIRST.contains(&number) && !crate::previous_release::is_retired(txn, number);
     let later = lifecycle::DECLARATIONS.iter().filter(|table| is_later(table.number));
     // Only `dns set-domain` changes the base domain without also storing it as a setting.
-    let is_repeated = |number| number == SettingsTable::NUMBER && !matches!(command, Some(Command::EditDns { .. }));
+    let is_dns_edit = matches!(command, Some(Command::EditDns { .. }));
+    let is_repeated = |number| match number {
+        SettingsTable::NUMBER => !is_dns_edit,
+        DnsRecords::NUMBER => !is_dns_edit && crate::migrate::has_split_dns_row(txn),
+        _ => false,
+    };
     let tables = FIRST.into_iter().filter(|number| !is_repeated(*number)).filter_map(lifecycle::of).chain(later);
     let changes = tables.filter_map(|table| table.audit.as_ref()).flat_map(|compare| compare(txn));
     changes.chain(audit::policy::changes(txn)).collect()

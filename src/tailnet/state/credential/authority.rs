@@ -28,7 +28,7 @@ pub enum Root {
     ApiKey(ApiKeyId),
     /// A user who signed in through the identity provider.
     User(UserId),
-    /// A session opened by a link that was created through the admin socket or before 0.3.0.
+    /// A session opened by a link that was created through the admin socket.
     Session(String),
 }
 
@@ -56,6 +56,7 @@ impl State {
             (ConsoleSessionKind::Member(user), _) => {
                 return Some(rooted(self.active_role(user)?, Root::User(user), Some(user)));
             }
+            (_, None) if self.has_current_rules() => return None,
             (_, None | Some(Issuer::Socket)) => {
                 return Some(rooted(session.role, Root::Session(session.id.clone()), None));
             }

@@ -2,7 +2,9 @@
 
 use crate::apply::Transaction;
 use crate::table::{ConsoleSessions, Users};
-use crate::{ApiKeyId, Command, Done, Limit, Outcome, Refused, Role, SecretHash, State, Time, User, UserId};
+use crate::{
+    ApiKeyId, Command, Done, Limit, Outcome, Refused, Role, SecretHash, State, Time, User, UserId, previous_release,
+};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -21,7 +23,7 @@ pub struct ConsoleSession {
     pub created: Time,
     /// The session is deleted at this time.
     pub expires: Time,
-    /// The credential that created the session. Absent for a user's own session, and for sessions from before 0.3.0.
+    /// The credential that created the session. Absent for a user's own session. `migrate` ends any others without one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer: Option<Issuer>,
 }
@@ -53,6 +55,11 @@ impl ConsoleSession {
     /// Returns true for a link that has not been used yet.
     pub fn is_link(&self) -> bool {
         self.kind == ConsoleSessionKind::Link
+    }
+
+    /// Returns true for a link or browser session from before 0.3.0, which could derive from any credential.
+    pub(crate) fn lacks_issuer(&self) -> bool {
+        self.issuer.is_none() && !matches!(self.kind, ConsoleSessionKind::Member(_))
     }
 
     /// Returns the session's role without checking that the session is still valid.
@@ -149,10 +156,7 @@ pub(crate) fn end_revoked(txn: &mut Transaction, command: &Command) {
         _ => return,
     };
     if is_revocation {
-        // Sessions created before 0.3.0 have no recorded issuer, so they may derive from the revoked credential.
-        keep_newest(txn, 0, |session| {
-            session.issuer.is_none() && !matches!(session.kind, ConsoleSessionKind::Member(_))
-        });
+        previous_release::end_sessions_without_issuer(txn);
     }
     end_invalid(txn);
 }

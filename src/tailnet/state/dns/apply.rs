@@ -123,8 +123,7 @@ pub(crate) fn remove_nameservers(txn: &mut Transaction, removed: &[Nameserver]) 
     store(txn, dns);
 }
 
-/// Writes the rows that differ. The first edit after an upgrade also moves the records out of the single row in which
-/// older releases keep them.
+/// Writes the rows that differ.
 fn store(txn: &mut Transaction, mut dns: ManagedDns) {
     let records = std::mem::take(&mut dns.records);
     txn.put::<DnsTable>((), dns);

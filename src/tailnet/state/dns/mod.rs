@@ -88,7 +88,7 @@ pub struct DnsRecord {
 
 impl DnsRecord {
     /// Returns the key of the record's row. Making a record public replaces the row.
-    pub(super) fn row_key(&self) -> String {
+    pub(crate) fn row_key(&self) -> String {
         format!("{} {} {}", self.name, self.data.kind(), self.data)
     }
 }

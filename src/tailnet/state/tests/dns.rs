@@ -69,10 +69,21 @@ fn records_migrate_to_one_row_each() {
     let server = Nameserver { domain: None, address: "192.0.2.53".into(), use_with_exit_node: false };
     let mut world = World::from_fixture("9-dns-records-in-one-row");
     assert!(world.rows.keys().all(|key| Row::kind(key) != "dns_records"));
-    world.tick();
     let before = world.state.dns().clone();
+    let mut mixed = World { format: PREVIOUS_FORMAT, ..world.clone() };
+    assert_eq!(written_rows(&mut mixed, create_user("zoe")), [""; 0]);
+    assert_eq!(written_rows(&mut mixed, add("c")), ["dns", "dns_records", "dns_records", "dns_records"]);
 
-    assert_eq!(written_rows(&mut world, add("c")), ["dns", "dns_records", "dns_records", "dns_records"]);
+    let mut audited = world.clone();
+    let origin = Some(Origin::new("alice", "192.0.2.1"));
+    let proposal = Proposal { origin, ..audited.proposal(create_user("zoe")) };
+    audited.apply(&proposal).unwrap();
+    let changes = audited.state.audit_changes(audited.state.index());
+    assert!(!changes.is_empty() && changes.iter().all(|change| change.target != AuditTarget::Dns), "{changes:?}");
+
+    assert_eq!(written_rows(&mut world, create_user("zoe")), ["dns", "dns_records", "dns_records"]);
+    assert_eq!(**world.state.dns(), *before);
+    assert_eq!(written_rows(&mut world, add("c")), ["dns_records"]);
     assert!(world.state.dns().records.is_superset(&before.records));
     assert_eq!(world.state.dns().nameservers, [server]);
 

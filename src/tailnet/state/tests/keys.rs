@@ -107,3 +107,30 @@ fn disposable_keys_are_deleted() {
     }
     assert_eq!(exists(&world), [false, false, true]);
 }
+
+#[test]
+fn session_without_issuer_ends_at_a_revocation_or_the_upgrade() {
+    let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
+    let start = |id: &str, issuer| {
+        let (id, hash, kind) = (id.into(), SecretHash::of(id), ConsoleSessionKind::Browser);
+        let (owner, created, expires) = ("alice".into(), Time::default(), Time(i64::MAX));
+        let session = ConsoleSession { id, hash, kind, role: Role::Admin, owner, created, expires, issuer };
+        Command::StartConsoleSession { session, link: None }
+    };
+    let sessions = |world: &World| world.state.console_sessions().map(|it| it.id.clone()).collect::<Vec<_>>();
+    world.ok(start("new", Some(Issuer::Socket)));
+    world.ok(start("old", None));
+    world.tick();
+    assert_eq!(sessions(&world), ["new", "old"]);
+
+    let mut revoked = world.clone();
+    let (prefix, hash, owner) = ("0123456789ab".into(), SecretHash::of("key"), String::new());
+    revoked.ok(Command::CreateApiKey { prefix, hash, expiration: None, role: Role::Admin, owner, user: None });
+    revoked.ok(Command::DeleteApiKey { id: ApiKeyId(1) });
+    assert_eq!(sessions(&revoked), ["new"]);
+
+    world.format = COMMAND_FORMAT;
+    world.tick();
+    assert_eq!(sessions(&world), ["new"]);
+    assert_eq!(world.refused(start("old", None)), Refused::CredentialRevoked);
+}
