@@ -21,6 +21,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "settings get node.expiry",
     "settings set devices.approval true",
     "settings set dns.nameservers.global 1.1.1.1,9.9.9.9 dns.search_domains corp.example.com",
+    "settings set oidc.allowed_domains example.com --dry-run",
     "settings unset devices.approval",
     "settings import --dry-run",
 ];
@@ -64,11 +65,17 @@ enum Command {
         /// Read the value of the last key from a file, or from standard input with "-". Use this for secrets
         #[arg(short, long, value_name = "string")]
         file: Option<PathBuf>,
+        /// Check the values and list the users who would lose access, without changing anything
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Remove settings from the cluster, so that the file's value or the default applies again
     Unset {
         #[arg(value_name = "KEY")]
         keys: Vec<String>,
+        /// List the users who would lose access, without changing anything
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Store the tailnet-wide values of a replica's configuration file in the cluster
     ///
@@ -85,16 +92,16 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::List { filter, changed } => list(context, &filter.unwrap_or_default().to_lowercase(), changed).await,
         Command::Get { key } => get(context, &key).await,
-        Command::Set { mut pairs, file } => {
-            let Some(file) = file else { return change(context, parse_pairs(pairs)?).await };
+        Command::Set { mut pairs, file, dry_run } => {
+            let Some(file) = file else { return change(context, parse_pairs(pairs)?, dry_run).await };
             let content = read_value(context, &file)?;
             pairs.push(content.clone());
-            let changed = async { change(context, parse_pairs(pairs)?).await }.await;
+            let changed = async { change(context, parse_pairs(pairs)?, dry_run).await }.await;
             changed.map_err(|error| without_content(error, &content))
         }
-        Command::Unset { keys } => {
+        Command::Unset { keys, dry_run } => {
             let values = keys.iter().map(|key| Ok((canonical_key(key)?, Value::Null)));
-            change(context, values.collect::<Result<_, Error>>()?).await
+            change(context, values.collect::<Result<_, Error>>()?, dry_run).await
         }
         Command::Import { dry_run } => import(context, dry_run).await,
     }
@@ -148,7 +155,7 @@ async fn get(context: &mut Context<'_>, key: &str) -> Result<(), Error> {
     Ok(())
 }
 
-async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result<(), Error> {
+async fn change(context: &mut Context<'_>, values: Map<String, Value>, dry_run: bool) -> Result<(), Error> {
     if values.is_empty() {
         return Err(Error::message(format!(
             "missing argument KEY; run \"{} settings list\" to see all keys",
@@ -156,19 +163,23 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
         )));
     }
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
+    let body = json!({ "values": values });
+    if dry_run {
+        let preview = client.send("checking settings", V1::previewSettings, &body).await?;
+        return context.show(consequences(context, &preview).unwrap_or("No user would lose access.".into()), &preview);
+    }
     for question in disruptions(&client, &values).await? {
         context.require_confirmation(&question)?;
     }
     // Scripts get the same warnings after the change.
     if context.can_ask() && values.keys().any(|key| key.starts_with("oidc.")) {
-        let preview: Result<SettingsPreview, _> =
-            client.send("checking settings", V1::previewSettings, &json!({ "values": values })).await;
-        for removed in preview.map(|preview| preview.removed_providers).unwrap_or_default() {
-            context.require_confirmation(&format!("{}. Continue?", crate::cli::table::sanitize(&removed.warning)))?;
+        // The change reports an invalid value too, in its own words.
+        let preview = client.send("checking settings", V1::previewSettings, &body).await;
+        if let Some(text) = preview.ok().and_then(|preview| consequences(context, &preview)) {
+            context.require_confirmation(&format!("{text}\nContinue?"))?;
         }
     }
-    let mut list: SettingList =
-        client.send("changing settings", V1::changeSettings, &json!({ "values": values })).await?;
+    let mut list: SettingList = client.send("changing settings", V1::changeSettings, &body).await?;
     list.settings.retain(|entry| values.contains_key(&entry.key));
     context.show(table(&list.settings).render(context.terminal.style()).trim_end(), &list.settings)?;
     warn(context, &list.warnings);
@@ -176,6 +187,24 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
         warn_about_peer_dns(context, &client).await;
     }
     Ok(())
+}
+
+/// Describes what a change does to users, or returns `None` if it affects none.
+fn consequences(context: &Context<'_>, preview: &SettingsPreview) -> Option<String> {
+    let removed = preview.removed_providers.iter();
+    let mut parts: Vec<_> = removed.map(|it| format!("{}.", crate::cli::table::sanitize(&it.warning))).collect();
+    if !preview.losing_access.is_empty() {
+        let mut table = Table::new(&["ID", "User", "Nodes"]);
+        for user in &preview.losing_access {
+            table.row([&user.id, &user.name, &user.nodes.to_string()].map(|text| text.as_str().into()).into());
+        }
+        let table = table.render(context.terminal.style());
+        parts.push(format!(
+            "These users lose access at once, with their nodes, passwords and keys:\n{}",
+            table.trim_end()
+        ));
+    }
+    (!parts.is_empty()).then(|| parts.join("\n"))
 }
 
 /// Returns a confirmation prompt for each change that would disrupt existing nodes.

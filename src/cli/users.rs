@@ -263,7 +263,7 @@ async fn enable(context: &mut Context<'_>, selector: &Selector) -> Result<(), Er
 
 async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
     let UserRoles { users } = context.client()?.call("listing roles", V1::listUserRoles).await?;
-    let mut table = Table::new(&["ID", "Username", "Role", "Groups", "Status", "Refreshed"]);
+    let mut table = Table::new(&["ID", "Username", "Role", "Groups", "Status", "Refreshed", "Confirmed until"]);
     for user in &users {
         table.row(vec![
             user.id.as_str().into(),
@@ -272,6 +272,7 @@ async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
             Cell::list(&user.groups),
             status(user),
             user.refreshed_at.as_deref().map(go_format::table_time).unwrap_or_default().into(),
+            user.confirmation_deadline.as_deref().map(go_format::table_time).unwrap_or_default().into(),
         ]);
     }
     context.show(table.render(context.terminal.style()), &users)
@@ -280,6 +281,7 @@ async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
 fn status(user: &UserRole) -> Cell {
     match user {
         UserRole { disabled_by_admin: true, .. } => Cell::good("disabled by an admin", false),
+        UserRole { lapse: Some(lapse), .. } => Cell::good(format!("disabled: {lapse}"), false),
         UserRole { disabled: true, .. } => Cell::good("disabled by the identity provider", false),
         UserRole { login_deadline: Some(deadline), .. } => {
             Cell::colored(format!("must log in by {}", go_format::table_time(deadline)), Color::Yellow)

@@ -32,6 +32,7 @@ mod reference;
 mod suggestion;
 mod tree;
 
+mod restrictions;
 mod server_url;
 pub mod settings;
 

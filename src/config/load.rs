@@ -156,7 +156,8 @@ pub fn load(named: Option<&Path>, environment: &Environment) -> Result<LoadedCon
     }
     let omitted: Vec<_> =
         STORED_ELSEWHERE.into_iter().filter(|key| !reader.is_set(key) && has_cluster(&config)).collect();
-    let ((mut notes, found_problems), mut problems) = (reader.finish(), Vec::new());
+    let mut problems = std::mem::take(&mut reader.lost_restrictions);
+    let (mut notes, found_problems) = reader.finish();
     for problem in found_problems {
         match omitted.iter().find(|key| problem.split([' ', ':']).next() == Some(key)) {
             Some(key) => notes.push(Notice::Info(format!("{key} is not set here, so the cluster must store it"))),

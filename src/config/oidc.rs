@@ -32,12 +32,16 @@ pub struct Oidc {
     pub usernames: Usernames,
     /// The claim that lists a user's groups: its exact name, or a path with dots into nested claims.
     pub groups_claim: String,
-    /// Whether a missing groups claim means that the user has no groups. Otherwise their groups are unknown.
-    pub omits_empty_groups: bool,
+    /// Whether a missing groups claim means that the user has no groups, or leaves them unknown. If `None`, that depends
+    /// on the other claims.
+    pub omits_empty_groups: Option<bool>,
     /// The email addresses and groups that have a role.
     pub roles: Vec<(Role, String)>,
     /// How often to recheck users who have a refresh token. If `None`, refresh tokens are not stored.
     pub refresh_interval: Option<Duration>,
+    /// Whether the settings ask for refreshes. Otherwise, only tokens for offline access are stored, because some
+    /// providers issue tokens that expire with the browser session, which would look like a disabled user.
+    pub expects_refresh_tokens: bool,
     /// How long a user has to log in again after a refusal that may have nothing to do with their account.
     pub refresh_grace_period: Duration,
 }
@@ -45,7 +49,49 @@ pub struct Oidc {
 impl Oidc {
     /// The name of the provider in `oidc.issuer`.
     pub const DEFAULT_NAME: &str = "oidc";
+
+    pub fn has_allowed_list(&self) -> bool {
+        !(self.allowed_domains.is_empty() && self.allowed_users.is_empty() && self.allowed_groups.is_empty())
+    }
+
+    /// Returns true if anyone can get an account at the provider, and no `allowed_*` list keeps them out.
+    pub fn is_open_to_public(&self) -> bool {
+        let issuer = self.issuer.to_ascii_lowercase();
+        let mut segments = issuer.split('/').skip(2);
+        let host = segments.next().unwrap_or_default().trim_end_matches(":443").trim_start_matches("www.");
+        let is_public = PUBLIC_HOSTS.contains(&host)
+            || host == "login.microsoftonline.com" && segments.next().is_some_and(|it| PUBLIC_TENANTS.contains(&it));
+        is_public && !self.has_allowed_list()
+    }
 }
+
+/// Providers with one issuer for all of their customers.
+const PUBLIC_HOSTS: [&str; 22] = [
+    "access.line.me",
+    "accounts.google.com",
+    "accounts.zoho.com",
+    "api.login.yahoo.com",
+    "app.simplelogin.io",
+    "appleid.apple.com",
+    "cilogon.org",
+    "codeberg.org",
+    "discord.com",
+    "dropbox.com",
+    "facebook.com",
+    "gitea.com",
+    "github.com",
+    "gitlab.com",
+    "huggingface.co",
+    "id.twitch.tv",
+    "issuer.hello.coop",
+    "linkedin.com",
+    "login.live.com",
+    "login.salesforce.com",
+    "orcid.org",
+    "slack.com",
+];
+/// Entra ID's endpoints for all organizations, and for personal Microsoft accounts.
+const PUBLIC_TENANTS: [&str; 4] = ["common", "consumers", "organizations", "9188040d-6c67-4c5b-b112-36a304b66dad"];
 
 /// `oidc.trust_usernames`: whether a `preferred_username` that looks like an email address counts as that address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

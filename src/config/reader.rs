@@ -4,7 +4,7 @@ use super::keys::{self, Status};
 use super::load::{self, Environment, LoadError, Notice};
 use super::settings::Setting;
 use super::tree::{SyntaxError, Value};
-use super::{duration, listen_addr, package_paths, suggestion};
+use super::{duration, listen_addr, package_paths, restrictions, suggestion};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -33,6 +33,8 @@ pub(super) struct Reader {
     notes: Vec<Notice>,
     ignored: Vec<IgnoredValue>,
     problems: Vec<String>,
+    /// The errors for unknown keys that would have restricted access. Only a server refuses to load such a file.
+    pub(super) lost_restrictions: Vec<String>,
 }
 
 /// An invalid value that a file may contain, but that the cluster refuses to store.
@@ -80,6 +82,7 @@ impl Reader {
             notes: Vec::new(),
             ignored: Vec::new(),
             problems: Vec::new(),
+            lost_restrictions: Vec::new(),
         };
         if let Some(file) = file {
             let text = load::read(&file)?;
@@ -110,14 +113,15 @@ impl Reader {
         read: impl FnOnce(&mut Self) -> T,
     ) -> T {
         let (outer, problems, notes) = (std::mem::take(&mut self.values), self.problems.len(), self.notes.len());
-        let ignored = self.ignored.len();
+        let (ignored, lost) = (self.ignored.len(), self.lost_restrictions.len());
         self.flatten(section.into(), entries);
         self.check_key_status();
         let result = read(self);
         self.values = outer;
         let notes = self.notes[notes..].iter_mut().map(|(Notice::Info(text) | Notice::Warning(text))| text);
         let ignored = self.ignored[ignored..].iter_mut().flat_map(|value| [&mut value.problem, &mut value.warning]);
-        for text in self.problems[problems..].iter_mut().chain(ignored).chain(notes) {
+        let problems = self.problems[problems..].iter_mut().chain(&mut self.lost_restrictions[lost..]);
+        for text in problems.chain(ignored).chain(notes) {
             *text = text.replacen(&format!("{section}."), &format!("{path}."), 1);
         }
         result
@@ -136,7 +140,10 @@ impl Reader {
                 _ if keys::is_section(&path) => {
                     self.problem(&path, "", "is a section: indent its keys on the following lines");
                 }
-                _ => self.unknown(&path),
+                value => {
+                    self.lost_restrictions.extend(restrictions::in_key(&path, &value));
+                    self.unknown(&path);
+                }
             }
         }
     }
@@ -192,6 +199,8 @@ impl Reader {
             return;
         }
         let near = known.iter().find(|known| suggestion::edit_distance(name, known) <= 2);
+        let lost = restrictions::in_variable(full_name, name, near.map(String::as_str), &self.env[full_name]);
+        self.lost_restrictions.extend(lost);
         if let Some(near) = near {
             self.warn(format!("unknown variable {full_name} has no effect: did you mean HEADSCALE_{near}?"));
         }
@@ -547,6 +556,6 @@ fn expand(text: &str, env: &BTreeMap<String, String>) -> Option<String> {
 }
 
 /// Converts a key to its environment variable name, without the prefix.
-fn variable(path: &str) -> String {
+pub(super) fn variable(path: &str) -> String {
     path.to_uppercase().replace('.', "_")
 }

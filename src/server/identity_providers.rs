@@ -69,13 +69,15 @@ async fn launch(
 /// Revokes roles that the identity provider settings no longer grant. Each new leader repeats the check, in case the
 /// previous leader did not finish it.
 async fn review_roles(cluster: Cluster, config: LiveConfig) {
-    let mut were_stored = false;
     let review = move |providers: Vec<quorumscale_config::Oidc>| {
-        let (cluster, are_stored) = (cluster.clone(), quorumscale_oidc::are_roles_stored(&cluster.view()));
-        let is_due = std::mem::replace(&mut were_stored, are_stored) || are_stored;
+        let cluster = cluster.clone();
         async move {
             let mut leadership = cluster.leadership();
-            while is_due && leadership.wait_for(|leads| *leads).await.is_ok() {
+            while leadership.wait_for(|leads| *leads).await.is_ok() {
+                if !quorumscale_oidc::are_roles_agreed(&cluster.view()) {
+                    tokio::time::sleep(RETRY).await;
+                    continue;
+                }
                 match quorumscale_oidc::revoke_unlisted_roles(&cluster, &providers).await {
                     Ok(()) => _ = leadership.changed().await,
                     Err(error) => {

@@ -310,7 +310,7 @@ async fn console_sign_in_survives_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn removed_provider_adds_no_more_nodes() {
+async fn removing_a_provider_ends_access() {
     let provider = Provider::start().await;
     let mut cluster = cluster(&provider, "").await;
     let fleet = Fleet::start(&[]);
@@ -319,9 +319,12 @@ async fn removed_provider_adds_no_more_nodes() {
     laptop.running().await;
     let key = cluster.cli(1, "preauthkeys create --user 1 --reusable");
     cluster.stop(3).await;
+    let preview = cluster.ok(1, &["settings", "set", "oidc.issuer", "", "--dry-run"]);
+    assert!(preview.contains("lose access at once") && preview.contains("carol"), "{preview}");
     cluster.ok(1, &["settings", "set", "oidc.issuer", ""]);
+    laptop.state("NeedsLogin").await;
+    assert!(cluster.cli(1, "users roles").contains("identity provider removed"));
     let phone = crate::support::Tailscaled::start().await;
     let error = phone.up(&cluster.url(2), &["--authkey", &key]).unwrap_err();
-    assert!(error.contains("identity provider of user"), "{error}");
-    laptop.running().await;
+    assert!(error.contains("disabled"), "{error}");
 }

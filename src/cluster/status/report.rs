@@ -211,6 +211,7 @@ impl StatusReporter {
         findings.extend(backup.map(of(Concern::Backup)));
         findings.extend(view.settings_warnings().into_iter().map(of(Concern::SettingsDiffer)));
         findings.extend(view.node_warnings().into_iter().map(of(Concern::Nodes)));
+        findings.extend(view.confirmation_warning().map(of(Concern::OidcRefresh)));
         findings
     }
 

@@ -3,13 +3,14 @@
 use crate::keys;
 use crate::reader::{Reader, default_of};
 use crate::tree::Value;
-use crate::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable, key};
+use crate::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable, key, restrictions};
 use quorumscale_policy::is_provider_name;
 use quorumscale_state::Role;
 use quorumscale_util::sensitive::Sensitive;
 use std::time::Duration;
 
 const PROVIDERS: &str = "oidc.providers";
+const REFRESH_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Authorization parameters that the login flow sets itself. They cannot be overridden.
 const OWN_PARAMETERS: [&str; 10] = [
@@ -63,11 +64,12 @@ pub(super) fn providers(reader: &mut Reader) -> Vec<Oidc> {
         let is_open = |provider: &&Oidc| provider.allowed_domains.is_empty() && provider.allowed_users.is_empty();
         for Oidc { name, .. } in all.iter().filter(is_open).filter(|provider| provider.name != Oidc::DEFAULT_NAME) {
             reader.warn(format!(
-                "{PROVIDERS}.{name} has no allowed_domains or allowed_users, so its users can get the access of any \
-                 email address in the policy that another provider has not claimed: set one of them"
+                "{PROVIDERS}.{name} has no allowed_domains or allowed_users, so its new users don't get email \
+                 addresses that the policy names: set one of them"
             ));
         }
     }
+    check_admission(reader, &all);
     add_console_roles(reader, &mut all);
     all
 }
@@ -98,13 +100,34 @@ fn roles(reader: &mut Reader) -> Vec<(Role, String)> {
     keys.into_iter().flat_map(|(key, role)| reader.list(key).into_iter().map(move |entry| (role, entry))).collect()
 }
 
-/// Returns the refresh interval, which is on by default only if offline access is requested. Some providers also issue
-/// unsolicited refresh tokens that expire with the browser session, which would look like a disabled user.
-fn refresh_interval(reader: &mut Reader, scope: &[String], params: &[(String, String)]) -> Option<Duration> {
-    let is_offline = scope.iter().any(|name| name == "offline_access")
-        || params.iter().any(|(name, value)| name == "access_type" && value == "offline");
-    let default = is_offline.then_some(Duration::from_secs(3600));
-    reader.duration("oidc.refresh_interval").or(default).filter(|interval| !interval.is_zero())
+fn requests_offline_access(scope: &[String], params: &[(String, String)]) -> bool {
+    scope.iter().any(|name| name == "offline_access")
+        || params.iter().any(|(name, value)| name == "access_type" && value == "offline")
+}
+
+/// Reports providers that would let anyone in.
+fn check_admission(reader: &mut Reader, all: &[Oidc]) {
+    let needs_approval = reader.get(key::USERS_APPROVAL);
+    for Oidc { name, issuer, .. } in all.iter().filter(|provider| provider.is_open_to_public() && !needs_approval) {
+        let section = if name == Oidc::DEFAULT_NAME { name.clone() } else { format!("{PROVIDERS}.{name}") };
+        let reason = format!("{section}.issuer {issuer:?}: anyone can have an account there");
+        let remedy = format!("set {section}.allowed_domains or {section}.allowed_users");
+        reader.ignore_with_warning(
+            format!("{reason}: {remedy}, or set users.approval to true"),
+            format!("{reason}, so new users need an admin's approval. To admit people automatically, {remedy}"),
+        );
+    }
+    let has_main = all.iter().any(|provider| provider.name == Oidc::DEFAULT_NAME);
+    let Some(open) = all.iter().find(|provider| !has_main && !provider.has_allowed_list()) else { return };
+    for key in ["oidc.allowed_domains", "oidc.allowed_users", "oidc.allowed_groups"] {
+        if !reader.list(key).is_empty() {
+            let name = &open.name;
+            reader.lost_restrictions.push(format!(
+                "{key} applies only to oidc.issuer, which is not set, so {name} admits everyone: move the list to \
+                 {PROVIDERS}.{name}, or remove it"
+            ));
+        }
+    }
 }
 
 fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
@@ -126,10 +149,12 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
     let use_expiry_from_token = reader.get(key::OIDC_USE_EXPIRY_FROM_TOKEN);
     let pkce = pkce(reader);
     let roles = roles(reader);
-    let refresh_interval = refresh_interval(reader, &scope, &extra_params);
+    let interval = reader.duration("oidc.refresh_interval");
+    let expects_refresh_tokens = interval.is_some() || requests_offline_access(&scope, &extra_params);
+    let refresh_interval = Some(interval.unwrap_or(REFRESH_INTERVAL)).filter(|interval| !interval.is_zero());
     let refresh_grace_period = reader.get(key::OIDC_REFRESH_GRACE_PERIOD);
     let groups_claim = reader.text_or_default("oidc.groups_claim");
-    let omits_empty_groups = reader.get(key::OIDC_OMITS_EMPTY_GROUPS);
+    let omits_empty_groups = reader.boolean("oidc.omits_empty_groups");
     let usernames = match reader.boolean("oidc.trust_usernames") {
         Some(true) => Usernames::Trusted,
         Some(false) => Usernames::Untrusted,
@@ -155,6 +180,7 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
         name: name.into(),
         roles,
         refresh_interval,
+        expects_refresh_tokens,
         refresh_grace_period,
         groups_claim,
         omits_empty_groups,
@@ -247,6 +273,7 @@ fn extra_params(reader: &mut Reader) -> Vec<(String, String)> {
     };
     let mut params = Vec::new();
     for (name, value) in entries {
+        reader.lost_restrictions.extend(restrictions::in_parameter(&name));
         match value {
             _ if OWN_PARAMETERS.contains(&name.as_str()) => {
                 reader.problem(KEY, &name, "is reserved for the login flow: remove it");

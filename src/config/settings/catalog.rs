@@ -209,7 +209,7 @@ declare! {
             replaces("oidc.client_secret_path"), example("a-secret"), in_headscale(), label("Client secret"),
             help("The secret that belongs to the client ID."), manual("guides/oidc#set-up-a-provider");
         OIDC_SCOPE: List = "oidc.scope", Value("openid profile email"),
-            "The scopes to request.",
+            "The scopes to request. offline_access is added if the provider offers it.",
             in_headscale(), label("Scopes"), manual("guides/oidc#set-up-a-provider");
         OIDC_EXTRA_PARAMS: Structure = "oidc.extra_params", Unset,
             "Additional parameters for the provider's login page, such as {prompt: select_account}.",
@@ -239,12 +239,14 @@ declare! {
         OIDC_GROUPS_CLAIM: Text = "oidc.groups_claim", Value("groups"),
             "The claim that lists a user's groups, such as groups_direct or realm_access.roles.",
             label("Groups claim"), help("The claim that lists a user's groups."), manual("guides/oidc#groups");
-        OIDC_OMITS_EMPTY_GROUPS: Boolean = "oidc.omits_empty_groups", Value("false"),
-            "Treats a missing groups claim as no groups (Keycloak). Otherwise a refresh keeps the stored groups.",
+        OIDC_OMITS_EMPTY_GROUPS: Boolean = "oidc.omits_empty_groups",
+            Derived("true if the refresh returns an ID token and the user's profile"),
+            "Treats a missing groups claim as no groups. Otherwise a refresh keeps the stored groups, and does not \
+             confirm the user.",
             label("Provider omits empty groups"),
-            help("Treats a missing groups claim as no groups, as Keycloak requires."), manual("guides/oidc#groups");
+            help("Treats a missing groups claim as no groups."), manual("guides/oidc#groups");
         OIDC_REFRESH_INTERVAL: Duration = "oidc.refresh_interval",
-            Derived("1h if the scope has offline_access, otherwise never"),
+            Derived("1h if the provider grants offline access"),
             "How often users with a refresh token are checked with the provider. 0 disables the checks.",
             example("1h"), label("Refresh interval"), help("How often users are rechecked. 0 disables the checks."),
             manual("guides/oidc#refresh");
@@ -271,6 +273,12 @@ declare! {
         OIDC_ALLOWED_GROUPS: List = "oidc.allowed_groups", Unset,
             "The groups that may log in.",
             in_headscale(), label("Allowed groups"), manual("guides/oidc#groups");
+        USERS_REAUTHENTICATE_AFTER: Expiry = names::USERS_REAUTHENTICATE_AFTER, Value("30d"),
+            "How long a user of an identity provider keeps access after the provider last confirmed them with a \
+             login or a refresh.",
+            range(1, 365 * DAY), label("Longest time without confirmation"),
+            help("Users whom the provider has not confirmed for this long must log in again."),
+            manual("guides/oidc#confirmation-deadline");
         OIDC_ROLES_ADMIN: List = "oidc.roles.admin", Unset,
             "The email addresses and groups that get the admin role, with full access. Write a group with an @ in \
              its name as group:NAME.",

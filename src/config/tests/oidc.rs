@@ -96,12 +96,81 @@ fn oidc_errors_name_the_key() {
 }
 
 #[test]
-fn refresh_defaults_to_offline_access_only() {
-    let interval = |more| loaded(&oidc(more)).oidc[0].refresh_interval.map(|interval| interval.as_secs());
-    assert_eq!(interval(""), None);
-    assert_eq!(interval("  scope: [openid, offline_access]\n"), Some(3600));
-    assert_eq!(interval("  extra_params: {access_type: offline}\n"), Some(3600));
-    assert_eq!(interval("  scope: [openid, offline_access]\n  refresh_interval: 0s\n"), None);
+fn refresh_is_on_by_default() {
+    let refresh = |more| {
+        let rules = loaded(&oidc(more)).oidc[0].clone();
+        rules.refresh_interval.map(|interval| (interval.as_secs(), rules.expects_refresh_tokens))
+    };
+    assert_eq!(refresh(""), Some((3600, false)));
+    assert_eq!(refresh("  scope: [openid, offline_access]\n"), Some((3600, true)));
+    assert_eq!(refresh("  extra_params: {access_type: offline}\n"), Some((3600, true)));
+    assert_eq!(refresh("  refresh_interval: 5m\n"), Some((300, true)));
+    assert_eq!(refresh("  scope: [openid, offline_access]\n  refresh_interval: 0s\n"), None);
+}
+
+#[test]
+fn state_has_the_same_default_period() {
+    let period = loaded("{}").get(crate::key::USERS_REAUTHENTICATE_AFTER);
+    assert_eq!(period, quorumscale_state::confirmation::DEFAULT_PERIOD);
+}
+
+#[test]
+fn public_issuer_needs_a_list_or_approval() {
+    let at = |issuer: &str, more: &str| oidc(more).replace("https://id.example.com", issuer);
+    for issuer in
+        ["https://accounts.google.com", "https://GitLab.com/", "https://login.microsoftonline.com/consumers/v2.0"]
+    {
+        assert!(loaded(&at(issuer, "")).oidc[0].is_open_to_public(), "{issuer}");
+        assert!(warnings(&at(issuer, ""))[0].contains("new users need an admin's approval"), "{issuer}");
+        assert!(!loaded(&at(issuer, "  allowed_users: [a@example.com]\n")).oidc[0].is_open_to_public());
+        assert!(warnings(&at(issuer, "users: {approval: true}\n")).is_empty());
+    }
+    for issuer in ["https://gitlab.example.com", "https://login.microsoftonline.com/1234/v2.0"] {
+        assert!(!loaded(&at(issuer, "")).oidc[0].is_open_to_public(), "{issuer}");
+    }
+}
+
+#[test]
+fn lost_restriction_stops_the_start() {
+    const PARTNER: &str = "issuer: https://b.example, client_id: i, client_secret: s";
+    for (text, meant) in [
+        (oidc("  alowed_domains: [example.com]\n"), "oidc.allowed_domains"),
+        (oidc("  allowedUsers: [a@example.com]\n"), "oidc.allowed_users"),
+        (oidc("  allowed_emails: [a@example.com]\n"), "oidc.allowed_users"),
+        (oidc("allowed_groups: [staff]\n"), "oidc.allowed_groups"),
+        (oidc("  pkce:\n    allowed_groups: [staff]\n"), "oidc.allowed_groups"),
+        (oidc("  extra_params:\n    allowed_domains: example.com\n"), "oidc.allowed_domains"),
+        (
+            oidc(&format!("  providers: {{b: {{{PARTNER}, allowed_domain: [b.example]}}}}\n")),
+            "providers.b.allowed_domain",
+        ),
+        (format!("oidc: {{allowed_domains: [b.example], providers: {{b: {{{PARTNER}}}}}}}"), "oidc.providers.b"),
+        ("odic: {allowed_domains: [example.com]}".into(), "oidc.allowed_domains"),
+        ("device: {approval: true}".into(), "devices.approval"),
+        ("devices: {aproval: true}".into(), "devices.approval"),
+        ("dns: {users: {approval: true}}".into(), "users.approval"),
+        ("require_second_factor: true".into(), "users.require_second_factor"),
+        ("nodes: {expiry: 7d}".into(), "node.expiry"),
+        ("polcy: {path: acl.json}".into(), "policy.path"),
+        ("policy: {file: acl.json}".into(), "policy.path"),
+        ("acl: {path: acl.json}".into(), "policy.path"),
+        ("taildrop: {enable: false}".into(), "taildrop.enabled"),
+        ("metrics_listen_address: 127.0.0.1:9090".into(), "metrics_listen_addr"),
+    ] {
+        let error = refused(&text);
+        assert!(error.contains(meant), "{text}: {error}");
+    }
+    for harmless in ["devices: {aproval: false}", "oidc: {alowed_users: []}", "ui: {enabled: false, path: /web}"] {
+        assert!(warnings(harmless)[0].starts_with("unknown key"), "{harmless}");
+    }
+}
+
+#[test]
+fn lost_restriction_in_a_variable_stops_the_start() {
+    for name in ["HEADSCALE_OIDC_ALOWED_DOMAINS", "QUORUMSCALE_ALLOWED_DOMAINS"] {
+        let error = crate::load(None, &with_env([(name, "example.com")])).unwrap_err().to_string();
+        assert!(error.contains(name) && error.contains("HEADSCALE_OIDC_ALLOWED_DOMAINS"), "{error}");
+    }
 }
 
 #[test]
@@ -128,8 +197,8 @@ fn claim_settings_are_per_provider() {
         let oidc = &config.oidc[n];
         (oidc.usernames, oidc.groups_claim.as_str(), oidc.omits_empty_groups, oidc.refresh_grace_period.as_secs())
     };
-    assert_eq!(settings(0), (Usernames::Trusted, "groups_direct", true, 7200));
-    assert_eq!(settings(1), (Usernames::KeepStored, "groups", false, 86_400));
+    assert_eq!(settings(0), (Usernames::Trusted, "groups_direct", Some(true), 7200));
+    assert_eq!(settings(1), (Usernames::KeepStored, "groups", None, 86_400));
 }
 
 #[test]

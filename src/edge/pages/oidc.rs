@@ -145,13 +145,16 @@ pub async fn callback(
         cookies: &cookies(&headers),
         ip,
     };
+    let retry = |error: &LoginError| choose(&[oidc.retry(&params, error)?], false, None);
     if let Some(test) = oidc.finish_test(&params).await.transpose() {
-        return test.map_or_else(|error| console_refusal(&error), |rows| test_report(&rows));
+        return test
+            .map_or_else(|error| retry(&error).unwrap_or_else(|| console_refusal(&error)), |rows| test_report(&rows));
     }
     match oidc.finish(&params).await {
         Ok(outcome) => show_outcome(&options, outcome).await,
-        Err(error) if oidc.is_for_console(params.state) => console_refusal(&error),
-        Err(error) => refusal(&error),
+        Err(error) => retry(&error).unwrap_or_else(|| {
+            if oidc.is_for_console(params.state) { console_refusal(&error) } else { refusal(&error) }
+        }),
     }
 }
 
@@ -248,7 +251,7 @@ fn refusal(error: &LoginError) -> Response {
             (StatusCode::BAD_REQUEST, RETRY.to_owned())
         }
         LoginError::OtherBrowser => (StatusCode::FORBIDDEN, RETRY.to_owned()),
-        LoginError::Denied(_) => (StatusCode::FORBIDDEN, RETRY.to_owned()),
+        LoginError::Denied(_) | LoginError::ScopeRefused => (StatusCode::FORBIDDEN, RETRY.to_owned()),
         LoginError::NotVerified => (
             StatusCode::FORBIDDEN,
             format!("{RETRY} If the problem persists, ask an administrator to check the server log."),
@@ -298,7 +301,7 @@ fn console_refusal(error: &LoginError) -> Response {
             StatusCode::FORBIDDEN,
             "Sign in again. If the problem persists, ask an administrator to check the server log.",
         ),
-        LoginError::Denied(_) | LoginError::OtherBrowser => (StatusCode::FORBIDDEN, RETRY),
+        LoginError::Denied(_) | LoginError::ScopeRefused | LoginError::OtherBrowser => (StatusCode::FORBIDDEN, RETRY),
         LoginError::TooMany(_) => (StatusCode::TOO_MANY_REQUESTS, ""),
         LoginError::ProviderUnavailable => (StatusCode::SERVICE_UNAVAILABLE, ""),
         LoginError::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "Sign in again in a moment."),

@@ -7,7 +7,7 @@ use crate::error::OperationError;
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::settings::{Access, Setting};
 use quorumscale_dns::Certificates;
-use quorumscale_settings::{ChangeError, Changes, Imported, RemovedProvider};
+use quorumscale_settings::{ChangeError, Changes, Consequences, Imported};
 use quorumscale_state::State as View;
 use quorumscale_state::tailnets::SettingScope;
 
@@ -35,7 +35,7 @@ pub async fn preview(
     options: &Options,
     principal: &Principal,
     changes: &Changes,
-) -> Result<Vec<RemovedProvider>, OperationError> {
+) -> Result<Consequences, OperationError> {
     check_permissions(options, principal, changes)?;
     options.settings.consequences(&*options.cluster.linearizable().await?, changes).map_err(refusal)
 }

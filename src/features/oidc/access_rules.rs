@@ -3,6 +3,8 @@
 use super::claims::Claims;
 use super::user_access::{MAX_GROUP_BYTES, MAX_GROUPS};
 use quorumscale_config::Oidc;
+use quorumscale_state::User;
+use quorumscale_state::allow_lists::provider_groups;
 use std::collections::BTreeSet;
 
 /// The reason that an authenticated user may not log in. The message is shown to the user.
@@ -29,6 +31,8 @@ pub enum AccessDenied {
     Domain,
     #[error("your account is not allowed to join this network")]
     User,
+    #[error("this network does not accept new users from your identity provider")]
+    Uninvited,
 }
 
 impl AccessDenied {
@@ -42,6 +46,7 @@ impl AccessDenied {
             Self::UnverifiedEmail => "unverified email",
             Self::Domain => "unauthorised domain",
             Self::User => "unauthorised user",
+            Self::Uninvited => "anyone can have an account at this provider: set an allowed_* list or users.approval",
         }
     }
 }
@@ -89,6 +94,13 @@ pub(super) fn check_known_claims(claims: &Claims, rules: &Oidc) -> Result<(), Ac
         return Err(AccessDenied::UnverifiedEmail);
     }
     check_address(&claims.email, rules)
+}
+
+/// Returns true if the claims lack something that the user's access depends on.
+pub(super) fn is_inconclusive(claims: &Claims, rules: &Oidc, user: &User) -> bool {
+    let needs_groups = !rules.allowed_groups.is_empty() || provider_groups(user).next().is_some();
+    needs_groups && claims.known_groups(rules).is_none()
+        || restricts_addresses(rules) && claims.email.is_empty() && claims.trusted_address(rules).is_none()
 }
 
 fn restricts_addresses(rules: &Oidc) -> bool {

@@ -31,6 +31,8 @@ pub struct Claims {
     pub groups: Option<BTreeSet<String>>,
     /// Whether the UserInfo request failed, so that only the ID token's claims are available.
     pub is_partial: bool,
+    /// Whether there was no ID token, so that only the UserInfo claims are available.
+    pub lacks_id_token: bool,
     /// Whether the provider reported that it omitted the groups, as Entra ID does when there are too many.
     pub has_unlisted_groups: bool,
     /// When the token expires.
@@ -194,7 +196,11 @@ impl Claims {
     pub fn known_groups(&self, rules: &Oidc) -> Option<&BTreeSet<String>> {
         static NO_GROUPS: BTreeSet<String> = BTreeSet::new();
         let is_entra = self.issuer.starts_with("https://login.microsoftonline.");
-        let implied = ((rules.omits_empty_groups || is_entra) && !self.is_partial).then_some(&NO_GROUPS);
+        // Many providers omit an empty claim. Some also leave out the whole profile when they refresh a token.
+        let is_complete =
+            !self.lacks_id_token && [&self.email, &self.username, &self.name].iter().any(|it| !it.is_empty());
+        let is_omitted = is_entra || rules.omits_empty_groups.unwrap_or(is_complete);
+        let implied = (is_omitted && !self.is_partial).then_some(&NO_GROUPS);
         self.groups.as_ref().or(implied).filter(|_| !self.has_unlisted_groups)
     }
 

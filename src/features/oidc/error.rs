@@ -27,6 +27,8 @@ pub enum LoginError {
     ProviderUnavailable,
     #[error("the response from the identity provider could not be verified")]
     NotVerified,
+    #[error("the identity provider refused the requested scopes")]
+    ScopeRefused,
     #[error("{0}")]
     NotAllowed(#[from] AccessDenied),
     #[error("you cannot approve this SSH session because you do not own the node that started it")]

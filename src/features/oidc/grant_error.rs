@@ -40,6 +40,15 @@ impl ErrorResponse {
         let code = if self.error.trim().is_empty() { &self.error_description } else { &self.error };
         code.trim_start().starts_with("invalid_grant")
     }
+
+    /// Returns true unless the error is about this server's credentials or the provider's health. Providers have many
+    /// ways to refuse a user, and some put a sentence in place of the code.
+    pub(super) fn may_be_about_user(&self) -> bool {
+        const OTHER_CAUSES: [&str; 5] =
+            ["client", "server_error", "slow_down", "unavailable", "unsupported_grant_type"];
+        let error = self.error.trim().to_ascii_lowercase();
+        !error.is_empty() && !OTHER_CAUSES.iter().any(|cause| error.contains(cause))
+    }
 }
 
 impl fmt::Display for ErrorResponse {
@@ -51,6 +60,20 @@ impl fmt::Display for ErrorResponse {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unknown_errors_may_be_about_the_user() {
+        for (body, expected) in [
+            (r#"{"error":"Refresh token is invalid or expired"}"#, true),
+            (r#"{"error":"You're not allowed to access this service"}"#, true),
+            (r#"{"error":"access_denied"}"#, true),
+            (r#"{"error":"Invalid client secret"}"#, false),
+            (r#"{"error":"temporarily_unavailable"}"#, false),
+            ("<h1>Forbidden</h1>", false),
+        ] {
+            assert_eq!(ErrorResponse::parse(body.as_bytes()).may_be_about_user(), expected, "{body}");
+        }
+    }
 
     #[test]
     fn invalid_grant_is_recognized_by_its_code() {

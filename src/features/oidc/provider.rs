@@ -60,6 +60,9 @@ pub struct Metadata {
     token_endpoint_auth_methods_supported: Vec<String>,
     #[serde(default)]
     id_token_signing_alg_values_supported: Vec<String>,
+    /// Parsed leniently, because logins work without it.
+    #[serde(default)]
+    pub scopes_supported: serde_json::Value,
     #[serde(default)]
     pub authorization_response_iss_parameter_supported: bool,
 }
@@ -107,16 +110,24 @@ impl ProviderError {
         matches!(self, Self::Refused(GrantError::Rejected(response)) if response.is_invalid_grant())
     }
 
-    /// Returns true for the codes with which Dex, Zitadel and Entra ID refuse a user, but which can have other causes.
+    /// Returns true for a refusal other than `invalid_grant` that can be about the user, but can have other causes.
     pub(super) fn may_be_revocation(&self) -> bool {
-        const CODES: [&str; 5] =
-            ["invalid_request", "access_denied", "interaction_required", "login_required", "consent_required"];
-        matches!(self, Self::Refused(GrantError::Rejected(it)) if CODES.contains(&&*it.error))
+        matches!(self, Self::Refused(GrantError::Rejected(it)) if it.may_be_about_user() && !it.is_invalid_grant())
     }
 
-    /// Returns true for Dex's response when its directory has deleted the user, or is down.
-    pub(super) fn is_internal_error(&self) -> bool {
-        matches!(self, Self::BadResponse { endpoint: "token", status: 500, .. })
+    /// Returns true for an error that looks like an outage, but that is a refusal if it affects only one user. Dex
+    /// responds with status 500 when its directory has deleted the user, and a proxy can hide a refusal's body.
+    pub(super) fn is_ambiguous(&self) -> bool {
+        matches!(
+            self,
+            Self::BadResponse { endpoint: "token", status: 500, .. } | Self::Refused(GrantError::Rejected(_))
+        )
+    }
+
+    /// Returns true if a code exchange may have failed because of the requested scope. Keycloak checks only then whether
+    /// the user may have offline access.
+    pub(super) fn may_be_about_scope(&self) -> bool {
+        matches!(self, Self::Refused(GrantError::Rejected(it)) if !it.is_invalid_grant() && it.error != "invalid_client")
     }
 
     /// Returns true if UserInfo rejected an access token, as it does once the user has been disabled.
@@ -159,6 +170,9 @@ pub struct Tokens {
     id_token: Sensitive<String>,
     #[serde(default, deserialize_with = "secret")]
     access_token: Sensitive<String>,
+    /// The granted scopes, if they differ from the requested ones (RFC 6749, section 5.1).
+    #[serde(default)]
+    pub scope: serde_json::Value,
 }
 
 impl Provider {
@@ -287,7 +301,7 @@ impl Provider {
             };
             Claims::of_id_token(&self.verify(&metadata, &tokens.id_token).await?, &expected)?
         } else if metadata.userinfo_endpoint.is_some() && !tokens.access_token.is_empty() {
-            Claims { issuer: self.issuer.clone(), subject: subject.into(), ..Claims::default() }
+            Claims { issuer: self.issuer.clone(), subject: subject.into(), lacks_id_token: true, ..Claims::default() }
         } else {
             return Err(ProviderError::Refused(GrantError::MissingClaims));
         };

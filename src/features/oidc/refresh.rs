@@ -4,15 +4,18 @@
 //!
 //! | Provider response | Result |
 //! |---|---|
-//! | The user's claims | The user's groups and role are updated. If a claim is missing, its stored value is kept. |
+//! | The user's claims | The user's groups and role are updated. |
+//! | Only some of the claims that the user's access depends on | The stored values are kept, but the user is not confirmed. |
 //! | Claims that violate `allowed_groups`, `allowed_users` or `allowed_domains` | The user is disabled. |
 //! | `invalid_grant` | The user is disabled, or gets a grace period. |
 //! | `invalid_grant` for many users at once | The users keep their access, and the cluster reports a warning. |
-//! | Another code that can be about the user, such as `access_denied` | The user gets a grace period. |
-//! | Status 500 repeatedly, while other users are confirmed | The user gets a grace period. |
+//! | Any other refusal that is not about this server's client | The user gets a grace period. |
+//! | Status 500 or an unreadable refusal repeatedly, while other users are confirmed | The user gets a grace period. |
 //! | New tokens, but status 401 or 403 from UserInfo | Nothing changes. The next token request shows whether the user was just disabled. |
 //! | Status 429 | Nothing changes. The round ends, and the next one waits for `Retry-After`. |
 //! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries every minute. |
+//!
+//! A user who is not confirmed loses access after `users.reauthenticate_after`, which the state machine enforces.
 //!
 //! A provider returns the same error for a disabled account as for a token that expired or was already used. A user
 //! whose refresh is refused therefore keeps their access for `oidc.refresh_grace_period` (24 hours) if any of the
@@ -30,7 +33,7 @@ use super::refusals::{Breaker, Circumstances, Refusal, is_mass_refusal};
 use super::{DiscoveredProvider, Oidc, access_rules, seal, user_access};
 use futures::StreamExt;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
-use quorumscale_state::{AuditAuthor, Command, Origin, RefreshToken, State, Time, User, UserAccess, UserId};
+use quorumscale_state::{AuditAuthor, Command, Lapse, Origin, RefreshToken, State, Time, User, UserAccess, UserId};
 use quorumscale_util::sensitive::Sensitive;
 use rand::seq::SliceRandom;
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,6 +130,7 @@ impl Oidc {
             refreshed: self.now(),
             client_id: Some(idp.rules.client_id.clone()),
             grace: None,
+            is_inconclusive: false,
         })
     }
 }
@@ -246,7 +250,7 @@ impl<'a> Refresher<'a> {
     /// login when the cause is fixed.
     fn is_due(&self, token: &RefreshToken, now: Time) -> bool {
         match token.grace {
-            None => token.refreshed + self.interval <= now,
+            None => token.refreshed + self.interval.min(self.cluster().view().confirmation_period() / 2) <= now,
             Some(grace) => {
                 grace.last_refused + self.interval <= now
                     || (grace.last_refused < grace.deadline && grace.deadline <= now)
@@ -289,19 +293,19 @@ impl<'a> Refresher<'a> {
         };
         let tokens = match idp.provider.refresh(&idp.client(), &secret).await.inspect_err(back_off) {
             Ok(tokens) => tokens,
-            Err(error)
-                if error.is_internal_error()
-                    && self.is_doubtful(user, &stored)
-                    && !idp.rules.refresh_grace_period.is_zero() =>
-            {
-                fail(&stored, &error);
-                let (refusal, reason) = (Refusal::DoubtfulToken, error.to_string());
-                return Attempt::FailedAgain(Box::new(RefusedUser { token: stored, refusal, reason, claims: None }));
-            }
             Err(error) => {
-                let Some(refusal) = self.classify(user, &stored, &error) else { return fail(&stored, &error) };
-                let reason = error.to_string();
-                return Attempt::Refused(Box::new(RefusedUser { token: stored, refusal, reason, claims: None }));
+                let refused = |refusal| {
+                    Box::new(RefusedUser { token: stored.clone(), refusal, reason: error.to_string(), claims: None })
+                };
+                if let Some(refusal) = self.classify(user, &stored, &error) {
+                    return Attempt::Refused(refused(refusal));
+                }
+                let failed = fail(&stored, &error);
+                let is_repeated = error.is_ambiguous() && self.is_doubtful(user, &stored);
+                return match is_repeated && !idp.rules.refresh_grace_period.is_zero() {
+                    true => Attempt::FailedAgain(refused(Refusal::DoubtfulToken)),
+                    false => failed,
+                };
             }
         };
 
@@ -334,6 +338,9 @@ impl<'a> Refresher<'a> {
             let (refusal, reason) = (Refusal::Claims, denied.name().into());
             return Attempt::Refused(Box::new(RefusedUser { token: stored, refusal, reason, claims: Some(claims) }));
         }
+        let is_inconclusive = view.has_current_rules()
+            && view.user(user).is_some_and(|known| access_rules::is_inconclusive(&claims, &idp.rules, known));
+        let next = RefreshToken { is_inconclusive, ..next };
         self.store(user, &stored, Some(next), |known| user_access::at_refresh(&claims, &idp.rules, known)).await;
         Attempt::Confirmed
     }
@@ -360,7 +367,8 @@ impl<'a> Refresher<'a> {
 
     async fn apply_refusal(&mut self, user: UserId, refused: RefusedUser, circumstances: Circumstances) {
         let RefusedUser { token, refusal, reason, claims } = refused;
-        let Some(grace) = circumstances.grace(&token, refusal) else {
+        let has_lapsed = self.cluster().view().lapse(user).is_some();
+        let Some(grace) = circumstances.grace(&token, refusal).filter(|_| !has_lapsed) else {
             // The groups and the role stay, so that `users enable` restores them.
             let access = |known: &User| match &claims {
                 Some(claims) => user_access::at_refresh(claims, &self.idp.rules, known),
@@ -407,13 +415,16 @@ impl<'a> Refresher<'a> {
     }
 }
 
-/// Returns the stored tokens of one provider's users, excluding users that an admin has disabled.
+/// Returns the stored tokens of one provider's users, excluding disabled users whom a refresh cannot bring back.
 pub(super) fn tokens_of<'s>(
     state: &'s State,
     idp: &'s DiscoveredProvider,
 ) -> impl Iterator<Item = (UserId, &'s Arc<RefreshToken>)> {
-    let is_enabled = |id: UserId| state.user(id).is_some_and(|user| !user.is_disabled());
-    state.refresh_tokens().filter(move |(user, token)| token.issuer == idp.rules.issuer && is_enabled(*user))
+    let is_checked = |id: UserId| {
+        let is_recoverable = |user: &User| !user.suspended && state.lapse(id) == Some(Lapse::Unconfirmed);
+        state.user(id).is_some_and(|user| !user.is_disabled() || is_recoverable(user))
+    };
+    state.refresh_tokens().filter(move |(user, token)| token.issuer == idp.rules.issuer && is_checked(*user))
 }
 
 /// Returns true if a user's claims newly violate the `allowed_*` lists. Only users with claims can show that the lists

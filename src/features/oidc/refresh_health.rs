@@ -23,7 +23,7 @@ pub struct RefreshHealth<'a> {
     /// Users whose refreshes have been failing for a long time without a clear refusal.
     stale: usize,
     stale_after: Duration,
-    /// Users who have a node but no token, and so are never checked.
+    /// Users who have a node but not the token that the settings ask for.
     unchecked: usize,
 }
 
@@ -36,7 +36,8 @@ impl<'a> RefreshHealth<'a> {
         let is_stale = |token: &RefreshToken| token.grace.is_none() && token.refreshed + stale_after < now;
         let prefixes: Vec<_> = id_prefixes(&idp.rules.issuer).collect();
         let is_unchecked = |user: &User| {
-            state.provider_of(user).is_some_and(|(prefix, _)| prefixes.contains(prefix))
+            idp.rules.expects_refresh_tokens
+                && state.provider_of(user).is_some_and(|(prefix, _)| prefixes.contains(prefix))
                 && !user.is_disabled()
                 && state.refresh_token(user.id).is_none()
                 && state.nodes_of_user(user.id).any(|node| !node.expired)
@@ -64,7 +65,7 @@ impl<'a> RefreshHealth<'a> {
         if *stale > 0 {
             warnings.push(format!(
                 "identity provider {provider:?} has not confirmed {stale} {} for more than {:#}, and they keep their \
-                 access. The leader's log has the reason; run \"quorumscale users disable\" for anyone who has left",
+                 access for users.reauthenticate_after. The leader's log has the reason; run \"quorumscale users disable\" for anyone who has left",
                 if *stale == 1 { "user" } else { "users" },
                 jiff::SignedDuration::try_from(self.stale_after).unwrap_or(jiff::SignedDuration::MAX),
             ));
@@ -72,7 +73,7 @@ impl<'a> RefreshHealth<'a> {
         if *unchecked > 0 {
             warnings.push(format!(
                 "identity provider {provider:?} has issued no refresh token for {unchecked} {}, whose nodes would keep \
-                 working if it removed them. Ask them to log in again; \"quorumscale users roles\" shows them without a \
+                 working until users.reauthenticate_after ends if it removed them. Ask them to log in again; \"quorumscale users roles\" shows them without a \
                  refresh time. Google needs \"prompt: consent\" in oidc.extra_params",
                 if *unchecked == 1 { "user" } else { "users" },
             ));
@@ -97,7 +98,7 @@ impl Oidc {
         );
         describe_gauge!(
             "quorumscale_oidc_mass_refusal",
-            "1 while the identity provider is rejecting many users at once. Those users keep their access."
+            "1 while the identity provider is rejecting many users at once. Those users get a grace period."
         );
         describe_gauge!(
             "quorumscale_oidc_users_in_grace",

@@ -8,7 +8,8 @@
 //! Before the leader acts on a refusal, it refreshes other users ahead of schedule, until it has checked ten users. If
 //! the provider refuses at least three users, and refuses more users than it confirms, the cause is probably an outage
 //! or a configuration mistake. In that case, all refused users get a grace period, and `cluster status` shows a
-//! warning. Grace periods do not expire while the warning is shown.
+//! warning. These grace periods are extended only while the provider confirms no one, and then at most until the
+//! users' confirmations lapse.
 //!
 //! After you fix the cause, the leader's next retry confirms the users whose tokens are still valid. The other users
 //! have to log in again. The warning clears when fewer than three refused users remain, or when at least as many users
@@ -46,9 +47,14 @@ impl Breaker {
         Self { since: Some(since), refused: refusals().count(), confirmed }
     }
 
-    /// Returns true while refusals outnumber confirmations. No grace period runs out while the breaker is open.
+    /// Returns true while refusals outnumber confirmations.
     pub fn is_open(self) -> bool {
         is_mass_refusal(self.refused, self.confirmed)
+    }
+
+    /// Returns true while nothing shows that the refused users could log in again, so that no grace period runs out.
+    fn extends_grace(self) -> bool {
+        self.is_open() && self.confirmed == 0
     }
 
     /// Returns true if the token was last confirmed before the mass refusal, which may therefore explain its refusal.
@@ -84,7 +90,7 @@ impl Circumstances {
         let Self { now, breaker, .. } = self;
         if let Some(grace) = token.grace {
             let is_explained = grace.mass_refusal || refusal != Refusal::Claims;
-            let is_running = now < grace.deadline || breaker.is_open() || self.mass_refusal;
+            let is_running = now < grace.deadline || breaker.extends_grace() || self.mass_refusal;
             return (is_explained && is_running).then_some(GracePeriod { last_refused: now, ..grace });
         }
         let mass_refusal = self.mass_refusal || breaker.covers(token);

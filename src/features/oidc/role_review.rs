@@ -5,16 +5,21 @@ use super::user_access::stored_role;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_config::Oidc;
 use quorumscale_state::people::provider_id::is_from;
-use quorumscale_state::{Command, Origin, Role, State, User, UserAccess, UserId};
+use quorumscale_state::{Command, Origin, RefreshToken, Role, State, User, UserAccess, UserId};
 use std::time::Duration;
 
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns true if the cluster stores settings that decide roles. Otherwise the replicas' files may disagree.
-pub fn are_roles_stored(state: &State) -> bool {
-    state
-        .stored_settings()
-        .any(|(key, _)| key.starts_with("oidc.roles.") || key == "oidc.providers" || key == "oidc.issuer")
+/// Returns true if the cluster stores the settings that decide roles, or all replicas have the same ones in their files.
+/// Otherwise the leader's file may be the outdated one.
+pub fn are_roles_agreed(state: &State) -> bool {
+    let decides_roles = |key: &str| {
+        key.starts_with("oidc.roles.")
+            || ["oidc.providers", "oidc.issuer", "console.admins", "console.viewers"].contains(&key)
+    };
+    let files = state.replicas().filter_map(|replica| state.file_settings(replica.id));
+    let files: Vec<Vec<_>> = files.map(|file| file.iter().filter(|(key, _)| decides_roles(key)).collect()).collect();
+    state.stored_settings().any(|(key, _)| decides_roles(key)) || files.windows(2).all(|pair| pair[0] == pair[1])
 }
 
 /// Lowers the role of every user of an identity provider to the one that `providers` grant.
@@ -26,25 +31,28 @@ pub async fn revoke_unlisted_roles(cluster: &Cluster, providers: &[Oidc]) -> Res
     _ = tokio::time::timeout(REPORT_TIMEOUT, async { while !is_current() && applied.changed().await.is_ok() {} }).await;
     let view = cluster.linearizable().await?;
     let affected: Vec<UserId> =
-        view.users().filter(|user| lower_role(user, providers).is_some()).map(|user| user.id).collect();
+        view.users().filter(|user| lower_role(&view, user, providers).is_some()).map(|user| user.id).collect();
     for id in affected {
         let view = cluster.view();
-        let Some((user, role)) = view.user(id).and_then(|user| Some((user, lower_role(user, providers)?))) else {
+        let Some((user, role)) = view.user(id).and_then(|user| Some((user, lower_role(&view, user, providers)?)))
+        else {
             continue;
         };
         let access = UserAccess { role, ..user.access.clone() };
         // Passing the token makes the write fail if a refresh has changed the user in the meantime.
-        let used_token = view.refresh_token(id).map(|token| token.sealed.clone());
-        let command = Command::SetUserAccess { user: id, access, token: None, used_token };
+        let token = view.refresh_token(id).map(|token| RefreshToken::clone(token));
+        let used_token = token.as_ref().map(|token| token.sealed.clone());
+        let command = Command::SetUserAccess { user: id, access, token, used_token };
         cluster.submit(Origin::new("settings", "oidc.roles").into(), command).await?;
     }
     Ok(())
 }
 
-fn lower_role(user: &User, providers: &[Oidc]) -> Option<Role> {
+fn lower_role(state: &State, user: &User, providers: &[Oidc]) -> Option<Role> {
     if user.provider_id.is_empty() || user.access.role == Role::Member {
         return None;
     }
     let rules = providers.iter().find(|rules| is_from(&user.provider_id, &rules.issuer));
-    Some(rules.map_or(Role::Member, |rules| stored_role(rules, user))).filter(|role| *role < user.access.role)
+    Some(rules.map_or(Role::Member, |rules| stored_role(rules, user, state.login_address(user.id))))
+        .filter(|role| *role < user.access.role)
 }

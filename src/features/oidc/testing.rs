@@ -66,6 +66,11 @@ struct Inner {
     throttled: Option<usize>,
     /// The number of refreshes after which all users are disabled.
     refreshes_left: Option<usize>,
+    /// The error code for a code whose login asked for offline access.
+    offline_refusal: Option<&'static str>,
+    /// The `scope` of the response to a code.
+    granted_scope: Option<&'static str>,
+    offers_offline_access: bool,
 }
 
 impl Inner {
@@ -82,6 +87,7 @@ struct Code {
     id_token: String,
     challenge: Option<(String, String)>,
     redirect_uri: String,
+    is_offline: bool,
 }
 
 impl Fake {
@@ -108,6 +114,9 @@ impl Fake {
             loses_responses: false,
             throttled: None,
             refreshes_left: None,
+            offline_refusal: None,
+            granted_scope: None,
+            offers_offline_access: false,
         };
         let shared = Arc::new(Shared { issuer: issuer.clone(), inner: Mutex::new(inner) });
         let router = Router::new()
@@ -161,7 +170,8 @@ impl Fake {
         let redirect_uri = params["redirect_uri"].clone();
         let subject = claims["sub"].as_str().unwrap_or_default().to_owned();
         inner.accounts.insert(subject.clone(), profile);
-        inner.codes.insert(code.clone(), Code { subject, id_token, challenge, redirect_uri });
+        let is_offline = params["scope"].contains("offline_access");
+        inner.codes.insert(code.clone(), Code { subject, id_token, challenge, redirect_uri, is_offline });
         form_urlencoded::Serializer::new(String::new())
             .append_pair("code", &code)
             .append_pair("state", &params["state"])
@@ -230,6 +240,19 @@ impl Fake {
         std::mem::replace(&mut self.inner().throttled, is_on.then_some(0)).unwrap_or_default()
     }
 
+    /// Adds `offline_access` to the discovery document.
+    pub fn offer_offline_access(&self) {
+        self.inner().offers_offline_access = true;
+    }
+
+    pub fn refuse_offline_codes(&self, error: &'static str) {
+        self.inner().offline_refusal = Some(error);
+    }
+
+    pub fn grant_scope(&self, scope: &'static str) {
+        self.inner().granted_scope = Some(scope);
+    }
+
     pub fn stop_issuing_refresh_tokens(&self) {
         self.inner().issues_refresh_tokens = false;
     }
@@ -278,6 +301,7 @@ async fn configuration(State(shared): State<Arc<Shared>>) -> Response {
         "token_endpoint": format!("{issuer}/token"), "jwks_uri": format!("{issuer}/keys"),
         "userinfo_endpoint": format!("{issuer}/user"), "id_token_signing_alg_values_supported": ["ES256"],
         "token_endpoint_auth_methods_supported": methods,
+        "scopes_supported": inner.offers_offline_access.then_some(["openid", "offline_access"]),
     }))
     .into_response()
 }
@@ -351,8 +375,11 @@ async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(fo
     if !is_pkce_valid || code.redirect_uri != form["redirect_uri"] {
         return refuse("invalid_grant");
     }
+    if let Some(error) = inner.offline_refusal.filter(|_| code.is_offline) {
+        return refuse(error);
+    }
     let refresh_token = inner.issue_refresh_token(&code.subject);
-    Json(json!({ "id_token": code.id_token, "access_token": "access", "refresh_token": refresh_token, "token_type": "Bearer" })).into_response()
+    Json(json!({ "id_token": code.id_token, "access_token": "access", "refresh_token": refresh_token, "token_type": "Bearer", "scope": inner.granted_scope })).into_response()
 }
 
 async fn user_info(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Response {
@@ -382,10 +409,11 @@ pub fn rules(issuer: &str) -> quorumscale_config::Oidc {
         .map(|(role, entry)| (role, entry.into()))
         .into(),
         refresh_interval: None,
+        expects_refresh_tokens: true,
         refresh_grace_period: Duration::from_secs(24 * 3600),
         usernames: Usernames::KeepStored,
         groups_claim: "groups".into(),
-        omits_empty_groups: false,
+        omits_empty_groups: None,
         when_unavailable: WhenUnavailable::Serve,
         client_id: CLIENT.into(),
         client_secret: ClientSecret::Text(SECRET.parse().unwrap()),

@@ -47,18 +47,12 @@ pub(super) fn at_refresh(claims: &Claims, rules: &Oidc, user: &User) -> UserAcce
 }
 
 /// Returns the role that the rules grant a user, based on their stored profile and groups.
-pub(super) fn stored_role(rules: &Oidc, user: &User) -> Role {
-    role(&stored_groups(user), Some(&user.email), &user.name, rules)
+pub(super) fn stored_role(rules: &Oidc, user: &User, login_address: Option<&str>) -> Role {
+    role(&stored_groups(user), login_address.or(Some(&user.email)), &user.name, rules)
 }
 
 fn stored_groups(user: &User) -> BTreeSet<String> {
-    let name = |group: &String| Some(group.strip_prefix("group:")?.rsplit_once('@')?.0.to_owned());
-    user.access
-        .groups
-        .iter()
-        .filter(|group| !quorumscale_state::people::is_assigned_group(group))
-        .filter_map(name)
-        .collect()
+    quorumscale_state::allow_lists::provider_groups(user).map(Into::into).collect()
 }
 
 /// An entry of a role list. An address never matches a group, because users can create groups at many providers.

@@ -41,7 +41,6 @@ pub(super) fn of(view: &State, check: VirtualIpCheck, before: &Config, after: &C
             display_prometheus(expiry)
         ));
     }
-    warnings.extend(crate::RemovedProvider::all(view, before, after).iter().map(ToString::to_string));
     warnings.extend(virtual_ip(check, before, after));
     let preferred = after.cluster.preferred_leader.filter(|id| Some(*id) != before.cluster.preferred_leader);
     if let Some(id) = preferred.filter(|id| view.replica(ReplicaId(*id)).is_none()) {

@@ -2,7 +2,7 @@
 
 use super::examples::first_few;
 use super::{TailnetSettings, advice, core_record, core_settings};
-use crate::RemovedProvider;
+use crate::{Consequences, allow_lists};
 use quorumscale_cluster::{Unavailable, WriteContext, WriteError};
 use quorumscale_config::settings::{
     ImportNote, Importable, InvalidValue, Kind, Resolved, Setting, SettingValues, SkipReason, UnknownSetting,
@@ -150,15 +150,24 @@ impl TailnetSettings {
             let view = self.cluster.linearizable().await?;
             let changes = derive(&view)?;
             let Plan { edit, before, after } = self.plan(&view, &changes)?;
+            let consequences = Consequences::of(&view, &before.config, &after.config);
             if let Some(edit) = edit {
+                let changes_lists = allow_lists::of(&before.config) != allow_lists::of(&after.config);
+                if changes_lists {
+                    // The new lists are compared with these, which a tailnet lacks if it has been idle since its upgrade.
+                    self.apply_allow_lists(context).await?;
+                }
                 match self.cluster.submit(context.clone(), Command::EditSettings { edit }).await {
                     Err(WriteError::Refused(Refused::Stale)) => continue,
                     written => drop(written?),
                 }
                 self.audit_providers(context, &view, &changes).await;
+                if changes_lists {
+                    self.enforce(context, &view, &consequences).await;
+                }
             }
             drop(turn);
-            return Ok(self.warnings(&changes, &before, &after).await);
+            return Ok([self.warnings(&changes, &before, &after).await, consequences.warnings()].concat());
         }
         Err(ChangeError::Invalid(vec![ChangeProblem::Contention]))
     }
@@ -192,9 +201,8 @@ impl TailnetSettings {
     }
 
     /// Returns the consequences of a change that an admin should confirm first.
-    pub fn consequences(&self, view: &State, changes: &Changes) -> Result<Vec<RemovedProvider>, ChangeError> {
-        self.plan(view, changes)
-            .map(|Plan { before, after, .. }| RemovedProvider::all(view, &before.config, &after.config))
+    pub fn consequences(&self, view: &State, changes: &Changes) -> Result<Consequences, ChangeError> {
+        self.plan(view, changes).map(|Plan { before, after, .. }| Consequences::of(view, &before.config, &after.config))
     }
 
     /// Returns the configuration of this replica with the settings of `view` applied.

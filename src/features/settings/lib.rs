@@ -35,22 +35,23 @@
 #![forbid(unsafe_code)]
 
 mod advice;
+mod allow_lists;
 mod change;
+mod consequences;
 mod core_record;
 mod drift;
 mod examples;
 mod follow;
 mod initial;
-mod removed_provider;
 #[cfg(test)]
 mod tests;
 
 pub use change::{ChangeError, ChangeProblem, Changes, Imported};
+pub use consequences::{AffectedUser, Consequences, RemovedProvider};
 pub use core_record::core_settings;
 pub use follow::restart_on_change;
 pub use initial::INITIAL_SETTINGS;
 pub use quorumscale_state::setting_rules::{MAX_NAMESERVERS, MAX_SEARCH_DOMAINS};
-pub use removed_provider::RemovedProvider;
 
 use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;

@@ -68,6 +68,42 @@ const RELAYS: &str =
     "regions:\n  7: {regionid: 7, regioncode: x, nodes: [{name: 7a, regionid: 7, hostname: relay.test}]}\n";
 
 #[tokio::test]
+async fn narrowing_a_list_ends_access_after_a_preview() {
+    let world = World::new(PROVIDER);
+    for email in ["ann@example.com", "bob@example.org"] {
+        let (name, display_name, profile_pic_url, shares_name) = Default::default();
+        let (provider_id, email) = (format!("http://127.0.0.1:1/{email}"), Some(email.into()));
+        let login =
+            quorumscale_state::ProviderUser { provider_id, name, display_name, email, profile_pic_url, shares_name };
+        world.settings.cluster.write_now(Command::PutProviderUser(login)).unwrap();
+    }
+    let disabled = || world.view().users().map(|user| user.is_disabled()).collect::<Vec<_>>();
+    let values = json!({"oidc.allowed_domains": ["Example.com"]});
+    let changes = Changes::parse(values.as_object().unwrap().clone()).unwrap();
+    let preview = world.settings.consequences(&world.view(), &changes).unwrap().losing_access;
+    assert_eq!((preview.len(), &*preview[0].name, disabled()), (1, "bob@example.org", vec![false, false]));
+
+    assert!(world.set(values).await.unwrap().concat().contains("bob@example.org"));
+    assert_eq!(disabled(), [false, true]);
+    world.set(json!({"oidc.allowed_domains": null})).await.unwrap();
+    assert_eq!(disabled(), [false, false]);
+
+    let edited = PROVIDER.replace('}', ", allowed_users: [bob@example.org]}");
+    let restarted = World::with_files(&edited, &[], Some(&world.settings.cluster));
+    restarted.settings.apply_allow_lists(&WriteContext::default()).await.unwrap();
+    assert_eq!(disabled(), [true, false]);
+}
+
+#[tokio::test]
+async fn public_issuer_is_stored_only_with_a_list_or_approval() {
+    let world = World::new(PROVIDER);
+    let error = world.set(json!({"oidc.issuer": "https://accounts.google.com"})).await.unwrap_err().to_string();
+    assert!(error.contains("anyone can have an account"), "{error}");
+    world.set(json!({"oidc.issuer": "https://accounts.google.com", "users.approval": true})).await.unwrap();
+    world.set(json!({"users.approval": false})).await.unwrap_err();
+}
+
+#[tokio::test]
 async fn cluster_overrides_file_and_default() {
     let world = World::new("taildrop: {enabled: false}\n");
     assert_eq!(world.current("taildrop.enabled"), (Some(json!(false)), ValueSource::File));

@@ -119,6 +119,7 @@ impl Site {
         certificate_end: Live<Option<Time>>,
     ) -> Result<Arc<Self>, StartError> {
         let (cluster, live, stop) = (common.tailnets.root(), common.live.clone(), common.stop.child_token());
+        spawn_cancellable(&stop, settings.clone().follow_allow_lists(live.clone()));
         let api = common.api(cluster.clone(), settings, &live);
         let oidc = identity_providers::start(&live, common.login(&api), None, &stop).await?;
         let providers = std::future::ready(oidc.clone()).boxed().shared();
@@ -155,6 +156,7 @@ impl Site {
         );
         let (live, follow) = settings.follow();
         spawn_cancellable(&stop, follow);
+        spawn_cancellable(&stop, settings.clone().follow_allow_lists(live.clone()));
         spawn_cancellable(&stop, quorumscale_oidc::report_hosted_providers(cluster.clone(), live.clone()));
         let (api, local) = (common.api(cluster, settings, &live), common.local(&live, dns(&live, &common.live, &stop)));
         let providers = start_providers(live.clone(), common.login(&api), api.outbound.clone(), &stop);

@@ -157,6 +157,8 @@ pub use state_hash::{KindHash, StateHash};
 pub use tailnets::TailnetId;
 pub use user::User;
 pub use user::access::{GracePeriod, RefreshToken, UserAccess};
+pub use user::allow_lists::{self, AllowLists, ProviderLists};
+pub use user::confirmation::{self, Lapse};
 pub use user::provider::ProviderUser;
 pub use user::provider_registry::ProviderReport;
 pub use view::{Applied, LoadError, Row, State};

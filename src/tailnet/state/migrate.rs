@@ -16,6 +16,7 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
     // This comes first, because a key that has a person is not bound by its label.
     if is_switch {
         merge_key_people(txn);
+        crate::confirmation::start_all(txn);
     }
     if from < PREVIOUS_FORMAT {
         // Earlier formats looked up the owner of a credential by its label at each use.

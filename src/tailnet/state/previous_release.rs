@@ -45,6 +45,9 @@ impl State {
 ///
 /// A new command is excluded automatically. A new field or nested variant of an existing one needs a case here.
 pub fn understands(command: &Command) -> bool {
+    if matches!(command, Command::SetUserAccess { token: Some(token), .. } if token.is_inconclusive) {
+        return false;
+    }
     let name: &str = command.into();
     !is_new_for_people(command) && COMMANDS.split(' ').any(|known| known == name)
 }

@@ -11,3 +11,4 @@ pub const NODE_OFFLINE_ALERTS_NODES: &str = "node.offline_alerts.nodes";
 pub const TRASH_MAX_SIZE_MIB: &str = "trash.max_size_mib";
 pub const TRASH_RETENTION: &str = "trash.retention";
 pub const USERS_APPROVAL: &str = "users.approval";
+pub const USERS_REAUTHENTICATE_AFTER: &str = "users.reauthenticate_after";

@@ -179,14 +179,18 @@ async fn forms_edit_the_policy_and_set_up_a_provider() {
     admin.fill("#field-provider", "Keycloak").await;
     admin.press("Continue").await;
     assert_eq!(copyable(&admin).await, format!("{}/oidc/callback", cluster.url(1)));
-    for (field, value) in
-        [("issuer", &*provider.issuer), ("client", "quorumscale"), ("secret", "a secret: with + signs")]
-    {
+    for (field, value) in [
+        ("issuer", &*provider.issuer),
+        ("client", "quorumscale"),
+        ("secret", "a secret: with + signs"),
+        ("who", "approved"),
+    ] {
         admin.fill(&format!("#field-{field}"), value).await;
     }
     admin.press("Save").await;
     admin.shows("Single sign-on is set up", TIMEOUT).await;
     assert!(cluster.cli(1, "settings get oidc.scope").contains("offline_access"));
+    assert_eq!(cluster.cli(1, "settings get users.approval"), "true");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -203,6 +207,7 @@ async fn admin_moves_people_to_a_provider_with_unverified_addresses() {
         ("issuer", &*new.issuer),
         ("client", "quorumscale"),
         ("secret", "a secret: with + signs"),
+        ("who", "domains"),
         ("domains", "example.com"),
         ("addresses", "admins"),
     ] {

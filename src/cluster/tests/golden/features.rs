@@ -50,6 +50,13 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
     let commands: [Envelope; _] = [
         providers(&["https://id.example.com/"]).into(),
         providers(&[]).into(),
+        feature(Command::SetAllowLists(quorumscale_state::ProviderLists(
+            [(
+                "https://id.example.com".into(),
+                quorumscale_state::AllowLists { domains: ["example.com".into()].into(), ..Default::default() },
+            )]
+            .into(),
+        ))),
         Envelope { caller: Credential::ApiKey(key.0, key.1).into(), ..rename.into() },
         Envelope {
             caller: Caller {

@@ -83,6 +83,7 @@ fn with_options() -> Vec<Command> {
         refreshed: Time(1),
         client_id: Some("quorumscale".into()),
         grace,
+        is_inconclusive: false,
     };
     let access = UserAccess { role: Role::Admin, ..UserAccess::default() };
     let session = ConsoleSession {
@@ -598,6 +599,7 @@ fn after(command: &Command) -> Option<Command> {
                 refreshed: Time(1),
                 client_id: None,
                 grace: None,
+                is_inconclusive: false,
             }),
             used_token: None,
         },

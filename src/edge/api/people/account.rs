@@ -54,6 +54,8 @@ struct OwnAccount {
     passkeys: Vec<OwnPasskey>,
     has_recent_sign_in: bool,
     sessions: Vec<types::ConsoleSession>,
+    /// When you lose access unless your identity provider confirms you. `null` for a local user.
+    confirmation_deadline: Option<String>,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -69,6 +71,7 @@ async fn show(State(options): State<Arc<Options>>, me: Myself, ReadState(view): 
     let sessions = view.console_sessions().filter(|session| session.kind == me.session.kind);
     Json(OwnAccount {
         name: me.user.name.clone(),
+        confirmation_deadline: view.confirmation_deadline(me.user.id).map(|deadline| deadline.to_string()),
         handle: account.handle,
         has_password: account.password.is_some(),
         recovery_codes: account.totp.map(|totp| totp.recovery_codes.len()),

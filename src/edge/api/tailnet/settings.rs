@@ -76,12 +76,25 @@ pub struct SettingEntry {
 pub struct SettingsPreview {
     /// The identity providers that the change removes, and that still have users.
     pub removed_providers: Vec<RemovedProvider>,
+    /// The users who are disabled at once, because their provider is removed or its `allowed_*` lists leave them out.
+    #[serde(default)]
+    pub losing_access: Vec<UserLosingAccess>,
+}
+
+#[derive(JsonSchema, Serialize, Deserialize)]
+pub struct UserLosingAccess {
+    pub id: String,
+    pub name: String,
+    pub nodes: usize,
 }
 
 #[derive(JsonSchema, Serialize, Deserialize)]
 pub struct RemovedProvider {
     pub issuer: String,
     pub users: usize,
+    /// Whether the change adds another provider. If so, the users keep their nodes for 24 hours, so that they can be moved.
+    #[serde(default)]
+    pub replaced: bool,
     pub warning: String,
 }
 
@@ -101,7 +114,7 @@ pub(crate) fn operations() -> Vec<Operation> {
     vec![
         operation!(V1::listSettings, get, "/settings", "Lists the tailnet-wide settings and their sources", list),
         operation!(V1::changeSettings, patch, "/settings", "Sets or unsets tailnet-wide settings", change)
-            .audits(&["settings.set", "settings.unset", "dns.nameserver.remove"])
+            .audits(&["settings.set", "settings.unset", "dns.nameserver.remove", "user.review", "user.disable"])
             .description("The change is atomic. Each setting requires the permission for its section.")
             .needs(Permission::ManageSettings)
             .or(Permission::ManageNetwork),
@@ -166,9 +179,16 @@ async fn preview(
     Body(body): Body<NewValues>,
 ) -> Result<Json<SettingsPreview>, OperationError> {
     let changes = Changes::parse(body.values).map_err(refusal)?;
-    let removed = settings::preview(&options, &principal, &changes).await?.into_iter();
-    let removed = removed.map(|it| RemovedProvider { warning: it.to_string(), issuer: it.issuer, users: it.users });
-    Ok(Json(SettingsPreview { removed_providers: removed.collect() }))
+    let consequences = settings::preview(&options, &principal, &changes).await?;
+    let removed = consequences.removed_providers.into_iter().map(|it| RemovedProvider {
+        warning: it.to_string(),
+        issuer: it.issuer,
+        users: it.users,
+        replaced: it.is_replaced,
+    });
+    let users = consequences.losing_access.into_iter();
+    let users = users.map(|it| UserLosingAccess { id: it.id.to_string(), name: it.name, nodes: it.nodes });
+    Ok(Json(SettingsPreview { removed_providers: removed.collect(), losing_access: users.collect() }))
 }
 
 async fn import(

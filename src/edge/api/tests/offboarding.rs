@@ -124,9 +124,12 @@ async fn removing_a_provider_ends_its_sessions_and_keys() {
     assert!(works(&world, &session).await && world.log_in(1, &key).await.is_ok(), "another replica still uses it");
     report(1, &[], &[PROVIDER]).await;
     assert!(!works(&world, &session).await);
-    assert!(world.log_in(2, &key).await.unwrap_err().to_string().contains("identity provider"));
+    assert!(world.log_in(2, &key).await.unwrap_err().to_string().contains("disabled"));
     let view = world.cluster.view();
-    assert!(view.authorize_applied(view.node(NodeId(1)).unwrap()).is_ok());
+    assert!(view.authorize_applied(view.node(NodeId(1)).unwrap()).is_err());
+
+    world.cluster.write(Command::SetUserDisabled { user: UserId(1), disabled: false }).await.unwrap();
+    assert!(world.log_in(2, &key).await.unwrap_err().to_string().contains("identity provider"));
     world.log_in(3, &auth_key(&world, json!({"user": "1"})).await).await.unwrap();
 
     report(1, &[PROVIDER], &[]).await;

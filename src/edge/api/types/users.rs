@@ -28,6 +28,8 @@ pub struct UserRoles {
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UserRole {
+    /// When the user loses access unless a login or a refresh confirms them. `null` for a local or disabled user.
+    pub confirmation_deadline: Option<String>,
     /// Whether an admin or the identity provider disabled the user.
     pub disabled: bool,
     /// Whether an admin disabled the user, which a login does not undo.
@@ -35,8 +37,10 @@ pub struct UserRole {
     /// The groups at the identity provider, as policies name them.
     pub groups: Vec<String>,
     pub id: String,
+    /// Why the user is disabled, if their identity provider has not rejected them but no longer confirms them.
+    pub lapse: Option<String>,
     /// The time by which the user must log in again. Set during the grace period after the provider rejects their
-    /// token.
+    /// token, and shortly before `confirmationDeadline`.
     pub login_deadline: Option<String>,
     pub name: String,
     /// When the user was last refreshed from the identity provider, or `null` without a refresh token.

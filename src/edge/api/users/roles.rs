@@ -34,11 +34,13 @@ async fn list(ReadState(view): ReadState) -> Json<types::UserRoles> {
 
 pub(super) fn render(view: &quorumscale_state::State, user: &User) -> types::UserRole {
     types::UserRole {
+        confirmation_deadline: view.confirmation_deadline(user.id).map(|deadline| deadline.to_string()),
         disabled: user.is_disabled(),
         disabled_by_admin: user.suspended
             && directory::user(view, user.id).is_none_or(|it| !it.content.was_disabled_here),
         groups: user.access.groups.iter().cloned().collect(),
         id: user.id.to_string(),
+        lapse: view.lapse(user.id).map(|lapse| lapse.to_string()),
         login_deadline: view.login_deadline(user.id).map(|deadline| deadline.to_string()),
         name: user.name.clone(),
         refreshed_at: view.refresh_token(user.id).map(|token| token.refreshed.to_string()),

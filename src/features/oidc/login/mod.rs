@@ -34,12 +34,14 @@
 //!   drops or truncates. During a login, each provider response must arrive within 10 seconds and fit in 1 MiB.
 
 mod confirmation;
+mod offline_access;
 mod profile;
 mod reload;
 mod test_login;
 
 pub use confirmation::{Confirmation, PendingRequest, RegisteredMachine};
 
+use self::offline_access::OfflineAccess;
 use super::access_rules::{self, AccessDenied};
 use super::claims::Claims;
 use super::error::LoginError;
@@ -54,7 +56,7 @@ use quorumscale_limits::SourceNetwork;
 use quorumscale_operations::login::Approval;
 use quorumscale_state::{
     AuditAuthor, AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, RefreshToken, Refused,
-    RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId,
+    RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId, allow_lists, people,
 };
 use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
@@ -148,6 +150,9 @@ struct SealedState {
     /// The login only shows its claims.
     #[serde(rename = "t", default, skip_serializing_if = "std::ops::Not::not")]
     is_test: bool,
+    /// The provider has refused an attempt that asked for offline access, so this one doesn't.
+    #[serde(rename = "w", default, skip_serializing_if = "std::ops::Not::not")]
+    is_retry: bool,
 }
 
 impl Oidc {
@@ -161,21 +166,38 @@ impl Oidc {
     }
 
     fn begin_at(&self, idp: &DiscoveredProvider, purpose: LoginPurpose, is_test: bool) -> Option<LoginRedirect> {
-        let metadata = idp.provider.metadata()?;
-        let server_url = self.environment.server_url.get();
         let sealed_state = SealedState {
             purpose,
             provider: idp.rules.name.clone(),
-            server_url,
+            server_url: self.environment.server_url.get(),
             deadline: self.now() + self.lifetime(),
             is_test,
+            is_retry: false,
         };
+        self.redirect(idp, sealed_state)
+    }
+
+    /// Starts a login again without offline access, if that may be the reason why it failed with `error`.
+    pub fn retry(&self, params: &CallbackParams<'_>, error: &LoginError) -> Option<LoginRedirect> {
+        let (_, sealed_state, idp) = self.open_state(params).ok()?;
+        // A user who cancels must not be sent back to the provider.
+        let may_be_scope = matches!(error, LoginError::ScopeRefused)
+            || matches!(error, LoginError::Denied(reason) if reason != "access_denied");
+        if !may_be_scope || !OfflineAccess::of(idp, sealed_state.is_retry).is_requested() {
+            return None;
+        }
+        tracing::warn!(issuer = idp.rules.issuer, %error, "retrying the login without offline access");
+        self.redirect(idp, SealedState { is_retry: true, ..sealed_state })
+    }
+
+    fn redirect(&self, idp: &DiscoveredProvider, sealed_state: SealedState) -> Option<LoginRedirect> {
+        let (metadata, offline) = (idp.provider.metadata()?, OfflineAccess::of(idp, sealed_state.is_retry));
         let (attempt, state) = self.states.seal(&sealed_state);
         let mut query = form_urlencoded::Serializer::new(String::new());
         query.append_pair("response_type", "code");
         query.append_pair("client_id", &idp.rules.client_id);
         query.append_pair("redirect_uri", &redirect_uri(&sealed_state.server_url, self.environment.cluster.tailnet()));
-        query.append_pair("scope", &idp.rules.scope.join(" "));
+        query.append_pair("scope", &offline.scope.join(" "));
         query.append_pair("state", &state);
         query.append_pair("nonce", &self.states.secret(&attempt, "nonce"));
         if let Some(method) = idp.rules.pkce {
@@ -187,7 +209,7 @@ impl Oidc {
             query.append_pair("code_challenge", &challenge);
             query.append_pair("code_challenge_method", method);
         }
-        query.extend_pairs(&idp.rules.extra_params);
+        query.extend_pairs(&offline.params);
         let endpoint = metadata.authorization_endpoint.to_string();
         let separator = if endpoint.contains('?') { '&' } else { '?' };
         let provider = match idp.rules.name.as_str() {
@@ -316,9 +338,11 @@ impl Oidc {
             nonce: &self.states.secret(attempt, "nonce"),
             now: self.now(),
         };
+        let offline = OfflineAccess::of(idp, sealed_state.is_retry);
         let failed = |error: ProviderError| {
             tracing::warn!(issuer = idp.rules.issuer, %error, "OIDC code exchange failed");
             match error {
+                _ if error.may_be_about_scope() && offline.is_requested() => LoginError::ScopeRefused,
                 ProviderError::Unreachable(_)
                 | ProviderError::NotFound
                 | ProviderError::BadResponse { .. }
@@ -329,8 +353,9 @@ impl Oidc {
             }
         };
         let (claims, tokens) = idp.provider.exchange(&idp.client(), &exchange).await.map_err(failed)?;
-        self.keep_refresh_token(idp, &claims, &tokens.refresh_token, ip).await?;
-        Ok((idp.provider.complete(&idp.client(), &tokens, claims).await.map_err(failed)?, tokens.refresh_token))
+        let refresh_token = if offline.keeps(&tokens) { tokens.refresh_token.clone() } else { Sensitive::default() };
+        self.keep_refresh_token(idp, &claims, &refresh_token, ip).await?;
+        Ok((idp.provider.complete(&idp.client(), &tokens, claims).await.map_err(failed)?, refresh_token))
     }
 
     /// Stores a known user's new token, however their login ends. Dex has revoked the previous one, and Google may not
@@ -369,6 +394,13 @@ impl Oidc {
         let known = view.user_by_provider_id(&provider_id);
         let checked = match known {
             Some(user) if user.suspended => Err(AccessDenied::Suspended),
+            // The state would not ask for approval yet, as during an upgrade.
+            None if idp.rules.is_open_to_public()
+                && !people::requires_approval(&view)
+                && !allow_lists::is_open_to_public(&view, &provider_id) =>
+            {
+                Err(AccessDenied::Uninvited)
+            }
             _ => access_rules::check(claims, &idp.rules).and_then(|()| user_access::at_login(claims, &idp.rules)),
         };
         let Err(denied) = &checked else { return Ok(checked?) };

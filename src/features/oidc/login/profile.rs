@@ -4,7 +4,7 @@ use super::origin;
 use crate::claims::Claims;
 use crate::{DiscoveredProvider, LoginError, Oidc};
 use quorumscale_operations::providers;
-use quorumscale_state::{AuditAuthor, Caller, Command, Done, ProviderUser, User};
+use quorumscale_state::{AuditAuthor, Caller, Command, Done, ProviderUser, State, User};
 use std::net::IpAddr;
 
 impl Oidc {
@@ -14,7 +14,16 @@ impl Oidc {
         claims: &Claims,
         ip: IpAddr,
     ) -> Result<User, LoginError> {
-        let (new, cluster) = (claims.to_user(&idp.rules), &self.environment.cluster);
+        let (mut new, cluster) = (claims.to_user(&idp.rules), &self.environment.cluster);
+        for label in [&mut new.email, &mut new.name] {
+            if let Some(address) = label.take_if(|it| self.needs_listing(idp, &cluster.view(), it)) {
+                tracing::warn!(
+                    provider = idp.rules.name,
+                    address,
+                    "ignoring an address that the policy names: add it to the provider's allowed_domains or allowed_users"
+                );
+            }
+        }
         let mut all =
             providers::describe(self.providers.iter().map(|it| &it.rules), &[&claims.email, &claims.username]);
         let is_unverified = new.email.is_some() && claims.email_verified != Some(true);
@@ -36,5 +45,21 @@ impl Oidc {
             );
         }
         Ok(user)
+    }
+
+    /// Returns true if an additional provider would get the rules of a person who has not logged in yet, without any
+    /// setting that says the address is its own. The state decides about addresses that a user has.
+    fn needs_listing(&self, idp: &DiscoveredProvider, state: &State, address: &str) -> bool {
+        let rules = &idp.rules;
+        let is_unlisted = self.has_several_providers()
+            && rules.name != quorumscale_config::Oidc::DEFAULT_NAME
+            && rules.allowed_domains.is_empty()
+            && rules.allowed_users.is_empty();
+        let is_held = |user: &User| [&user.name, &user.email].iter().any(|own| own.eq_ignore_ascii_case(address));
+        let is_named = |text: &str| text.split('"').any(|token| token.eq_ignore_ascii_case(address));
+        is_unlisted
+            && address.contains('@')
+            && !state.users().any(|user| is_held(user))
+            && state.policy().is_some_and(|policy| is_named(&policy.text))
     }
 }

@@ -3,8 +3,8 @@
 use super::{Cause, Transaction};
 use crate::ordered::OrdSet;
 use crate::{
-    Done, Refused, State, Time, UserId, absence, funnel_domains, joining, outbox, people, restoration, retired_relays,
-    setting_references, sharing, table, trash,
+    Done, Refused, State, Time, UserId, absence, audit, confirmation, funnel_domains, joining, outbox, people,
+    restoration, retired_relays, setting_references, sharing, table, trash,
 };
 
 /// The indexes of the features' tables.
@@ -15,6 +15,7 @@ pub(crate) struct FeatureIndexes {
     pub outbox: outbox::OutboxIndex,
     /// Each user's next end date or expiring access request.
     pub access_end: OrdSet<(Time, UserId)>,
+    pub confirmation_due: OrdSet<(Time, UserId)>,
     pub guest_addresses: OrdSet<std::net::IpAddr>,
 }
 
@@ -24,6 +25,7 @@ pub(crate) struct Features;
 impl Features {
     /// Follows the records that a command has written, whichever command it was.
     pub fn reconcile(txn: &mut Transaction, cause: Cause, done: &Done) -> Result<(), Refused> {
+        confirmation::reconcile(txn, cause.command);
         people::reconcile(txn, cause.command, done);
         people::issuance::reconcile(txn, cause.command)?;
         trash::capture(txn, cause);
@@ -48,6 +50,7 @@ impl Features {
             retired_relays::next_due(state),
             access_end,
             links,
+            confirmation::next_due(state),
             people::suspension::handover_end(state),
         ]
         .into_iter()
@@ -59,7 +62,13 @@ impl Features {
         trash::expire(txn);
         outbox::expire(txn);
         retired_relays::expire(txn, txn.now());
-        people::expire(txn)
+        let lapsed = confirmation::expire(txn);
+        if lapsed.is_empty() {
+            return people::expire(txn);
+        }
+        // A command has one audit entry, so the rest waits for the next tick.
+        audit::event::record_timer(txn, "user.lapse", lapsed.join(", "));
+        Ok(())
     }
 
     /// Adjusts stored times after cluster time was moved back. `expiry` corrects an expiry, given when it was issued.
@@ -69,5 +78,6 @@ impl Features {
         sharing::rewind(txn);
         outbox::end_delays(txn);
         people::rewind(txn, expiry);
+        confirmation::rewind(txn, expiry);
     }
 }

@@ -464,6 +464,8 @@ pub enum Command {
     FunnelDomain(funnel_domains::SetFunnelDomain),
     Wake(wake::Wake),
     Absence(absence::AbsenceEdit),
+    /// Applies the `oidc.allowed_*` lists to existing users.
+    SetAllowLists(crate::ProviderLists),
     /// Postpones the next request to a webhook whose receiver responded with `Retry-After`.
     DelayWebhook {
         id: u64,

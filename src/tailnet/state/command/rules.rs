@@ -266,7 +266,7 @@ pub(crate) fn of(command: &Command, state: &State) -> Rules {
         | RecordLoginUrl { .. }
         | PermitTakeover { .. }
         | RecordPublicAddresses(_) => tailnet(Upkeep),
-        ReportProviders(_) => tailnet(Revocation),
+        ReportProviders(_) | SetAllowLists(_) => tailnet(Revocation),
     }
 }
 

@@ -13,9 +13,9 @@ pub enum Exclusion {
     Admin,
     AwaitingApproval,
     Directory,
-    /// The next successful login undoes this.
+    /// The provider has rejected the user, or their confirmation has lapsed. The next successful login undoes this.
     Provider,
-    /// Nothing confirms the user anymore. Their nodes keep running, so that a mistake in the settings is not an outage.
+    /// Nothing confirms the user anymore. Their nodes keep running only while they are being moved to another provider.
     ProviderRemoved,
 }
 

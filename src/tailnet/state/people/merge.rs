@@ -39,6 +39,8 @@ pub(super) fn merge(txn: &mut Transaction, from: UserId, into: UserId) -> Result
             Err(Exclusion::AwaitingApproval) if id == from => {}
             // This is how a deactivation reaches a login that could not be linked.
             Err(Exclusion::Directory) => {}
+            // The other user's login confirms the person.
+            Err(Exclusion::Provider) if id != login.id && txn.lapse(id).is_some() => {}
             _ => user::check_enabled(txn, id)?,
         }
     }

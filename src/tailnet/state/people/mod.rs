@@ -175,6 +175,7 @@ fn update_groups(txn: &mut Transaction, id: UserId) {
 /// Handles a user who was just created by a login at an identity provider.
 pub(crate) fn admit(txn: &mut Transaction, user: &mut User, inherited: admission::Inherited) {
     user.suspended = inherited.is_barred || inherited.needs_approval || requires_approval(txn);
+    user.suspended |= crate::allow_lists::is_open_to_public(txn, &user.provider_id);
     edit_person(txn, user.id, |person| person.end = inherited.end);
     if user.suspended && !inherited.is_barred {
         edit_person(txn, user.id, |person| person.needs_approval = true);

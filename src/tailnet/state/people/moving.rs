@@ -3,7 +3,7 @@
 use super::{all, directory, edit_person, find, identity, merge, person, provider_id};
 use crate::apply::{Edited, Transaction};
 use crate::table::{Directories, DirectoryUsers, RefreshTokens, Table};
-use crate::{Done, Refused, State, User, UserConflict, UserId, trash};
+use crate::{Done, Refused, State, User, UserConflict, UserId, confirmation, trash};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -97,6 +97,7 @@ impl ProviderMove {
                 Step::AwaitLogin => edit_person(txn, id, |person| person.moves_to = Some(self.to.clone())),
                 Step::Skip(_) => {}
             }
+            confirmation::follow_move(txn, id);
         }
         self.deleted(txn).into_iter().for_each(|(key, moved)| directory::deleted::replace(txn, key, moved));
         for (domain, old) in txn.tables.directories.clone().iter() {

@@ -5,8 +5,10 @@
 use crate::apply::Transaction;
 use crate::table::{FileSettingsTable, UserApproval};
 use crate::trash::TrashLimits;
-use crate::{State, migrate, setting_names, trash};
+use crate::{State, confirmation, migrate, setting_names, trash};
 use quorumscale_util::duration;
+use std::cmp::Reverse;
+use std::time::Duration;
 
 pub(crate) fn reconcile(txn: &mut Transaction) {
     let has_report = || txn.written_keys::<FileSettingsTable>().next().is_some();
@@ -20,6 +22,14 @@ pub(crate) fn reconcile(txn: &mut Transaction) {
     if trash_limits(txn) != trash::limits(txn) {
         trash::set_limits(txn, trash_limits(txn));
     }
+    if !txn.tables.confirmations.is_empty() && confirmation_period(txn) != confirmation_period(txn.before()) {
+        confirmation::follow_period(txn);
+    }
+}
+
+pub(crate) fn confirmation_period(state: &State) -> Duration {
+    let parse = |text: &str| duration::prometheus(text).ok().map(Reverse);
+    highest(state, setting_names::USERS_REAUTHENTICATE_AFTER, Reverse(confirmation::DEFAULT_PERIOD), parse).0
 }
 
 fn requires_approval(state: &State) -> bool {

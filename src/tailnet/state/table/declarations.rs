@@ -28,6 +28,7 @@ use super::{
     UserApproval, UserInvites, Users, VirtualIpTable, WakeAddresses, WebhookAlerts, WebhookAttempts, WebhookEvents,
     WebhookQueues, Webhooks, Withdrawals,
 };
+use super::{AllowListTable, Confirmations};
 use crate::{
     ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, audit, funnel_domains,
     people, setting_references, sharing, trash,
@@ -100,6 +101,7 @@ declare! {
     TrashLimitsTable: Counted, Portable, unaudited(), [];
     UserApproval: Counted, Portable, unaudited(), [];
     ProviderTable: Counted, Portable, unaudited(), [];
+    AllowListTable: Exempt, Portable, unaudited(), [];
     PolicyTable: Counted, Portable, audited(|()| Target::Policy, |(), it| json!({"version": it.version})), [];
     PolicyHistory: Exempt, Portable, unaudited(), [];
     RetiredTags: Counted, Portable, unaudited(), [];
@@ -114,6 +116,10 @@ declare! {
     Accounts: Counted, Portable, audited(user, audit::fields::account), [of_user(Cascade, Lost, Moved)];
     // Without its token, the identity provider could no longer end a restored user's access.
     RefreshTokens: Counted, Portable, unaudited(), [of_user(Cascade, Restored, Moved)];
+    Confirmations: Exempt, Portable, unaudited(), [
+        of_user(Cascade, Restored, Combined),
+        on_merge(crate::confirmation::follow_merge),
+    ];
     UserInvites: Counted, Portable, audited(|_| Target::Tailnet, audit::fields::invitation), [
         refers(Parent::User, Handled, |_, it| vec![it.user]),
         names_user(Stays, |it| it.inviter.as_mut()),

@@ -15,7 +15,7 @@ use crate::changed_keys::ChangedKeys;
 use crate::index::Indexes;
 use crate::node::{client_update, former_names, posture};
 use crate::ordered::OrdMap;
-use crate::user::provider_registry;
+use crate::user::{allow_lists, confirmation, provider_registry};
 use crate::write_set::WriteSet;
 use crate::{
     AcmeChallenges, Advertisement, Alert, AlertKind, ApiKey, ApiKeyId, AuditRecord, AuthId, AuthKeyId, Certificate,
@@ -309,6 +309,8 @@ tables! {
     127 WakeAddresses wake_addresses: ById<NodeId, wake::MacAddress>, index::none, write_set::none;
     128 FunnelDomains funnel_domains: ByKey<String, Vec<funnel_domains::DomainHost>>, index::none, write_set::none;
     129 Handover handover: Single<(), Time>, index::none, write_set::none;
+    132 Confirmations confirmations: ById<UserId, confirmation::Confirmation>, confirmation::reindex, write_set::none;
+    133 AllowListTable allow_lists: Single<(), allow_lists::ProviderLists>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -11,7 +11,7 @@ pub struct UserAccess {
     /// The groups at the identity provider, as policies name them: `group:NAME@PROVIDER`.
     pub groups: BTreeSet<String>,
     pub role: Role,
-    /// Whether the identity provider has rejected the user. If so, their personal nodes have no access.
+    /// Whether the identity provider has rejected the user, or no longer confirms them. If so, they have no access.
     pub disabled: bool,
 }
 
@@ -38,6 +38,9 @@ pub struct RefreshToken {
     /// Set while a user who was rejected by the provider still has access.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace: Option<GracePeriod>,
+    /// Whether the last refresh lacked claims that the user's access depends on, and so did not confirm them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_inconclusive: bool,
 }
 
 /// The period in which a user can log in again after a rejection that may be unrelated to their account.
@@ -54,11 +57,13 @@ pub struct GracePeriod {
 }
 
 impl State {
-    /// Returns the deadline for a user in a [`GracePeriod`] to log in again. The deadline may be in the past, because
-    /// users are not disabled while the provider is down or is rejecting most users.
+    /// Returns the deadline of a user who is asked to log in again: they are in a [`GracePeriod`], or their confirmation
+    /// is about to lapse. A grace period's deadline may be in the past, because it takes a rejection to end it.
     pub fn login_deadline(&self, user: UserId) -> Option<Time> {
-        let grace = self.refresh_token(user)?.grace?;
-        (!self.user(user)?.is_disabled()).then_some(grace.deadline)
+        let grace = self.refresh_token(user).and_then(|token| Some(token.grace?.deadline));
+        let lapse = self.tables.confirmations.get(&user).and_then(|confirmation| confirmation.warning());
+        let deadline = grace.into_iter().chain(lapse).min()?;
+        (!self.user(user)?.is_disabled()).then_some(deadline)
     }
 
     /// Returns the [login deadline](Self::login_deadline) of the node's user. Tagged nodes have none.

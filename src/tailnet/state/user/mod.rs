@@ -1,7 +1,9 @@
 //! Users, and the commands that change them.
 
 pub(crate) mod access;
+pub mod allow_lists;
 pub(crate) mod audit;
+pub mod confirmation;
 pub(crate) mod provider;
 pub(crate) mod provider_registry;
 

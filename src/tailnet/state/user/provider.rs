@@ -1,11 +1,12 @@
 //! User profiles from an identity provider.
 
-use crate::apply::Transaction;
+use super::confirmation;
+use crate::apply::{self, Transaction};
 use crate::credential::console;
 use crate::table::{RefreshTokens, Users};
 use crate::{
-    AuthKeyId, Done, Outcome, ProviderReport, RefreshToken, Refused, State, User, UserAccess, UserConflict, UserId,
-    people, table, user,
+    AuthKeyId, Command, Done, Outcome, ProviderReport, RefreshToken, Refused, State, User, UserAccess, UserConflict,
+    UserId, people, table, user,
 };
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +38,11 @@ pub(crate) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
         let reason = "the provider gave no identity".into();
         return Err(Refused::InvalidUserName { name: String::new(), reason });
     }
-    people::identity::log_in(txn, new, &txn.caller.providers.clone())
+    let done = people::identity::log_in(txn, new, &txn.caller.providers.clone())?;
+    if let Done::User(user) = &done {
+        confirmation::log_in(txn, user.id, new.email.as_ref());
+    }
+    Ok(done)
 }
 
 /// Stores a login's profile. `inherited` applies to a new user.
@@ -84,7 +89,13 @@ pub(crate) fn set_access(
     if used_token.is_some_and(|used| txn.refresh_token(id).is_none_or(|stored| stored.sealed != used)) {
         return Err(Refused::Stale);
     }
-    if access.disabled {
+    let stored = txn.refresh_token(id).cloned();
+    let is_confirmed = token
+        .zip(stored.as_ref())
+        .is_some_and(|(new, old)| used_token.is_some() && new.refreshed > old.refreshed && !new.is_inconclusive);
+    // A user whose confirmation has lapsed keeps their token, so that they return when their provider does.
+    let is_rejected = access.disabled && (txn.lapse(id).is_none() || token.is_none() && stored.is_some());
+    if is_rejected {
         txn.delete::<RefreshTokens>(&id);
         console::end_all_of(txn, id);
     } else if let Some(token) = token {
@@ -94,6 +105,11 @@ pub(crate) fn set_access(
         txn.delete::<RefreshTokens>(&id);
     }
     user::put_access(txn, user);
+    if is_rejected {
+        confirmation::reject(txn, id);
+    } else if is_confirmed {
+        confirmation::refresh(txn, id);
+    }
     Ok(Done::Nothing)
 }
 
@@ -146,9 +162,22 @@ fn refers_to_other_user(txn: &Transaction, id: UserId, name: &str, shares_name: 
 }
 
 pub(crate) fn report(txn: &mut Transaction, report: &ProviderReport) -> Outcome {
-    if let Some(registry) = txn.providers_after(report) {
-        txn.put::<table::ProviderTable>((), registry);
-        console::end_invalid(txn);
+    let Some(registry) = txn.providers_after(report) else { return Ok(Done::Nothing) };
+    // The users of a provider that was replaced keep their nodes until an admin has had time to move them.
+    let end = if txn.adds_provider(report) { txn.now() + confirmation::HANDOVER } else { txn.now() };
+    let used = txn.used_providers();
+    txn.put::<table::ProviderTable>((), registry);
+    console::end_invalid(txn);
+    confirmation::schedule(txn, |state, user, record| {
+        let was_used = state.provider_of(user).is_some_and(|(provider, _)| used.contains(provider));
+        if was_used && confirmation::is_stranded(state, user) {
+            record.handover = Some(end);
+        }
+        record.handover.is_some()
+    });
+    // No rules follow a report, but they must follow the loss of a user's access.
+    if confirmation::next_due(txn).is_some_and(|due| due <= txn.now()) {
+        apply::run_with_effects(txn, None, txn.now(), &Command::Tick)?;
     }
     Ok(Done::Nothing)
 }

@@ -1,5 +1,5 @@
-//! The identity providers that the replicas use. The sessions and keys of a provider's users stop working when it is
-//! removed, because nothing confirms those users anymore.
+//! The identity providers that the replicas use. A provider's users lose access when it is removed, because nothing
+//! confirms them anymore.
 
 use crate::{AuthKeyId, ReplicaId, State, User};
 use serde::{Deserialize, Serialize};
@@ -35,6 +35,15 @@ impl State {
         after.removed.extend(before.used.iter().map(|(provider, _)| (provider.clone(), self.last_auth_key())));
         after.removed.retain(|provider, _| after.used.iter().all(|(used, _)| used != provider));
         (after != *before).then_some(after)
+    }
+
+    /// Returns true if a report has a provider that is new to the settings, or to the replica's file.
+    pub(crate) fn adds_provider(&self, report: &ProviderReport) -> bool {
+        let used = || self.tables.providers.get(&()).into_iter().flat_map(|registry| &registry.used);
+        let counts = |replica: ReplicaId| replica == report.replica || !report.removed_everywhere.is_empty();
+        // A new replica has replaced nothing.
+        used().any(|(_, replica)| counts(*replica))
+            && report.providers.iter().any(|new| !used().any(|(old, replica)| old == new && counts(*replica)))
     }
 
     /// Returns true if a report would change the state.

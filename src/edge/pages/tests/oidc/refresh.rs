@@ -159,11 +159,75 @@ async fn missing_claims_change_nothing() {
     assert_eq!([world.status("ann"), world.status("admin")], [Active, Active]);
     assert_eq!([world.access("ann"), world.access("admin")], [staff(), (Role::Admin, staff().1)]);
     assert!(world.cluster.view().refresh_tokens().all(|(_, token)| token.refreshed + HOUR > Time::now()));
+    assert!(world.cluster.view().refresh_tokens().all(|(_, token)| token.is_inconclusive));
+}
+
+#[tokio::test]
+async fn omitted_groups_claim_ends_the_last_group_and_its_role() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&["ann"]).await;
+    world.fake.set_account(world.account("ann", &json!({ "groups": null })));
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!((world.status("ann"), world.access("ann")), (Active, (Role::Member, vec![])));
+}
+
+#[tokio::test]
+async fn mass_refusal_ends_while_others_are_confirmed() {
+    let world = World::refreshing(|rules| rules).await;
+    let users = ["ann", "bob", "cat", "dan", "eve"];
+    let mut leader = world.lead(&users).await;
+    users[..3].iter().for_each(|name| world.fake.revoke(name));
+    world.next_hour(&mut leader, &users).await;
+    assert_eq!(users.map(|name| world.status(name)), [InGrace, InGrace, InGrace, Active, Active]);
+    world.age(&users, 23 * HOUR).await;
+    world.next_hour(&mut leader, &users).await;
+    assert_eq!(users.map(|name| world.status(name)), [Disabled, Disabled, Disabled, Active, Active]);
+    assert_eq!(world.warnings(), "");
+}
+
+/// Returns a world whose provider offers offline access, which the settings don't mention.
+async fn offering_offline_access() -> World {
+    let fake = Fake::start(0).await;
+    fake.offer_offline_access();
+    let defaults = |rules| config::Oidc { refresh_interval: Some(HOUR), expects_refresh_tokens: false, ..rules };
+    let world = World::with_provider(fake, defaults, Limits::default()).await;
+    world.wait_for_discovery().await;
+    world
+}
+
+#[tokio::test]
+async fn offline_access_is_requested_and_kept_only_if_granted() {
+    let world = offering_offline_access().await;
+    assert!(Browser::default().get(world.site(1), "/console/login").await.location().contains("offline_access"));
+    for (subject, scope, is_kept) in [("ann", "openid offline_access", true), ("bob", "openid", false)] {
+        world.fake.grant_scope(scope);
+        assert_eq!(world.sign_in(subject, json!({})).await.status, 302);
+        assert_eq!(world.cluster.view().refresh_token(world.user(subject).unwrap().id).is_some(), is_kept);
+    }
+}
+
+#[tokio::test]
+async fn login_continues_without_a_refused_scope() {
+    let world = offering_offline_access().await;
+    world.fake.refuse_offline_codes("not_allowed");
+    for (subject, error) in [("ann", "&error=invalid_scope"), ("bob", "")] {
+        let mut browser = Browser::default();
+        let first = browser.get(world.site(1), "/console/login").await;
+        let query = world.fake.login(first.location(), world.fake.person(subject));
+        let second = browser.callback(world.site(2), &format!("{query}{error}")).await;
+        assert!(second.location().contains("/authorize") && !second.location().contains("offline_access"));
+
+        let query = world.fake.login(second.location(), world.fake.person(subject));
+        let refused = browser.callback(world.site(3), &format!("{query}&error=invalid_scope")).await;
+        assert_eq!(refused.status, 403, "a login is retried only once");
+        assert_eq!(browser.callback(world.site(3), &query).await.location(), "/console/");
+        assert!(world.cluster.view().refresh_token(world.user(subject).unwrap().id).is_none());
+    }
 }
 
 #[tokio::test]
 async fn disallowed_claims_disable() {
-    let world = World::refreshing(|rules| config::Oidc { omits_empty_groups: true, ..restricted(rules) }).await;
+    let world = World::refreshing(restricted).await;
     for changes in [
         json!({ "groups": [] }),
         json!({ "groups": null }),
@@ -364,7 +428,7 @@ async fn new_client_id_starts_grace_period() {
 
 #[tokio::test]
 async fn only_successful_login_ends_grace() {
-    let world = World::refreshing(restricted).await;
+    let world = World::refreshing(|rules| config::Oidc { omits_empty_groups: Some(false), ..restricted(rules) }).await;
     world.lead(&["ann"]).await;
     world.fake.revoke("ann");
     world.next_hour(&mut world.elect().await, &["ann"]).await;
@@ -425,7 +489,7 @@ async fn repaired_provider_needs_no_login() {
 #[tokio::test]
 async fn refusal_with_another_code_starts_grace_period() {
     let world = World::refreshing(|rules| rules).await;
-    for error in ["invalid_request", "access_denied", "interaction_required"] {
+    for error in ["invalid_request", "access_denied", "interaction_required", "Refresh token is invalid or expired"] {
         let mut leader = world.lead(&["ann"]).await;
         world.fake.revoke("ann");
         world.fake.set_refresh_error(error);

@@ -1,5 +1,6 @@
 //! Tests of the rules for accounts, temporary access, provisioning and offboarding.
 
+mod confirmation;
 mod guessing;
 mod histories;
 mod identities;

@@ -42,10 +42,19 @@ export default async function accountPage(app) {
       h("p", {}, "To make changes, confirm that it's you."),
       button("Sign in again", signInAgain),
     );
+    const deadline =
+      account.confirmationDeadline &&
+      h(
+        "p",
+        {},
+        "Your identity provider has confirmed you until ",
+        date(account.confirmationDeadline),
+        ". If that date gets close, sign in through the provider again to keep your machines and keys working.",
+      );
     const list = account.handle ? methods(account, rules) : linking(rules);
     show(
       container,
-      section({ title: "Sign-in methods" }, !account.hasRecentSignIn && again, list),
+      section({ title: "Sign-in methods" }, !account.hasRecentSignIn && again, list, deadline),
       sessions(account, app.session.id),
     );
   };

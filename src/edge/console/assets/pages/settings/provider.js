@@ -23,17 +23,19 @@ const PRESETS = {
     settings: { "oidc.trust_usernames": true },
   },
   Okta: { example: "https://example.okta.com", scopes: ["groups", "offline_access"] },
-  Keycloak: {
-    example: "https://id.example.com/realms/staff",
-    scopes: ["offline_access"],
-    settings: { "oidc.omits_empty_groups": true },
-  },
+  Keycloak: { example: "https://id.example.com/realms/staff", scopes: ["offline_access"] },
   Authentik: {
     example: "https://id.example.com/application/o/quorumscale/",
     scopes: ["offline_access"],
     isUnverified: true,
   },
-  "Pocket ID": { example: "https://id.example.com", scopes: ["groups"], isUnverified: true },
+  "Pocket ID": {
+    example: "https://id.example.com",
+    scopes: ["groups"],
+    // It issues long-lived refresh tokens without being asked.
+    settings: { "oidc.refresh_interval": "1h" },
+    isUnverified: true,
+  },
   Other: { example: "https://id.example.com", scopes: [] },
 };
 /** One preset's values must not outlive a switch to another. */
@@ -80,27 +82,54 @@ async function setUp(server, test) {
     !isPublic && { name: "issuer", label: "Issuer URL", hint: `For example, ${preset.example}`, required: true },
     { name: "client", label: "Client ID", required: true },
     { name: "secret", label: "Client secret", type: "password", required: true },
-    { name: "domains", label: "Allowed email domains", placeholder: "example.com", required: isPublic },
+    {
+      name: "who",
+      label: "Who may join?",
+      required: true,
+      options: [
+        { value: "", label: "Choose one" },
+        { value: "domains", label: "People in certain email domains" },
+        { value: "users", label: "People with certain email addresses" },
+        { value: "approved", label: "People whom an admin approves" },
+        ...(isPublic ? [] : [{ value: "everyone", label: "Everyone with an account at the provider" }]),
+      ],
+    },
+    {
+      name: "domains",
+      label: "Allowed email domains",
+      placeholder: "example.com",
+      required: true,
+      when: ({ who }) => who === "domains",
+    },
+    {
+      name: "users",
+      label: "Allowed email addresses",
+      placeholder: "alice@example.com",
+      required: true,
+      when: ({ who }) => who === "users",
+    },
     preset.isUnverified && {
       name: "addresses",
       label: "Who vouches for email addresses?",
       required: true,
-      when: ({ domains }) => Boolean(domains),
+      when: ({ who }) => who === "domains" || who === "users",
       options: [
         { value: "", label: "Choose one" },
         { value: "admins", label: `Only admins can set them in ${name}` },
         { value: "verified", label: `I have set up ${name} to report them as verified` },
       ],
-      hint: `${name} reports addresses as unverified by default. If people can change their own, leave the domains empty and restrict the application in ${name}.`,
+      hint: `${name} reports addresses as unverified by default. If people can change their own, choose approval or restrict the application in ${name}.`,
     },
   ];
   /** @param {Record<string, string>} values */
-  const save = async ({ issuer = preset.example, client, secret, domains, addresses }) => {
+  const save = async ({ issuer = preset.example, client, secret, who, domains = "", users = "", addresses }) => {
     const saved = await saveSettings({
       ...UNSET,
       ...preset.settings,
-      ...(domains && { "oidc.allowed_domains": splitList(domains) }),
-      "oidc.email_verified_required": domains && addresses === "admins" ? false : null,
+      ...(who === "domains" && { "oidc.allowed_domains": splitList(domains) }),
+      ...(who === "users" && { "oidc.allowed_users": splitList(users) }),
+      ...(who === "approved" && { "users.approval": true }),
+      "oidc.email_verified_required": (who === "domains" || who === "users") && addresses === "admins" ? false : null,
       "oidc.issuer": issuer,
       "oidc.client_id": client,
       "oidc.client_secret": secret,

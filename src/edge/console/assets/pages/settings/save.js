@@ -28,7 +28,7 @@ let takenKey = "";
  * @returns {Promise<Settings | undefined>}
  */
 export async function saveSettings(values) {
-  if ("oidc.issuer" in values || "oidc.providers" in values) return saveProviders(values);
+  if (Object.keys(values).some((key) => key.startsWith("oidc."))) return saveProviders(values);
   const needsKey = [BACKUPS_ENABLED, ...BACKUP_DESTINATIONS].some((key) => values[key]) && !values[BACKUP_KEY];
   if (!needsKey || (await hasBackupKey())) return patch(values);
   return withNewKey(
@@ -45,13 +45,32 @@ export async function saveSettings(values) {
 
 /** @param {Values} values */
 async function saveProviders(values) {
-  const { removedProviders } = await request("POST", "/settings/preview", { values });
-  if (removedProviders.length === 0) return patch(values);
-  const text = `${removedProviders.map(({ issuer, users }) => `${issuer} has ${count(users, "user")}.`).join(" ")} Their machines keep running, but they are signed out of the console, including you if you are one of them. Next, move them to the new provider.`;
-  if (!(await confirm({ title: "Change the identity provider?", text, action: "Change provider" }))) return undefined;
+  const { removedProviders, losingAccess } = await request("POST", "/settings/preview", { values });
+  if (removedProviders.length + losingAccess.length === 0) return patch(values);
+  const replaced = removedProviders.find((provider) => provider.replaced);
+  const next = replaced
+    ? "They are signed out of the console, including you if you are one of them. Their machines stop working unless you move them to the new provider within 24 hours."
+    : "To keep their access, move them to another provider.";
+  const text = h(
+    "div",
+    {},
+    removedProviders.map(({ issuer, users }) => h("p", {}, `${issuer} has ${count(users, "user")}. ${next}`)),
+    losingAccess.length > 0 && [
+      h("p", {}, "These users lose access at once, with their machines, passwords and keys:"),
+      h(
+        "ul",
+        {},
+        losingAccess.map(({ name, nodes }) => h("li", {}, `${name} (${count(nodes, "machine")})`)),
+      ),
+    ],
+  );
+  const question = replaced
+    ? { title: "Change the identity provider?", action: "Change provider" }
+    : { title: "End these users' access?", action: "End access" };
+  if (!(await confirm({ ...question, text }))) return undefined;
   const saved = await patch(values);
   // The caller's dialog closes first.
-  if (values["oidc.issuer"]) setTimeout(() => moveUsers(removedProviders[0]?.issuer));
+  if (replaced) setTimeout(() => moveUsers(replaced.issuer));
   return saved;
 }
 

@@ -70,16 +70,20 @@ function roleAndGroups({ access: { role, groups: stored }, groups = stored }) {
   );
 }
 
+/** @param {string | null} lapse */
+const providerReason = (lapse) => (lapse ? lapse.charAt(0).toUpperCase() + lapse.slice(1) : "By the identity provider");
+
 /** @param {UserSummary} row */
 export function status({ access, needsApproval, isInvited, endsAt }) {
   if (needsApproval) return statusDot("warn", "Needs approval");
   if (access.disabled)
-    return cell(statusDot("bad", "Disabled"), access.disabledByAdmin ? "By an admin" : "By the identity provider");
+    return cell(statusDot("bad", "Disabled"), access.disabledByAdmin ? "By an admin" : providerReason(access.lapse));
   const refreshed = access.refreshedAt && h("div", {}, "Refreshed ", relativeTime(access.refreshedAt));
+  const confirmed = access.confirmationDeadline && ["Confirmed until ", date(access.confirmationDeadline)];
   if (!access.loginDeadline)
     return cell(
       isInvited ? statusDot("", "Invited") : statusDot("good", "Active"),
-      endsAt ? ["Until ", date(endsAt)] : refreshed,
+      endsAt ? ["Until ", date(endsAt)] : refreshed || confirmed,
     );
   return cell(statusDot("warn", "Must log in again"), ["Deadline ", relativeTime(access.loginDeadline), refreshed]);
 }

@@ -1,0 +1,67 @@
+//! Applies the `oidc.allowed_*` lists to the users who have already logged in.
+
+use super::TailnetSettings;
+use crate::Consequences;
+use quorumscale_cluster::{WriteContext, WriteError};
+use quorumscale_config::{Config, LiveConfig, Oidc, Usernames};
+use quorumscale_state::{AllowLists, Command, Origin, ProviderLists, State, UserAccess};
+use std::time::Duration;
+
+const RETRY: Duration = Duration::from_millis(500);
+
+pub(crate) fn of(config: &Config) -> ProviderLists {
+    let lowercase = |list: &[String]| list.iter().map(|entry| entry.to_ascii_lowercase()).collect();
+    let lists = |provider: &Oidc| AllowLists {
+        domains: lowercase(&provider.allowed_domains),
+        users: lowercase(&provider.allowed_users),
+        groups: provider.allowed_groups.iter().cloned().collect(),
+        trusts_usernames: provider.usernames == Usernames::Trusted,
+        is_open_to_public: provider.is_open_to_public(),
+    };
+    ProviderLists(config.oidc.iter().map(|provider| (provider.issuer.clone(), lists(provider))).collect())
+}
+
+impl TailnetSettings {
+    /// Applies this replica's lists when it starts, which covers its file, and whenever they change. Never returns.
+    pub async fn follow_allow_lists(self, config: LiveConfig) {
+        let follow = async |lists: ProviderLists| {
+            let mut applied = self.cluster.applied();
+            while !lists.0.is_empty() {
+                // An admin can hold the previous format for days.
+                while !self.cluster.view().has_current_rules() && applied.changed().await.is_ok() {}
+                match self.apply_allow_lists(&Origin::new("settings", "oidc.allowed_*").into()).await {
+                    Ok(()) => return,
+                    Err(error) => tracing::debug!(%error, "failed to apply the allowed lists to existing users"),
+                }
+                tokio::time::sleep(RETRY).await;
+            }
+        };
+        crate::restart_on_change(config, of, |lists| follow(lists)).await;
+    }
+
+    pub(crate) async fn apply_allow_lists(&self, context: &WriteContext) -> Result<(), WriteError> {
+        let view = self.cluster.linearizable().await?;
+        let lists = of(&self.config(&view));
+        if view.has_current_rules() && lists.are_new(&view) {
+            let context = WriteContext { idempotency_key: None, ..context.clone() };
+            self.cluster.submit(context, Command::SetAllowLists(lists)).await?;
+        }
+        Ok(())
+    }
+
+    /// Ends the access that a change has taken away, so that it is gone when the caller gets a response.
+    pub(crate) async fn enforce(&self, context: &WriteContext, view: &State, consequences: &Consequences) {
+        let mut result = self.apply_allow_lists(context).await;
+        // The previous release has no command for lists, and doesn't disable the users of a removed provider.
+        let users = consequences.losing_access.iter().filter(|_| !view.has_current_rules());
+        for user in users.filter_map(|it| view.user(it.id)) {
+            let access = UserAccess { disabled: true, ..user.access.clone() };
+            let command = Command::SetUserAccess { user: user.id, access, token: None, used_token: None };
+            let context = WriteContext { idempotency_key: None, ..context.clone() };
+            result = result.and(self.cluster.submit(context, command).await.map(drop));
+        }
+        if let Err(error) = result {
+            tracing::warn!(%error, "failed to apply the oidc settings to existing users");
+        }
+    }
+}
