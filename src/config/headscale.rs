@@ -105,7 +105,7 @@ fn read(reader: &mut Reader) -> HeadscaleConfig {
     HeadscaleConfig {
         server_url: reader.text("server_url").unwrap_or_default(),
         prefixes: general::prefixes(reader),
-        node: general::node(reader),
+        node: node(reader),
         provider_expiry: provider_expiry(reader),
         randomize_client_port: reader.boolean("randomize_client_port").unwrap_or(false),
         base_domain: reader.text("dns.base_domain").unwrap_or_default().trim_end_matches('.').to_lowercase(),
@@ -142,6 +142,12 @@ impl Predecessor {
         let is_replaced_in_place = own.get(key::IMPORT_ON_START) && is_single && !is_packaged && !may_be_running;
         Some(Self { config, is_replaced_in_place })
     }
+}
+
+/// Returns the rules for nodes. In Headscale, their keys don't expire by default.
+fn node(reader: &mut Reader) -> NodeRules {
+    let rules = general::node(reader);
+    if reader.non_empty("node.expiry").is_some() { rules } else { NodeRules { expiry: Duration::ZERO, ..rules } }
 }
 
 /// Returns the OIDC login lifetime, which defaults to 180 days in Headscale 0.28.

@@ -78,7 +78,8 @@ async fn client_follows_changes_to_its_node_and_user() {
     post("/tailnet/-/dns/configuration", json!({"splitDNS": {"a.test": [resolver]}})).await;
     client.prints(NETMAP, "UseWithExitNode").await;
 
-    assert!(cluster.cli(1, "nodes expire -i 1 --enable").contains("node.expiry is 0"));
+    let expiry: jiff::Timestamp = cluster.nodes(1)[0]["expiry"].as_str().expect("an expiry").parse().expect("a time");
+    assert_eq!(expiry.duration_since(jiff::Timestamp::now()).as_hours() / 24, 179, "keys last 180 days by default");
     cluster.cli(1, "nodes expire -i 1 --expiry 2099-01-02T03:04:05Z");
     client.prints(NETMAP, "2099-01-02").await;
     post("/device/1/key", json!({"keyExpiryDisabled": true})).await;

@@ -114,7 +114,7 @@ declare! {
         USERS_APPROVAL: Boolean = names::USERS_APPROVAL, Value("false"),
             "Requires an admin to approve each new user from an identity provider.",
             label("User approval"), manual("guides/oidc#approve-new-users");
-        NODE_EXPIRY: Expiry = "node.expiry", Value("0"),
+        NODE_EXPIRY: Expiry = "node.expiry", Value("180d"),
             "How long the key of a personal node is valid after a login, such as 90d. 0 disables expiry.",
             in_headscale(), label("Key expiry"), help("How long a login is valid. 0 disables key expiry."),
             manual("guides/machines#expire-or-delete-a-node");

@@ -162,12 +162,14 @@ fn settings(view: &View, new: &Settings) -> Vec<String> {
         jiff::SignedDuration::try_from(value).map_or_else(|_| show(&value), |value| format!("{value:#}"))
     }
     let Some(old) = view.settings() else { return Vec::new() };
+    // Headscale's default differs from ours, and there is nothing to remove from a file that doesn't set the key.
+    let old_expiry = if old.node_expiry == Settings::DEFAULT_NODE_EXPIRY { new.node_expiry } else { old.node_expiry };
     let pairs = [
         ("prefixes.v4", show(&old.prefix_v4), show(&new.prefix_v4)),
         ("prefixes.v6", show(&old.prefix_v6), show(&new.prefix_v6)),
         ("prefixes.allocation", show(&old.allocation), show(&new.allocation)),
         ("dns.base_domain", show(&old.base_domain), show(&new.base_domain)),
-        ("node.expiry", show_duration(old.node_expiry), show_duration(new.node_expiry)),
+        ("node.expiry", show_duration(old_expiry), show_duration(new.node_expiry)),
         (
             "node.ephemeral.inactivity_timeout",
             show_duration(old.ephemeral_timeout),

@@ -221,6 +221,18 @@ async fn stored_roles_replace_the_older_keys() {
 }
 
 #[tokio::test]
+async fn only_a_new_cluster_gets_the_default_key_expiry() {
+    let expiry = |world: &World| world.view().settings().unwrap().node_expiry;
+    assert_eq!(expiry(&World::new("")), quorumscale_state::Settings::DEFAULT_NODE_EXPIRY);
+
+    let existing = World::new("node: {expiry: 0}\n");
+    let upgraded = World::with_files("", &[], Some(&existing.settings.cluster));
+    upgraded.set(json!({"prefixes.allocation": "random"})).await.unwrap();
+    assert!(expiry(&upgraded).is_zero());
+    assert_eq!(upgraded.settings.ignored_file_values(&upgraded.view()), [""; 0]);
+}
+
+#[tokio::test]
 async fn core_record_follows_the_settings() {
     let world = World::new("node: {expiry: 30d}\n");
     let values = json!({"node.expiry": "90d", "prefixes.v4": "100.80.0.0/16", "prefixes.v6": "", "dns.base_domain": "Corp.Test."});

@@ -153,6 +153,15 @@ fn usual() -> String {
 }
 
 #[test]
+fn keys_do_not_expire_unless_they_did_in_headscale() {
+    let dir = installation(Release::Head, &usual(), "");
+    let path = dir.path().join("config.yaml");
+    let config = std::fs::read_to_string(&path).unwrap().replace("node: { expiry: 90d }\n", "");
+    std::fs::write(path, config).unwrap();
+    assert!(found(&dir).import.settings.node_expiry.is_zero());
+}
+
+#[test]
 fn imports_all_essential_data() {
     for release in [Release::V28, Release::Head] {
         let dir = installation(release, &usual(), "policy: { mode: database }\n");

@@ -31,6 +31,11 @@ pub struct Settings {
     pub ephemeral_timeout: Duration,
 }
 
+impl Settings {
+    /// The key expiry that a new tailnet starts with, as at Tailscale.
+    pub const DEFAULT_NODE_EXPIRY: Duration = Duration::from_secs(180 * 24 * 60 * 60);
+}
+
 /// The address allocation strategy (`prefixes.allocation`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -180,7 +180,7 @@ fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused
         prefix_v6: "fd7a:115c:a1e0::/48".parse().ok(),
         allocation: Allocation::Sequential,
         base_domain,
-        node_expiry: Duration::ZERO,
+        node_expiry: if root.has_current_rules() { Settings::DEFAULT_NODE_EXPIRY } else { Duration::ZERO },
         ephemeral_timeout: Duration::from_secs(120),
     };
     let copy_replicas = replica_copier(root);

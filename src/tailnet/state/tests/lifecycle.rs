@@ -47,6 +47,13 @@ fn host(world: &mut World) {
         .unwrap();
 }
 
+#[test]
+fn keys_expire_in_a_new_hosted_tailnet() {
+    let mut world = World::new();
+    host(&mut world);
+    assert_eq!(acme(&world).settings().unwrap().node_expiry.as_secs(), 180 * 86_400);
+}
+
 fn provision(world: &mut World, name: &str, replaces: Option<(u64, u64)>, members: Option<&[u64]>) -> u64 {
     let revision = Revision { replaces, attributes: String::new(), name: name.into(), external_id: String::new() };
     let change = Box::new(match members {

@@ -51,6 +51,7 @@ fn idle_hosted_tailnets_follow_the_upgrade() {
     world.ok(Command::Tailnet(tailnets::TailnetEdit::Create(new.into())));
     let formats = |state: &State| state.all_tailnets().map(State::command_format).collect::<Vec<_>>();
     assert_eq!(formats(&world.state), [PREVIOUS_FORMAT; 2]);
+    assert!(world.state.all_tailnets().all(|tailnet| tailnet.settings().unwrap().node_expiry.is_zero()));
 
     // In 0.5.0, a tailnet that got no command kept format 11.
     let clock = world.rows.iter_mut().rfind(|(key, row)| key[0] == 200 && row.ends_with(br#""format":12}"#)).unwrap().1;
