@@ -79,12 +79,14 @@ impl Components<'_> {
             relay: relay.map(|parts| parts.relay.clone()),
             metrics: recorder.clone(),
         };
-        let pages = debug::pages(&debug_context);
-        let prefixes = live.borrow().prefixes.clone();
-        let prefixes = [prefixes.v4.map(Into::into), prefixes.v6.map(Into::into)];
-        let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
-        let metrics = metrics::router(recorder, pages, |pages| access.guard(pages))
-            .layer(Extension(debug::HostedTailnets(sites.opener(|site| ready(site.debug())))))
+        let hosted_debug = Extension(debug::HostedTailnets(sites.opener(|site| ready(site.debug()))));
+        // The socket's permissions control access, so its pages also work without a quorum.
+        let socket_debug =
+            metrics::router(recorder.clone(), debug::pages(&debug_context), |pages| pages).layer(hosted_debug.clone());
+        let access = debug::DebugAccess::of_this_process(cluster.clone());
+        let guard = |pages| quorumscale_api::limited(access.guard(pages), cluster.clone(), config.limits);
+        let metrics = metrics::router(recorder, debug::pages(&debug_context), guard)
+            .layer(hosted_debug)
             .merge(node_metrics(api.clone()));
         let public =
             quorumscale_web::common(public, quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()))
@@ -96,6 +98,7 @@ impl Components<'_> {
             public,
             socket: quorumscale_api::router(api)
                 .layer((Extension(local), hosted_apis))
+                .merge(socket_debug)
                 .layer(from_fn(request_id::assign)),
             metrics: Listener::Metrics.declared(metrics).layer(from_fn(request_id::assign)),
         }

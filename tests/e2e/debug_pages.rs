@@ -7,10 +7,29 @@ use std::time::{Duration, Instant};
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
+async fn pages_need_the_key_of_a_cluster_operator() {
+    let cluster = Cluster::start(1).await;
+    cluster.cli(1, "tailnets create lab");
+    let status = async |path: &str, authorization: &str| {
+        let url = format!("http://{}:9090{path}", cluster.address(1));
+        let header = [("authorization", authorization)];
+        let headers: &[_] = if authorization.is_empty() { &[] } else { &header };
+        request("GET", &url, headers, b"").await.expect("a response").status
+    };
+    let (page, bearer) = ("/debug/nodestore?tailnet=lab", |command| format!("Bearer {}", cluster.cli(1, command)));
+    assert_eq!((status(page, "").await, status("/metrics", "").await), (401, 200));
+    assert_eq!(status(page, &bearer("apikeys create")).await, 200);
+    assert_eq!(status(page, &bearer("apikeys create --role auditor")).await, 403);
+    assert_eq!(status(page, &bearer("--tailnet lab apikeys create")).await, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn serves_go_style_debug_pages() {
     let cluster = Cluster::start(1).await;
     let base = format!("http://{}:9090/debug/", cluster.address(1));
-    let get = async |page: &str| request("GET", &format!("{base}{page}"), &[], b"").await.expect("a response");
+    let bearer = format!("Bearer {}", cluster.cli(1, "apikeys create"));
+    let headers = [("authorization", bearer.as_str())];
+    let get = async |page: &str| request("GET", &format!("{base}{page}"), &headers, b"").await.expect("a response");
 
     let index = get("").await.body;
     for page in ["vars", "varz", "gc", "pprof/", "statsviz/"] {
@@ -33,9 +52,13 @@ async fn nodestore_shows_preferred_relay() {
     let key = cluster.cli(1, "preauthkeys create --tags tag:web");
     let fleet = Fleet::start(&[]);
     fleet.up("web", Up::at(cluster.url(1)).key(&key)).await.running().await;
+    let bearer = format!("Bearer {}", cluster.cli(1, "apikeys create"));
     let get = async |page: &str| {
         let url = format!("http://{}:9090/debug/{page}", cluster.address(1));
-        request("GET", &url, &[("accept", "application/json")], b"").await.expect("a response").json()
+        request("GET", &url, &[("accept", "application/json"), ("authorization", bearer.as_str())], b"")
+            .await
+            .expect("a response")
+            .json()
     };
     let regions = get("derp").await["regions"].clone();
     let started = Instant::now();
@@ -54,7 +77,11 @@ async fn nodestore_shows_preferred_relay() {
 async fn go_pprof_reads_cpu_profile() {
     let cluster = Cluster::start(1).await;
     let base = format!("http://{}:9090", cluster.address(1));
-    let url = format!("{base}/debug/pprof/profile?seconds=3");
+    let url = format!(
+        "http://{}:@{}:9090/debug/pprof/profile?seconds=3",
+        cluster.cli(1, "apikeys create"),
+        cluster.address(1)
+    );
     let tool = tokio::task::spawn_blocking(move || {
         let dir = tempfile::tempdir().expect("a directory");
         let mut tool = Command::new(program("pprof"));
@@ -74,7 +101,8 @@ async fn go_pprof_reads_cpu_profile() {
 async fn concurrent_profile_is_rejected() {
     let cluster = Cluster::start(1).await;
     let url = format!("http://{}:9090/debug/pprof/profile?seconds=1", cluster.address(1));
-    let take = async || request("GET", &url, &[], b"").await.expect("a response");
+    let bearer = format!("Bearer {}", cluster.cli(1, "apikeys create"));
+    let take = async || request("GET", &url, &[("authorization", bearer.as_str())], b"").await.expect("a response");
     let (first, second) = tokio::join!(take(), take());
     let refused = if first.status == 409 { &first } else { &second };
     assert_eq!((first.status + second.status, refused.status), (200 + 409, 409), "{refused:?}");
@@ -86,7 +114,8 @@ async fn concurrent_profile_is_rejected() {
 async fn statsviz_draws_charts() {
     let cluster = Cluster::start(1).await;
     let browser = Chromium::start().await;
-    browser.visit(&format!("http://{}:9090/debug/statsviz", cluster.address(1))).await;
+    let key = cluster.cli(1, "apikeys create");
+    browser.visit(&format!("http://{key}:@{}:9090/debug/statsviz", cluster.address(1))).await;
     browser.shows("Quorum available, leader", PAGE_TIMEOUT).await;
     let drawn =
         "return [...document.querySelectorAll('.plot path')].filter(path => /L/.test(path.getAttribute('d'))).length";

@@ -18,12 +18,13 @@ async fn debug_ping_finds_the_serving_replica() {
     let laptop = fleet.up("laptop", Up::at(cluster.url(2)).key(&key)).await;
     laptop.running().await;
 
+    let bearer = format!("Bearer {}", cluster.cli(1, "apikeys create"));
     let (mut answered, mut elsewhere) = (Vec::new(), Vec::new());
     for id in 1..=3 {
         // The page reads local state, so wait until this replica has applied the session.
         cluster.shows_online(id, "laptop", true, JOIN_TIMEOUT).await;
         let url = format!("http://{}:9090/debug/ping?node=laptop", cluster.address(id));
-        let reply = request("GET", &url, &[], b"").await.expect("the page is served");
+        let reply = request("GET", &url, &[("authorization", bearer.as_str())], b"").await.expect("the page is served");
         match reply.status {
             200 if reply.body.starts_with("laptop responded in ") => answered.push(id),
             404 => elsewhere.push(reply.body),
@@ -132,9 +133,11 @@ async fn router_recovers_after_its_standby_is_removed() {
         cluster.shows_online(1, name, true, JOIN_TIMEOUT).await;
         cluster.cli(1, &format!("nodes approve-routes -i {name} -r 10.9.0.0/24"));
     }
+    let bearer = format!("Bearer {}", cluster.cli(1, "apikeys create"));
+    let headers = [("Accept", "application/json"), ("authorization", bearer.as_str())];
     let is_unhealthy = || {
         let url = format!("http://{}:9090/debug/routes", cluster.address(1));
-        let get = request("GET", &url, &[("Accept", "application/json")], b"");
+        let get = request("GET", &url, &headers, b"");
         let reply = tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(get)).unwrap();
         let page: serde_json::Value = serde_json::from_str(&reply.body).unwrap();
         assert!(page["available_routes"]["1"].is_array(), "the first router should stay online: {page}");

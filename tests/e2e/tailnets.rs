@@ -175,8 +175,10 @@ async fn operator_inspects_a_hosted_tailnet() {
     cluster.cli(1, "tailnets create lab");
     cluster.cli(1, "settings set metrics.per_node true");
     client.join(&cluster.url(1), "laptop", &key_in(&cluster, "lab"), &[]);
+    let bearer = format!("Bearer {}", cluster.cli(1, "apikeys create"));
+    let headers = [("authorization", bearer.as_str())];
     let get = async |path: &str| {
-        request("GET", &format!("http://{}:9090{path}", cluster.address(1)), &[], b"").await.expect("a page")
+        request("GET", &format!("http://{}:9090{path}", cluster.address(1)), &headers, b"").await.expect("a page")
     };
     assert!(get("/metrics/nodes").await.body.contains("node=\"laptop\",tailnet=\"lab\"}"));
     assert!(get("/debug/nodestore?tailnet=lab").await.body.contains("laptop"));

@@ -36,7 +36,9 @@ class Replica:
         config, self.log = pathlib.Path(directory, "config.yaml"), pathlib.Path(directory, "log")
         config.write_text(CONFIG)
         self.command, self.peak, self.request = [binary, "-c", config], 0, "startup"
-        self.process = subprocess.Popen([*self.command, "serve"], stdout=self.log.open("w"), stderr=subprocess.STDOUT)
+        # The debug page that releases memory is not part of what is measured, so it should need no API key.
+        env = os.environ | {"TS_ALLOW_DEBUG_IP": "127.0.0.1"}
+        self.process = subprocess.Popen([*self.command, "serve"], stdout=self.log.open("w"), stderr=subprocess.STDOUT, env=env)
         self.proc = pathlib.Path(f"/proc/{self.process.pid}")
         self.watcher = threading.Thread(target=self.enforce_cap, daemon=True)
         self.watcher.start()

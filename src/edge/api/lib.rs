@@ -96,6 +96,7 @@ pub mod declarations {
     pub use quorumscale_admin::auth::outage::COOKIE as OUTAGE_COOKIE;
 }
 
+pub use auth::headers::presented;
 pub use auth::limited;
 pub use keys::{apikeys, preauthkeys};
 pub use nodes::machines::types::MachinePage;

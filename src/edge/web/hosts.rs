@@ -16,7 +16,7 @@
 //!   served from the server's host or from a host in `trusted_hosts`.
 //! - **Injection.** Pages cannot be embedded in frames, and they load only their own scripts and styles. Text from
 //!   clients and users is escaped in pages and in the terminal.
-//! - **Debug pages** contain no secrets. They are served only to trusted addresses or requests with a debug key.
+//! - **Debug pages** contain no secrets. They need an admin's API key, the debug key or the admin socket.
 
 use super::error::error_page;
 use super::origin::Origin;

@@ -1,43 +1,46 @@
-//! Access control for the pages under `/debug/`. As in Headscale, they are available from loopback and tailnet
-//! addresses, and to clients that present the debug key. The graphs contain no user data, so they are also available
-//! from private networks.
+//! Access control for the pages under `/debug/`. They show every tailnet's nodes, and any local account or node can
+//! connect from a loopback or tailnet address, so a request needs a cluster operator's API key or the debug key.
 
 use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::http::{StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use ipnet::IpNet;
+use quorumscale_admin::auth::{Authenticator, Permission, PresentedKey};
+use quorumscale_admin::error::ErrorKind;
+use quorumscale_api::presented;
+use quorumscale_cluster::Cluster;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use subtle::ConstantTimeEq;
 
-/// The networks that Tailscale uses by default.
-const TAILSCALE: [&str; 2] = ["100.64.0.0/10", "fd7a:115c:a1e0::/48"];
-
 /// Headers that proxies add to forwarded requests.
 const FORWARDED: [&str; 5] = ["x-forwarded-for", "x-forwarded-host", "x-real-ip", "forwarded", "via"];
 
-/// The URL path of the live graphs page.
-const GRAPHS: &str = "/debug/statsviz";
+const DENIED: &str = "debug access denied: send an admin's API key as a bearer token or as the user name, or request \
+     this page on the admin socket\n";
+const UNVERIFIED: &str = "this replica cannot verify API keys now: request this page on the admin socket\n";
 
-/// Specifies which clients, other than those on loopback addresses, may access the debug pages.
-#[derive(Clone, Debug, Default)]
+/// Specifies which clients may access the debug pages.
+#[derive(Clone)]
 pub struct DebugAccess {
+    authenticator: Authenticator,
     /// The address in the environment variable `TS_ALLOW_DEBUG_IP`.
-    pub address: Option<IpAddr>,
+    address: Option<IpAddr>,
     /// The file named by `TS_DEBUG_KEY_PATH`, which holds the key for `?debugkey=`. It is read on every request.
-    pub key_path: Option<PathBuf>,
-    /// The tailnet's own prefixes, if they are not Tailscale's.
-    pub networks: Vec<IpNet>,
+    key_path: Option<PathBuf>,
 }
 
 impl DebugAccess {
-    /// Reads the settings from environment variables.
-    pub fn of_this_process(networks: Vec<IpNet>) -> Self {
-        let address = std::env::var("TS_ALLOW_DEBUG_IP").ok().and_then(|text| text.parse().ok());
-        Self { address, key_path: std::env::var_os("TS_DEBUG_KEY_PATH").map(PathBuf::from), networks }
+    /// Accepts the API keys of the tailnet of `cluster`, and reads the other settings from environment variables.
+    pub fn of_this_process(cluster: Cluster) -> Self {
+        Self {
+            authenticator: Authenticator::new(cluster),
+            address: std::env::var("TS_ALLOW_DEBUG_IP").ok().and_then(|text| text.parse().ok()),
+            key_path: std::env::var_os("TS_DEBUG_KEY_PATH").map(PathBuf::from),
+        }
     }
 
     /// Wraps `pages` so that unauthorized requests are rejected.
@@ -45,21 +48,19 @@ impl DebugAccess {
         pages.layer(from_fn_with_state(Arc::new(self), check))
     }
 
-    fn allows(&self, request: &Request) -> bool {
-        if self.has_key(request.uri().query().unwrap_or_default()) {
-            return true;
+    async fn authorize(&self, request: &Parts) -> Result<(), StatusCode> {
+        let is_allowed_address = self.address.is_some() && self.address == direct_peer(request);
+        if is_allowed_address || self.has_key(request.uri.query().unwrap_or_default()) {
+            return Ok(());
         }
-        // Reject proxied requests, because the peer address belongs to the proxy and the real client could be anywhere.
-        if FORWARDED.iter().any(|header| request.headers().contains_key(*header)) {
-            return false;
+        let key = presented(&request.headers).and_then(|text| PresentedKey::parse(&text));
+        let key = key.ok_or(StatusCode::UNAUTHORIZED)?;
+        match self.authenticator.api_key(&key).await {
+            Ok((_, authority)) if Permission::Administer.extent(authority.role).is_some() => Ok(()),
+            Ok(_) => Err(StatusCode::FORBIDDEN),
+            Err(error) if matches!(error.kind(), ErrorKind::Unauthenticated) => Err(StatusCode::UNAUTHORIZED),
+            Err(_) => Err(StatusCode::SERVICE_UNAVAILABLE),
         }
-        let Some(ConnectInfo(peer)) = request.extensions().get::<ConnectInfo<SocketAddr>>() else { return false };
-        let ip = peer.ip().to_canonical();
-        let tailscale = TAILSCALE.iter().filter_map(|network| network.parse::<IpNet>().ok());
-        ip.is_loopback()
-            || self.address == Some(ip)
-            || tailscale.chain(self.networks.iter().copied()).any(|network| network.contains(&ip))
-            || request.uri().path().trim_end_matches('/') == GRAPHS && is_private(ip)
     }
 
     fn has_key(&self, query: &str) -> bool {
@@ -71,18 +72,23 @@ impl DebugAccess {
     }
 }
 
-/// Returns whether an address is private (RFC 1918 and RFC 4193).
-fn is_private(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => ip.is_private(),
-        IpAddr::V6(ip) => ip.is_unique_local(),
-    }
+/// Returns the client's address, unless the request came through a proxy, whose client could be anywhere.
+fn direct_peer(request: &Parts) -> Option<IpAddr> {
+    let is_forwarded = FORWARDED.iter().any(|header| request.headers.contains_key(*header));
+    let ConnectInfo(peer) = request.extensions.get::<ConnectInfo<SocketAddr>>().filter(|_| !is_forwarded)?;
+    Some(peer.ip().to_canonical())
 }
 
 async fn check(State(access): State<Arc<DebugAccess>>, request: Request, next: Next) -> Response {
-    match access.allows(&request) {
-        true => next.run(request).await,
-        false => (StatusCode::FORBIDDEN, "debug access denied\n").into_response(),
+    let (parts, body) = request.into_parts();
+    match access.authorize(&parts).await {
+        Ok(()) => next.run(Request::from_parts(parts, body)).await,
+        Err(status @ StatusCode::SERVICE_UNAVAILABLE) => (status, UNVERIFIED).into_response(),
+        // This port has no TLS, so a browser may only prompt for a key that doesn't cross the network.
+        Err(status @ StatusCode::UNAUTHORIZED) if direct_peer(&parts).is_some_and(|ip| ip.is_loopback()) => {
+            (status, [(header::WWW_AUTHENTICATE, "Basic realm=\"API key as the user name\"")], DENIED).into_response()
+        }
+        Err(status) => (status, DENIED).into_response(),
     }
 }
 
@@ -93,7 +99,19 @@ mod tests {
     use axum::routing::get;
     use tower::ServiceExt;
 
-    async fn status_for(access: &DebugAccess, from: &str, uri: &str, forwarded: bool) -> StatusCode {
+    fn access(address: Option<IpAddr>, key_path: Option<PathBuf>) -> DebugAccess {
+        let settings = quorumscale_state::Settings {
+            prefix_v4: "100.64.0.0/10".parse().ok(),
+            prefix_v6: None,
+            allocation: Default::default(),
+            base_domain: String::new(),
+            node_expiry: std::time::Duration::ZERO,
+            ephemeral_timeout: std::time::Duration::from_secs(120),
+        };
+        DebugAccess { authenticator: Authenticator::new(Cluster::in_memory(settings)), address, key_path }
+    }
+
+    async fn status_for(access: &DebugAccess, from: &str, uri: &str, forwarded: bool) -> u16 {
         let pages = access.clone().guard(Router::new().route("/debug/{*page}", get(async || "inside")));
         let mut request = Request::get(uri).body(Body::empty()).unwrap();
         let peer: IpAddr = from.parse().unwrap();
@@ -101,62 +119,33 @@ mod tests {
         if forwarded {
             request.headers_mut().insert("x-forwarded-for", "127.0.0.1".parse().unwrap());
         }
-        pages.oneshot(request).await.unwrap().status()
+        pages.oneshot(request).await.unwrap().status().as_u16()
     }
 
     #[tokio::test]
-    async fn pages_require_loopback_tailnet_or_key() {
+    async fn no_address_is_trusted_by_default() {
+        let access = access(None, None);
+        for from in ["127.0.0.1", "::1", "100.64.0.7", "fd7a:115c:a1e0::5", "10.0.0.1", "192.0.2.1"] {
+            for (page, forwarded) in [("overview", false), ("overview", true), ("statsviz", false)] {
+                assert_eq!(status_for(&access, from, &format!("/debug/{page}"), forwarded).await, 401, "{from}");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn environment_can_allow_an_address_or_a_key() {
         let dir = tempfile::tempdir().unwrap();
         let key = dir.path().join("key");
         std::fs::write(&key, "s3cret\n").unwrap();
-        let access = DebugAccess {
-            address: Some("192.0.2.9".parse().unwrap()),
-            key_path: Some(key),
-            networks: vec!["10.9.0.0/16".parse().unwrap()],
-        };
-        let page = "/debug/overview";
-        for allowed in [
-            "127.0.0.1",
-            "127.0.0.3",
-            "::1",
-            "::ffff:127.0.0.1",
-            "100.64.0.7",
-            "fd7a:115c:a1e0::5",
-            "192.0.2.9",
-            "10.9.1.1",
-        ] {
-            assert_eq!(status_for(&access, allowed, page, false).await, StatusCode::OK, "{allowed}");
-            assert_eq!(
-                status_for(&access, allowed, page, true).await,
-                StatusCode::FORBIDDEN,
-                "{allowed} through a proxy"
-            );
+        let (allowing, page) = (access("192.0.2.9".parse().ok(), Some(key)), "/debug/overview");
+        assert_eq!(status_for(&allowing, "192.0.2.9", page, false).await, 200);
+        assert_eq!(status_for(&allowing, "192.0.2.9", page, true).await, 401, "through a proxy");
+        for (query, status) in
+            [("debugkey=s3cret", 200), ("a=b&debugkey=s3cret", 200), ("debugkey=", 401), ("debugkey=s3cre", 401)]
+        {
+            assert_eq!(status_for(&allowing, "192.0.2.1", &format!("{page}?{query}"), true).await, status, "{query}");
         }
-        for denied in ["192.0.2.1", "10.0.0.1", "2001:db8::1"] {
-            assert_eq!(status_for(&access, denied, page, false).await, StatusCode::FORBIDDEN, "{denied}");
-            for (query, status) in [
-                ("debugkey=s3cret", StatusCode::OK),
-                ("a=b&debugkey=s3cret", StatusCode::OK),
-                ("debugkey=", StatusCode::FORBIDDEN),
-                ("debugkey=s3cre", StatusCode::FORBIDDEN),
-            ] {
-                assert_eq!(status_for(&access, denied, &format!("{page}?{query}"), true).await, status, "{query}");
-            }
-        }
-        let missing_key = DebugAccess { key_path: Some("/nonexistent".into()), ..DebugAccess::default() };
-        assert_eq!(
-            status_for(&missing_key, "192.0.2.1", "/debug/overview?debugkey=", false).await,
-            StatusCode::FORBIDDEN
-        );
-    }
-    #[tokio::test]
-    async fn graphs_allow_unproxied_private_networks() {
-        let access = DebugAccess::default();
-        for private in ["10.0.0.1", "172.16.3.4", "192.168.1.2", "fd00::1"] {
-            assert_eq!(status_for(&access, private, "/debug/statsviz/?now", false).await, StatusCode::OK, "{private}");
-            assert_eq!(status_for(&access, private, "/debug/statsviz", true).await, StatusCode::FORBIDDEN, "{private}");
-            assert_eq!(status_for(&access, private, "/debug/vars", false).await, StatusCode::FORBIDDEN, "{private}");
-        }
-        assert_eq!(status_for(&access, "192.0.2.1", "/debug/statsviz", false).await, StatusCode::FORBIDDEN);
+        let missing_key = access(None, Some("/nonexistent".into()));
+        assert_eq!(status_for(&missing_key, "192.0.2.1", "/debug/overview?debugkey=", false).await, 401);
     }
 }

@@ -121,7 +121,9 @@ async function poll() {
   const startedAt = Date.now();
   try {
     const query = location.search ? location.search + "&now" : "?now";
-    const response = await fetch(location.pathname + query, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT) });
+    // A relative URL would inherit an API key in the page's URL, which fetch rejects.
+    const url = location.origin + location.pathname + query;
+    const response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT) });
     if (!response.ok) throw new Error(await response.text());
     const now = await response.json();
     // The counters reset when the server restarts.
