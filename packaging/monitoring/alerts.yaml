@@ -111,7 +111,7 @@ groups:
           action: "\"cluster status\" shows the CA's error and how to fix it."
 
       - alert: QuorumscaleBackupOld
-        # These metrics exist only if scheduled backups are configured.
+        # These metrics exist unless scheduled backups are turned off.
         expr: >-
           time() - max(quorumscale_backup_last_timestamp_seconds{job="quorumscale"})
           > 2 * max(quorumscale_backup_interval_seconds{job="quorumscale"})

@@ -27,7 +27,8 @@ pub(super) fn of(config: &Config) -> quorumscale_cluster::Options {
         disk_reserve: section.disk_reserve,
         slow_sync: section.slow_sync,
         peer_handshakes: config.limits.peer_handshakes,
-        backup: section.backup.clone(),
+        // The default waits for the cluster's settings, which may turn backups off or have another key.
+        backup: section.backup.clone().filter(|schedule| !schedule.uses_cluster_secret()),
         autopilot: section.autopilot,
         election_timeout: section.election_timeout.clone(),
         fixed_election_timeout: section.timing.fixes_election_timeout(),

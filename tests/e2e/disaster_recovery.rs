@@ -145,7 +145,23 @@ async fn backup_settings_apply_without_restart() {
     let last = next_backup(&machines, 1, &Value::Null).await;
     assert!(last["path"].as_str().is_some_and(|path| path.starts_with(&directory)), "{last}");
     machines.ok(1, "settings unset cluster.backup.directory");
+    eventually("backups stay on the replica", JOIN_TIMEOUT, || machines.status(1)["backup"]["is_local_only"] == true)
+        .await;
+    machines.ok(1, "settings set cluster.backup.enabled false");
     eventually("backups are off", JOIN_TIMEOUT, || machines.status(1).get("backup") == Some(&Value::Null)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_server_saves_backups_without_configuration() {
+    let cluster = Cluster::start(1).await;
+    let last = || {
+        let status = cluster.status(1).filter(|status| status["archive"].is_object())?;
+        Some(status["backup"]["last"]["path"].as_str()?.to_owned())
+    };
+    let path = eventually_some("a backup and the archive are saved", TIMEOUT, last).await;
+    assert!(cluster.cli(1, "cluster status").contains("Backup key: not saved yet"));
+    let secret = cluster.replica_dir(1).join("secret");
+    cluster.cli(1, &format!("backup inspect {path} --key-file {}", secret.display()));
 }
 
 #[tokio::test(flavor = "multi_thread")]

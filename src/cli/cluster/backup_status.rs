@@ -21,6 +21,21 @@ pub(super) fn recovery(answer: &ClusterAnswer, program: &str) -> String {
     archive.chain(stranded).collect()
 }
 
+/// Returns the next step toward backups that survive the loss of all replicas.
+pub(super) fn advice(backup: &BackupStatus, program: &str) -> String {
+    if backup.uses_cluster_secret {
+        format!(
+            "Backup key: not saved yet. Create one with \"{program} generate secret\", keep it away from the replicas, \
+             and set cluster.backup.key\n"
+        )
+    } else if backup.is_local_only {
+        "Backups are only on the replicas. To save them elsewhere, set cluster.backup.s3.url or cluster.backup.directory\n"
+            .into()
+    } else {
+        String::new()
+    }
+}
+
 pub(super) fn last_backup(backup: &BackupStatus) -> String {
     let Some(last) = &backup.last else {
         return match backup.failures.is_empty() {

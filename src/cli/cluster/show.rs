@@ -32,6 +32,7 @@ pub(super) fn status(answer: &ClusterAnswer, style: TableStyle, program: &str) -
     }
     if let Some(backup) = &status.backup {
         text += &format!("\n{}\n", super::backup_status::last_backup(backup));
+        text += &super::backup_status::advice(backup, program);
     }
     text += &super::backup_status::recovery(answer, program);
     text += &super::client_access::summary(status, style.color, program);

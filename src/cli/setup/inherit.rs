@@ -14,8 +14,8 @@ use std::net::{IpAddr, TcpStream, UdpSocket};
 const APPROVAL: &str = "devices.approval";
 const BACKUP_KEY: &str = "cluster.backup.key";
 const BACKUP_ENABLED: &str = "cluster.backup.enabled";
-/// The settings that turn on scheduled backups.
-const BACKUP_SWITCHES: [&str; 3] = [BACKUP_ENABLED, "cluster.backup.directory", "cluster.backup.s3.url"];
+/// The settings that require a backup key.
+const BACKUP_DESTINATIONS: [&str; 2] = ["cluster.backup.directory", "cluster.backup.s3.url"];
 
 const NAME_CACHE: &str =
     " If that address is new, allow ten minutes: clients cache the name for that long, whatever its TTL.";
@@ -139,14 +139,14 @@ pub(super) fn adjust_settings(settings: &mut InitialSettings, opened: &OpenedBac
     }
     let is_off = state.setting_text(BACKUP_ENABLED).is_some_and(|value| value == "false");
     // The old replicas read the key from `cluster.backup.key_path`, which this machine doesn't have.
-    if !is_off && BACKUP_SWITCHES.into_iter().any(is_stored) && !is_stored(BACKUP_KEY) {
+    if !is_off && BACKUP_DESTINATIONS.into_iter().any(is_stored) && !is_stored(BACKUP_KEY) {
         if let EncryptionKey::Key(key) = &opened.key {
             settings.set(BACKUP_KEY, hex::encode(**key));
             notes.push("Scheduled backups continue with the key from --key-file, which is now cluster.backup.key.");
         } else {
-            BACKUP_SWITCHES.into_iter().filter(|key| is_stored(key)).for_each(|key| settings.unset(key));
+            BACKUP_DESTINATIONS.into_iter().filter(|key| is_stored(key)).for_each(|key| settings.unset(key));
             notes.push(
-                "Warning: scheduled backups are off, because their key file was on the old replicas. Set \
+                "Warning: backups stay on this server, because their key file was on the old replicas. Set \
                  cluster.backup.key and a destination with \"settings set\".",
             );
         }

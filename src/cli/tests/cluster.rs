@@ -94,11 +94,22 @@ fn status_shows_last_backup_age() {
         size: 4711,
         path: "/var/lib/quorumscale/backups/a.snapshot".into(),
     };
-    status.backup = Some(BackupStatus { interval_seconds: 86_400, last: Some(last), failures: Vec::new() });
+    let none = BackupStatus {
+        interval_seconds: 86_400,
+        last: None,
+        failures: Vec::new(),
+        uses_cluster_secret: false,
+        is_local_only: false,
+    };
+    status.backup = Some(BackupStatus { last: Some(last), ..none.clone() });
     let shown = |status: &ClusterStatus| call("cluster status").at(&serving(status)).out;
     let expected = "\nLast backup: 3h25m ago, on replica 2 in /var/lib/quorumscale/backups/a.snapshot\n";
     assert!(shown(&status).ends_with(expected), "{}", shown(&status));
-    status.backup = Some(BackupStatus { interval_seconds: 86_400, last: None, failures: Vec::new() });
+    status.backup = Some(BackupStatus { is_local_only: true, ..none.clone() });
+    assert!(shown(&status).contains("\nBackups are only on the replicas"));
+    status.backup = Some(BackupStatus { uses_cluster_secret: true, is_local_only: true, ..none.clone() });
+    assert!(shown(&status).contains("\nBackup key: not saved yet"));
+    status.backup = Some(none);
     assert!(shown(&status).ends_with("\nLast backup: none found on the replicas that respond\n"));
 }
 

@@ -7,7 +7,7 @@ use super::replay::{Records, Replay};
 use super::segment::Segment;
 use super::storage::{Storage, is_missing, is_outage};
 use crate::backup::keeper::on_disk;
-use crate::backup::{BackupError, BackupSchedule, EncryptionKey};
+use crate::backup::{BackupError, BackupSchedule, EncryptionKey, space};
 use futures::StreamExt;
 use quorumscale_state::Time;
 use std::collections::{BTreeMap, BTreeSet};
@@ -134,17 +134,36 @@ impl Chain {
         Ok(replay)
     }
 
-    /// Deletes this cluster's older chains that the schedule no longer covers.
-    pub async fn rotate(&self, storage: &Storage, schedule: &BackupSchedule) -> Result<(), BackupError> {
+    /// Deletes this cluster's older chains that the schedule no longer covers, or that exceed `allowance` bytes.
+    pub async fn rotate(
+        &self,
+        storage: &Storage,
+        schedule: &BackupSchedule,
+        allowance: u64,
+    ) -> Result<(), BackupError> {
         let mut chains = Self::list(storage).await?;
         chains.retain(|chain| chain.cluster == self.cluster);
         let window = schedule.interval.saturating_mul(schedule.keep.try_into().unwrap_or(u32::MAX));
-        for (rank, chain) in chains.iter().enumerate().skip(schedule.keep) {
+        let files = storage.sizes().await?;
+        let size = |chain: &Self| {
+            let (base, prefix) = (chain.base_name(), chain.segment_prefix());
+            files
+                .iter()
+                .filter(|(name, _)| *name == base || name.starts_with(&prefix))
+                .map(|(_, size)| size)
+                .sum::<u64>()
+        };
+        let fitting = space::fitting(chains.iter().map(size), allowance);
+        for (rank, chain) in chains.iter().enumerate().skip(schedule.keep.min(fitting)) {
             // In a shared directory, other replicas are writing too, so only its own successor ends a chain.
             let is_successor = |newer: &&Self| matches!(storage, Storage::Bucket(..)) || newer.replica == chain.replica;
             let ended = chains[..rank].iter().rfind(is_successor).map(|newer| newer.start.time);
             let is_old = ended.is_some_and(|ended| self.start.time.since(ended) > window);
-            if chain != self && (is_old || rank / CHAINS_PER_BACKUP >= schedule.keep) {
+            // Another replica's latest chain may still be growing.
+            let is_excess = rank >= fitting && ended.is_some();
+            if chain != self
+                && (is_old && rank >= schedule.keep || is_excess || rank / CHAINS_PER_BACKUP >= schedule.keep)
+            {
                 // The base goes last, so that an interrupted deletion is repeated.
                 for name in storage.list(&chain.segment_prefix()).await?.into_iter().chain([chain.base_name()]) {
                     storage.delete(&name).await?;

@@ -77,7 +77,7 @@ pub async fn flush(cluster: &Cluster) {
 pub fn status(cluster: &Cluster) -> BoxFuture<'_, Option<ArchiveStatus>> {
     Box::pin(async {
         cluster.replica.backups.report()?;
-        let responses = cluster.replica.prober.probe_all().await;
+        let responses = crate::backup::preferred(&cluster.replica.prober.probe_all().await);
         let reports =
             responses.iter().filter_map(|(id, it)| Some((id, it.as_ref().ok()?.backups.as_ref()?.archive.as_ref()?)));
         let (replica, archive) = reports.max_by_key(|(_, archive)| archive.recoverable_ms)?;

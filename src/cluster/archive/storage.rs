@@ -1,7 +1,7 @@
 //! Reads and writes whole files in a directory or under a prefix in a bucket.
 
-use crate::backup::BackupError;
 use crate::backup::keeper::{on_disk, prepare};
+use crate::backup::{BackupError, space};
 use bytes::Bytes;
 use quorumscale_s3::{S3Client, S3Target, S3Url};
 use std::io::Write;
@@ -55,6 +55,19 @@ impl Storage {
         };
         names.retain(|name| name.starts_with(start));
         Ok(names)
+    }
+
+    /// Returns the size in bytes to which the files must shrink: see [`space::allowance`].
+    pub(super) async fn allowance(&self, data_dir: &Path) -> Result<u64, BackupError> {
+        let Self::Directory(path) = self else { return Ok(u64::MAX) };
+        let data_dir = data_dir.to_owned();
+        access(path, move |path| space::allowance(path, &data_dir)).await
+    }
+
+    /// Returns the name and size of each file on a disk. A bucket's size is not limited.
+    pub(super) async fn sizes(&self) -> Result<Vec<(String, u64)>, BackupError> {
+        let Self::Directory(path) = self else { return Ok(Vec::new()) };
+        access(path, space::sizes).await
     }
 
     pub(super) async fn read(&self, name: &str) -> Result<Vec<u8>, BackupError> {

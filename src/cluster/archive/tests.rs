@@ -6,18 +6,23 @@ use std::time::Duration;
 
 /// Stores a chain for each replica and hour, rotates with a window of two hours, and returns the remaining hours.
 async fn after_rotation(chains: &[(u64, i64)]) -> Vec<i64> {
+    after_rotation_within(chains, u64::MAX).await
+}
+
+/// Each chain occupies 8 KiB.
+async fn after_rotation_within(chains: &[(u64, i64)], allowance: u64) -> Vec<i64> {
     const HOUR: i64 = 3_600_000;
     let directory = tempfile::tempdir().unwrap();
     let storage = Storage::Directory(directory.path().into()).changes();
     for (index, &(replica, hour)) in (1..).zip(chains) {
         let chain = Chain { cluster: "a".into(), replica, start: Position { index, time: Time(hour * HOUR) } };
         for name in [chain.base_name(), chain.segment_name(1, chain.start)] {
-            storage.write(&name, Default::default(), 0).await.unwrap();
+            storage.write(&name, "content".into(), 0).await.unwrap();
         }
     }
     let key = KeySource::File("unused".into());
     let schedule = BackupSchedule { interval: Duration::from_secs(3600), keep: 2, key, directory: None, s3: None };
-    Chain::list(&storage).await.unwrap()[0].rotate(&storage, &schedule).await.unwrap();
+    Chain::list(&storage).await.unwrap()[0].rotate(&storage, &schedule, allowance).await.unwrap();
     let left = Chain::list(&storage).await.unwrap();
     assert_eq!(storage.list("segment").await.unwrap().len(), left.len());
     left.iter().map(|chain| chain.start.time.0 / HOUR).collect()
@@ -29,6 +34,12 @@ async fn retention_covers_the_window_and_is_bounded() {
     assert_eq!(after_rotation(&[(2, 1), (1, 2), (1, 3), (1, 9), (1, 10)]).await, [10, 9, 3, 1]);
     assert_eq!(after_rotation(&[(1, 1), (1, 2), (1, 9000)]).await, [9000, 2]);
     assert_eq!(after_rotation(&[(1, 1); 25]).await.len(), 20);
+}
+
+#[tokio::test]
+async fn small_disk_keeps_the_newest_chains() {
+    assert_eq!(after_rotation_within(&[(1, 8), (1, 9), (1, 10)], 20 << 10).await, [10, 9]);
+    assert_eq!(after_rotation_within(&[(2, 7), (1, 8), (1, 9), (1, 10)], 0).await, [10, 7]);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::Concern;
 use crate::backup::envelope::EncryptingWriter;
 use crate::backup::keeper::explain;
 use crate::backup::names::CLUSTER_DIGITS;
-use crate::backup::{BackupError, BackupSchedule, BackupSource, EncryptionKey, ScheduledBackups, archive};
+use crate::backup::{BackupError, BackupSchedule, BackupSource, EncryptionKey, ScheduledBackups, archive, space};
 use crate::blocking::blocking;
 use crate::peer_monitor::Quorum;
 use crate::raft::node::RaftNode;
@@ -30,7 +30,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 const MAX_PENDING: usize = 16 << 20;
 /// These limits bound the time of a restore, and the size of a chain.
 const MAX_SEGMENTS: u64 = 2000;
-const MAX_CHAIN_BYTES: usize = 256 << 20;
+const MAX_CHAIN_BYTES: u64 = 256 << 20;
+/// The first base waits this long, so that it doesn't compete with the start and the clients that reconnect.
+const START_DELAY: Duration = Duration::from_secs(5);
 /// The range for the time between verifications, which is otherwise a 24th of the backup interval.
 const VERIFY_INTERVAL: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(3600));
 
@@ -79,6 +81,7 @@ impl Archiver {
     }
 
     pub async fn run(self) {
+        sleep(START_DELAY).await;
         let (mut schedules, mut switch) = (self.backups.watch_schedule(), self.backups.archive.is_enabled.subscribe());
         loop {
             let is_enabled = *switch.borrow_and_update();
@@ -161,6 +164,11 @@ impl Writer<'_> {
         self.storage.changes().write(name, content, 2 * self.archiver.source.options().disk_reserve).await
     }
 
+    /// Returns the size in bytes that the archive may have. An error shows again when the next file is stored.
+    async fn allowance(&self) -> u64 {
+        self.storage.changes().allowance(&self.archiver.source.options().data_dir).await.unwrap_or(u64::MAX)
+    }
+
     /// Writes one chain, and returns when the next one should start.
     async fn write_chain(&self) -> Result<(), BackupError> {
         let (key, started) = (self.schedule.key.load()?, self.archiver.source.now());
@@ -220,6 +228,8 @@ impl Writer<'_> {
         let (mut stopping, mut is_last) = (self.archiver.backups.archive.is_stopping.subscribe(), false);
         // Only a chain's base records the release that can read it.
         let format = node.feed().view().command_format();
+        // Only whole chains are deleted, so several must fit.
+        let max_bytes = MAX_CHAIN_BYTES.min(self.allowance().await / 4);
         while !is_last
             && node.feed().view().command_format() == format
             && self.is_responsible()
@@ -250,8 +260,8 @@ impl Writer<'_> {
             }
             tip.send_replace((number, hash));
             self.reached(if is_current { now } else { latest });
-            bytes += content.len();
-            if number == MAX_SEGMENTS || bytes >= MAX_CHAIN_BYTES || started.elapsed() >= self.schedule.interval {
+            bytes += (content.len() as u64).next_multiple_of(space::BLOCK);
+            if number == MAX_SEGMENTS || bytes >= max_bytes || started.elapsed() >= self.schedule.interval {
                 break;
             }
         }
@@ -271,7 +281,7 @@ impl Writer<'_> {
                         it.report.verified_ms = self.archiver.source.now().0;
                         it.damage.take_if(|_| started.elapsed() >= interval);
                     });
-                    (chain.rotate(&storage, self.schedule).await.err(), interval)
+                    (chain.rotate(&storage, self.schedule, self.allowance().await).await.err(), interval)
                 }
                 Ok(_) => break format!("{} restores to the wrong state hash", chain.base_name()),
                 Err(ReplayError::Backup(error)) if is_outage(&error) => (Some(error), VERIFY_INTERVAL.0),

@@ -2,7 +2,7 @@
 
 use super::file::inspect;
 use super::names::BackupNames;
-use super::{BackupError, Contents, EncryptionKey};
+use super::{BackupError, Contents, EncryptionKey, space};
 use quorumscale_state::Time;
 use std::collections::BTreeMap;
 use std::fs;
@@ -95,14 +95,19 @@ impl BackupDirectory {
         Ok(())
     }
 
-    /// Deletes all backups except the newest `keep`.
-    pub fn rotate(&self, keep: usize) -> io::Result<()> {
-        let names = self.names()?;
-        for name in &names[..names.len().saturating_sub(keep)] {
+    /// Deletes all backups except the newest `keep`, and those that exceed `allowance` bytes. The newest one stays.
+    pub fn rotate(&self, keep: usize, allowance: u64) -> io::Result<()> {
+        let (names, sizes) = (self.names()?, BTreeMap::from_iter(space::sizes(&self.path)?));
+        let fitting = space::fitting(names.iter().rev().map(|name| sizes.get(name).copied().unwrap_or(0)), allowance);
+        let reason = match fitting < keep.min(names.len()) {
+            true => "the disk of data_dir has too little free space".into(),
+            false => format!("cluster.backup.keep is {keep}"),
+        };
+        for name in &names[..names.len().saturating_sub(keep.min(fitting))] {
             match fs::remove_file(self.path.join(name)) {
                 // Another replica that shares the directory may have deleted the file.
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => tracing::info!("deleted the backup {name}: cluster.backup.keep is {keep}"),
+                _ => tracing::info!("deleted the backup {name}: {reason}"),
             }
         }
         Ok(())
@@ -162,10 +167,12 @@ mod tests {
         fs::remove_file(own.file(later(3))).unwrap();
         assert_eq!(own.newest(&key(1)).unwrap().unwrap().path, own.file(later(2)));
 
-        own.rotate(2).unwrap();
+        own.rotate(2, u64::MAX).unwrap();
         let left = |directory: &BackupDirectory| directory.names().unwrap().len();
         assert_eq!((left(&own), left(&other), manual.exists()), (2, 1, true));
         assert!(own.file(later(5)).exists() && own.file(later(4)).exists());
+        own.rotate(2, 1).unwrap();
+        assert!(left(&own) == 1 && own.file(later(5)).exists(), "a small disk keeps only the newest backup");
 
         let unfinished = |age: Duration| {
             let name = own.file(later(6)).file_name().unwrap().to_string_lossy().into_owned();

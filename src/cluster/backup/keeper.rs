@@ -4,7 +4,7 @@ use super::bucket::BackupBucket;
 use super::directory::{BackupDirectory, SavedBackup};
 use super::names::BackupNames;
 use super::serve::BackupSource;
-use super::{BackupError, BackupSchedule, BackupWriter, EncryptionKey, archive};
+use super::{BackupError, BackupSchedule, BackupWriter, EncryptionKey, archive, space};
 use crate::blocking::blocking;
 use crate::health::disk_space::{free, size};
 use quorumscale_state::Time;
@@ -130,8 +130,10 @@ impl Keeper {
         let saved = self.write(&path, &self.names.at(now), self.schedule.key.load()?).await?;
         log(&saved);
         let (directory, keep) = (BackupDirectory::new(path.clone(), self.names.clone()), self.schedule.keep);
+        let data_dir = self.source.options().data_dir.clone();
         on_disk(&path, move |path| {
-            let rotated = directory.remove_unfinished().and_then(|()| directory.rotate(keep));
+            let allowance = directory.remove_unfinished().and_then(|()| space::allowance(path, &data_dir));
+            let rotated = allowance.and_then(|allowance| directory.rotate(keep, allowance));
             rotated.map_err(|source| BackupError::Rotation { path: path.to_owned(), source })
         })
         .await
@@ -176,6 +178,10 @@ impl Destination {
     }
 
     fn attempted(&mut self, result: Result<(), BackupError>, now: Time) {
+        // A lost quorum has its own report, and the leader requests the backup again.
+        if matches!(result, Err(BackupError::Unavailable(_))) {
+            return;
+        }
         self.failure = result.err().map(|error| (now, explain(&error)));
     }
 

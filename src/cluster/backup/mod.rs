@@ -24,6 +24,7 @@ mod s3_tests;
 mod save;
 mod schedule;
 mod serve;
+pub(crate) mod space;
 #[cfg(test)]
 mod tests;
 
@@ -35,7 +36,7 @@ pub use report::{BackupFailure, BackupStatus, LastBackup};
 pub use restore::{Backup, Restore, RestoreTarget};
 pub(super) use save::ScheduledBackups;
 pub use schedule::{BackupSchedule, KeySource};
-pub(super) use schedule::{BackupScheduler, status};
+pub(super) use schedule::{BackupScheduler, preferred, status};
 pub(super) use serve::BackupSource;
 
 use serde::{Deserialize, Serialize};

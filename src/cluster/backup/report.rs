@@ -11,6 +11,12 @@ pub struct BackupStatus {
     /// The replicas whose last attempt to save a backup failed, or that cannot read the destination.
     #[serde(default)]
     pub failures: Vec<BackupFailure>,
+    /// Whether backups are encrypted with the cluster secret, because `cluster.backup.key` is not set yet.
+    #[serde(default)]
+    pub uses_cluster_secret: bool,
+    /// Whether backups are saved only in the replicas' data directories.
+    #[serde(default)]
+    pub is_local_only: bool,
 }
 
 /// A failed attempt to save a scheduled backup.

@@ -72,18 +72,21 @@ impl ScheduledBackups {
 
     /// Returns this replica's report for the others, if it saves scheduled backups.
     pub fn report(&self) -> Option<wire::Backups> {
-        let (interval, has_bucket) = self.schedule.borrow().as_ref().map(|it| (it.interval, it.s3.is_some()))?;
+        let schedule = self.schedule.borrow().clone()?;
+        let (has_bucket, data_dir) = (schedule.s3.is_some(), &self.source.options().data_dir);
         // Read first: once the request is cleared, the findings include its result.
         let requested = self.requested.load(Ordering::Acquire);
         let findings = self.findings().clone();
         let busy = requested || findings.is_none();
         let Findings { last, problem } = findings.unwrap_or_default();
         Some(wire::Backups {
-            interval_ms: u64::try_from(interval.as_millis()).unwrap_or(u64::MAX),
+            interval_ms: u64::try_from(schedule.interval.as_millis()).unwrap_or(u64::MAX),
             last: last.as_ref().map(Into::into),
             busy,
             problem: problem.or_else(|| self.archive.problem()).unwrap_or_default(),
             archive: self.archive.report(has_bucket),
+            uses_cluster_secret: schedule.uses_cluster_secret(),
+            is_local_only: !has_bucket && schedule.directory.is_some_and(|path| path.starts_with(data_dir)),
         })
     }
 

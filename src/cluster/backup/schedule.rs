@@ -140,6 +140,7 @@ impl Planner {
 
     /// Returns the replica that should save a backup now, if one is due.
     fn next(&mut self, responses: &ProbeResults, now: Instant, time: Time) -> Option<ReplicaId> {
+        let responses = &preferred(responses);
         self.note(responses, now);
         let eligible: Vec<(ReplicaId, &wire::StatusResponse, &wire::Backups)> = responses
             .iter()
@@ -205,12 +206,25 @@ impl Planner {
     }
 }
 
+/// Omits the backups of replicas that only have the defaults, if another replica's file has a key or a destination.
+/// Otherwise, a local backup would take the place of the one that an admin relies on.
+pub fn preferred(responses: &ProbeResults) -> ProbeResults {
+    let rank = |backups: &wire::Backups| (!backups.is_local_only, !backups.uses_cluster_secret);
+    let best = responses.values().flatten().filter_map(|response| response.backups.as_ref()).map(rank).max();
+    let mut responses = responses.clone();
+    for response in responses.values_mut().flatten() {
+        response.backups.take_if(|backups| Some(rank(backups)) != best);
+    }
+    responses
+}
+
 fn last(backups: &wire::Backups) -> Option<Time> {
     backups.last.as_ref().map(|last| Time(last.time_ms))
 }
 
 /// Returns the backup status for `cluster status`, or `None` if no responding replica has backups configured.
 pub fn status(responses: &ProbeResults, now: Time) -> Option<BackupStatus> {
+    let responses = &preferred(responses);
     let failures = responses
         .iter()
         .filter_map(|(id, response)| Some((id.0, &response.as_ref().ok()?.backups.as_ref()?.problem)))
@@ -229,7 +243,9 @@ pub fn status(responses: &ProbeResults, now: Time) -> Option<BackupStatus> {
         size: last.size,
         path: last.path.clone(),
     });
-    Some(BackupStatus { interval_seconds: interval.as_secs(), last: newest, failures })
+    let (_, &wire::Backups { uses_cluster_secret, is_local_only, .. }) = responses().next()?;
+    let interval_seconds = interval.as_secs();
+    Some(BackupStatus { interval_seconds, last: newest, failures, uses_cluster_secret, is_local_only })
 }
 
 impl BackupStatus {
@@ -293,6 +309,17 @@ mod tests {
         assert_eq!(next(&alone, NOW), Some(1));
         alone.insert(ReplicaId(1), response(None));
         assert_eq!(next(&alone, NOW), None, "no replica is configured for backups");
+    }
+
+    #[test]
+    fn default_backups_do_not_replace_configured_ones() {
+        let default = wire::Backups { uses_cluster_secret: true, is_local_only: true, ..backups(Some(NOW)) };
+        let mut responses: ProbeResults = (1..=3).map(|id| (ReplicaId(id), response(Some(default.clone())))).collect();
+        assert!(next(&responses, NOW).is_none() && status(&responses, NOW).unwrap().is_local_only);
+        responses.insert(ReplicaId(3), response(Some(backups(Some(NOW - HOUR)))));
+        assert_eq!(next(&responses, NOW), Some(3));
+        let shown = status(&responses, NOW).unwrap();
+        assert_eq!((shown.last.unwrap().replica, shown.is_local_only), (3, false));
     }
 
     #[test]

@@ -18,18 +18,28 @@ pub struct BackupSchedule {
     pub s3: Option<S3Target>,
 }
 
+impl BackupSchedule {
+    /// Returns true if no admin has chosen a key.
+    pub fn uses_cluster_secret(&self) -> bool {
+        matches!(self.key, KeySource::ClusterSecret(_))
+    }
+}
+
 /// The source of the key that encrypts scheduled backups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeySource {
     /// A file, which is read each time the key is needed.
     File(PathBuf),
     Value(EncryptionKey),
+    /// The file with the cluster secret, until an admin has saved a key. That secret already decrypts the data
+    /// directory, so backups in that directory reveal nothing more, and no other key has to survive next to them.
+    ClusterSecret(PathBuf),
 }
 
 impl KeySource {
     pub fn load(&self) -> Result<EncryptionKey, BackupError> {
         match self {
-            Self::File(path) => EncryptionKey::from_file(path),
+            Self::File(path) | Self::ClusterSecret(path) => EncryptionKey::from_file(path),
             Self::Value(key) => Ok(key.clone()),
         }
     }

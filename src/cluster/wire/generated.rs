@@ -21,6 +21,12 @@ pub struct Backups {
     /// The continuous archive that the replica writes to its bucket, or to its directory if no bucket is configured.
     #[prost(message, optional, tag = "5")]
     pub archive: ::core::option::Option<backups::Archive>,
+    /// True if the backups are encrypted with the cluster secret, because no key is configured.
+    #[prost(bool, tag = "6")]
+    pub uses_cluster_secret: bool,
+    /// True if the only destination is in the replica's data directory.
+    #[prost(bool, tag = "7")]
+    pub is_local_only: bool,
 }
 /// Nested message and enum types in `Backups`.
 pub mod backups {

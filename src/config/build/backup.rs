@@ -8,12 +8,9 @@ use quorumscale_util::sensitive::Sensitive;
 use std::path::Path;
 use std::str::FromStr;
 
-const ENABLED: &str = "cluster.backup.enabled";
 const DIRECTORY: &str = "cluster.backup.directory";
 const KEY: &str = "cluster.backup.key";
 const KEY_PATH: &str = "cluster.backup.key_path";
-const INTERVAL: &str = "cluster.backup.interval";
-const KEEP: &str = "cluster.backup.keep";
 const URL: &str = "cluster.backup.s3.url";
 const ENDPOINT: &str = "cluster.backup.s3.endpoint";
 const REGION: &str = "cluster.backup.s3.region";
@@ -23,27 +20,15 @@ const ACCESS_KEY_ID: &str = "cluster.backup.s3.access_key_id";
 const SECRET_ACCESS_KEY: &str = "cluster.backup.s3.secret_access_key";
 
 /// Returns `None` if scheduled backups are off. The other keys are validated even then.
-pub(super) fn backup(reader: &mut Reader, data_dir: &Path) -> Option<BackupSchedule> {
+pub(super) fn backup(reader: &mut Reader, data_dir: &Path, secret_path: &Path) -> Option<BackupSchedule> {
     let (directory, s3, key) = (reader.path(DIRECTORY), s3(reader), key(reader));
     let (interval, keep) = (reader.get(key::CLUSTER_BACKUP_INTERVAL), reader.number(key::CLUSTER_BACKUP_KEEP));
-    let enabled = reader.boolean(ENABLED);
-    if enabled == Some(false) {
+    if !reader.get(key::CLUSTER_BACKUP_ENABLED) {
         return None;
     }
-    if enabled.is_none() && directory.is_none() && s3.is_none() {
-        if key.is_some() || reader.is_set(INTERVAL) || reader.is_set(KEEP) {
-            reader.warn(format!(
-                "cluster.backup has no effect: {DIRECTORY} is not set, and neither is {URL} or {ENABLED}"
-            ));
-        }
-        return None;
-    }
-    if key.is_none() && reader.non_empty(KEY).is_none() {
-        let cause = match (&directory, &s3) {
-            (Some(_), _) => DIRECTORY,
-            (None, Some(_)) => URL,
-            (None, None) => ENABLED,
-        };
+    // Backups elsewhere are meant to outlive the replicas and their secret, so they need a key that an admin has.
+    let destination = directory.as_ref().map(|_| DIRECTORY).or(s3.as_ref().map(|_| URL));
+    if let Some(cause) = destination.filter(|_| key.is_none() && reader.non_empty(KEY).is_none()) {
         let reason = format!(
             "must be set when {cause} is set, unless the file sets {KEY_PATH}. Create a key with \"generate \
              secret\", and store a copy separately from the replicas and their backups"
@@ -59,7 +44,8 @@ pub(super) fn backup(reader: &mut Reader, data_dir: &Path) -> Option<BackupSched
         ));
     }
     let directory = directory.or_else(|| s3.is_none().then(|| data_dir.join("backups")));
-    Some(BackupSchedule { interval, keep, key: key?, directory, s3 })
+    let key = key.or_else(|| destination.is_none().then(|| KeySource::ClusterSecret(secret_path.to_owned())))?;
+    Some(BackupSchedule { interval, keep, key, directory, s3 })
 }
 
 fn key(reader: &mut Reader) -> Option<KeySource> {
@@ -165,7 +151,6 @@ mod tests {
     fn invalid_settings_do_not_leak_secrets() {
         let cases = [
             (format!("s3: {{{S3}}}"), "cluster.backup.key: must be set when cluster.backup.s3.url is"),
-            ("enabled: true".into(), "cluster.backup.key: must be set when cluster.backup.enabled is"),
             ("key: hunter2".into(), "cluster.backup.key: must be 64 hexadecimal digits"),
             ("key_path: /k, s3: {url: 's3://backups'}".into(), "cluster.backup.s3.secret_access_key: must be set"),
             (format!("key_path: /k, s3: {{{S3}, use_role: true}}"), "cannot be combined with cluster.backup.s3.use"),

@@ -43,10 +43,11 @@ pub(super) fn cluster(
         Some(ip) if client_access.virtual_ip == Some(ip) => advertise_addr.parse().ok().map(|own: SocketAddr| own.ip()),
         in_url => in_url.or(clients_dial.filter(|ip| !ip.is_unspecified())),
     };
+    let secret_path = reader.path("cluster.secret_path").unwrap_or_else(|| data_dir.join("secret"));
     ClusterConfig {
         id,
         listen_addr,
-        secret_path: reader.path("cluster.secret_path").unwrap_or_else(|| data_dir.join("secret")),
+        secret_path: secret_path.clone(),
         previous_secret_path: reader.path("cluster.previous_secret_path"),
         client_addresses: client_addresses(reader, own_address, peers.len() > 1 || stateful_set.is_some()),
         advertise_addr,
@@ -64,7 +65,7 @@ pub(super) fn cluster(
             dead_server_last_contact_threshold: reader.get(key::CLUSTER_AUTOPILOT_DEAD_SERVER_LAST_CONTACT_THRESHOLD),
             min_quorum: reader.number(key::CLUSTER_AUTOPILOT_MIN_QUORUM),
         },
-        backup: super::backup::backup(reader, data_dir),
+        backup: super::backup::backup(reader, data_dir, &secret_path),
         keep_log: reader.get(key::CLUSTER_KEEP_LOG),
         scrub_interval: reader.get(key::CLUSTER_SCRUB_INTERVAL),
         disk_reserve: bytes(reader, "cluster.disk_reserve"),

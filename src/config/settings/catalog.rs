@@ -435,7 +435,7 @@ declare! {
             range(1, 1_000_000), label("Relayed traffic (Mbit/s)");
     }
     "Backups" for Admin, manual("guides/backups") {
-        CLUSTER_BACKUP_ENABLED: Boolean = "cluster.backup.enabled", Derived("true if a directory or bucket is set"),
+        CLUSTER_BACKUP_ENABLED: Boolean = "cluster.backup.enabled", Value("true"),
             "Saves backups on a schedule. Without a directory or bucket, they go to the backups directory in \
              data_dir.",
             label("Scheduled backups"), help("Saves and verifies an encrypted backup at each interval."),
@@ -447,7 +447,7 @@ declare! {
             help("Without this or a bucket, the data directory is used."), manual("guides/backups#to-a-directory");
         CLUSTER_BACKUP_KEY: Secret = "cluster.backup.key", Unset,
             "The key that encrypts backups, from \"quorumscale generate secret\". Keep a copy elsewhere: a restore \
-             needs it.",
+             needs it. Until it is set, backups stay in data_dir, and the cluster secret is their key.",
             replaces("cluster.backup.key_path"), example("64 hex digits"), label("Backup key"),
             help("Encrypts the backups. A restore needs your copy."), manual("guides/backups#create-a-key");
         // Every backup is a full copy of the cluster's state.

@@ -122,9 +122,12 @@ fn backups_default_to_daily() {
     assert!(default.directory.is_some_and(|path| path.ends_with("b") && path.is_absolute()));
     let own = backup("directory: /b, key_path: /k, interval: 90m, keep: 100").unwrap();
     assert_eq!((own.interval, own.keep), (Duration::from_secs(5400), 100));
-    assert_eq!(backup("interval: 1h"), None);
+    let Config { data_dir, cluster, .. } = loaded("");
+    let unconfigured = cluster.backup.unwrap();
+    assert_eq!(unconfigured.directory, Some(data_dir.join("backups")));
+    assert_eq!(unconfigured.key, quorumscale_cluster_types::backup::KeySource::ClusterSecret(cluster.secret_path));
+    assert_eq!(backup("enabled: false"), None);
     let warned = |text: &str| warnings(&format!("cluster: {{backup: {{{text}}}}}")).join("\n");
-    assert!(warned("interval: 1h").contains("cluster.backup.directory is not set"));
     assert!(warned("directory: /b, key_path: /no/such/key").contains("does not exist, so backups cannot be saved"));
 }
 

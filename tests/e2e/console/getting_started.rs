@@ -31,7 +31,7 @@ async fn new_user_follows_the_guide() {
         browser.fill(field, "a long enough phrase").await;
     }
     browser.press("Save").await;
-    shows("1 of 5 steps done").await;
+    shows("1 of 6 steps done").await;
 
     select(&browser, "Add a machine").await;
     shows(&format!("sudo tailscale up --login-server {}", cluster.url(1))).await;
@@ -71,12 +71,12 @@ async fn new_user_follows_the_guide() {
     shows("quorumscale join qsjoin-").await;
     browser.press("Done").await;
     select(&browser, "Overview").await;
-    shows("3 of 5 steps done").await;
-    select(&browser, "Turn on backups").await;
+    shows("3 of 6 steps done").await;
+    select(&browser, "Save the key").await;
     select(&browser, "Download backup.key").await;
     browser.click("#field-saved").await;
-    select(&browser, "Turn on backups").await;
-    shows("Scheduled backups are on").await;
+    select(&browser, "Use this key").await;
+    shows("Backups now use your key").await;
     options_change_the_command(&browser).await;
 }
 

@@ -18,7 +18,7 @@ async fn checklist_leads_to_a_restorable_backup() {
     let mut cluster = Cluster::start(1).await;
     cluster.create_user(1, "alice");
     let browser = signed_in(&cluster, 1, "admin").await;
-    browser.shows("0 of 5 steps done", PAGE_TIMEOUT).await;
+    browser.shows("0 of 6 steps done", PAGE_TIMEOUT).await;
     capture(&browser, "checklist").await;
     for (step, title) in [(2, "Add a machine"), (3, "Access policy"), (4, "Cluster")] {
         browser.click(&format!(".checklist li:nth-child({step}) a")).await;
@@ -26,19 +26,19 @@ async fn checklist_leads_to_a_restorable_backup() {
         open_page(&browser, "#/").await;
     }
 
-    browser.click(BACKUP_SWITCH).await;
+    browser.click(".checklist li:nth-child(5) button").await;
     browser.press("Download backup.key").await;
     let key = cluster.file("backup.key", &String::from_utf8(browser.downloaded(".key").await).expect("text"));
     // Canceling changes nothing, and the next attempt uses the key that was downloaded.
     browser.press("Cancel").await;
     assert!(!cluster.cli(1, "audit list").contains("cluster.backup"));
-    browser.press("Turn on backups").await;
+    browser.click(".checklist li:nth-child(5) button").await;
     browser.shows("Save your backup key", PAGE_TIMEOUT).await;
     assert_eq!(browser.run("return document.querySelector('dialog form').checkValidity()").await, false);
     browser.click("#field-saved").await;
     capture(&browser, "backup-key").await;
-    browser.press("Turn on backups").await;
-    has(&browser, ".checklist .done", "Backups").await;
+    browser.press("Use this key").await;
+    has(&browser, ".checklist .done", "Backup key").await;
 
     browser.press("Dismiss the checklist").await;
     browser.hides("steps done", PAGE_TIMEOUT).await;
@@ -93,9 +93,10 @@ async fn pages_follow_the_cluster() {
     cluster.set_policy(1, r#"{"acls": []}"#);
     has(&browser, ".overview-events", "policy").await;
     cluster.cli(1, "settings set cluster.load_balancer true");
-    browser.shows("3 of 5 steps done", SLOW).await;
-    cluster.cli(1, &format!("settings set cluster.backup.enabled true cluster.backup.key {}", "ab".repeat(32)));
-    browser.hides("Set up your cluster", SLOW).await;
+    browser.shows("3 of 6 steps done", SLOW).await;
+    let (key, directory) = ("ab".repeat(32), cluster.dir().join("elsewhere"));
+    cluster.cli(1, &format!("settings set cluster.backup.directory {} cluster.backup.key {key}", directory.display()));
+    browser.shows("5 of 6 steps done", SLOW).await;
     risks_are_shown(&browser).await;
 
     // Afterward, only replica 2 remembers the traffic through replica 3.

@@ -175,16 +175,16 @@ impl Page {
     async fn backups(&self) {
         let Self { browser, cluster } = self;
         browser.press("Backups").await;
-        self.fill("cluster.backup.enabled", "true").await;
+        self.fill("cluster.backup.directory", &cluster.dir().join("elsewhere").display().to_string()).await;
         self.fill("cluster.backup.interval", "6").await;
         browser.fill("[aria-label='Backup interval: unit']", "h").await;
         self.submit().await;
         browser.click("#field-saved").await;
-        browser.press("Turn on backups").await;
+        browser.press("Use this key").await;
         browser.shows("Copy or download this key first", PAGE_TIMEOUT).await;
         browser.press("Download backup.key").await;
         cluster.cli(1, &format!("settings set cluster.backup.key {}", "ab".repeat(32)));
-        browser.press("Turn on backups").await;
+        browser.press("Use this key").await;
         browser.shows("A backup key was set while this dialog was open", PAGE_TIMEOUT).await;
         browser.press("Cancel").await;
         self.save().await;

@@ -38,6 +38,9 @@ cluster:
       {{- end }}
       {{- end }}
     {{- end }}
+  {{- else }}
+  backup:
+    enabled: false
   {{- end }}
 derp:
   server:

@@ -191,7 +191,13 @@ fn backup_failure_lasts_until_a_newer_backup() {
         let time = Time(saved * 1000).to_string();
         let last = LastBackup { replica: 2, time, age_seconds: 0, index: 1, size: 1, path: String::new() };
         let failures = reason.iter().map(|reason| BackupFailure { replica: 2, reason: (*reason).into() }).collect();
-        fixture.status.backup = Some(BackupStatus { interval_seconds: 60, last: Some(last), failures });
+        fixture.status.backup = Some(BackupStatus {
+            uses_cluster_secret: false,
+            is_local_only: false,
+            interval_seconds: 60,
+            last: Some(last),
+            failures,
+        });
         fixture.with_quorum(10);
     }
     let failed = BackupFailed { replica: TWO, reason: "disk full".into() };

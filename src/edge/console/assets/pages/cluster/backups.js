@@ -12,7 +12,7 @@ import { breakable, count, errorText, relativeTime, size } from "../../ui/format
 import { card, definitions } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 import { largestUnit } from "../settings/duration.js";
-import { BACKUPS_ENABLED, saveSettings } from "../settings/save.js";
+import { BACKUPS_ENABLED, saveSettings, saveWithFirstKey } from "../settings/save.js";
 import { settingLink } from "./status.js";
 
 /** @typedef {import("../../types").App} App */
@@ -53,7 +53,8 @@ export function backupDetails(app, status, refresh) {
   return [
     ["Scheduled backups", backupSwitch(app, status, refresh)],
     backup && ["Last backup", [lastBackup(backup) ?? h("span", { class: "remark" }, none), backupFailures(backup)]],
-    backup?.last && ["Location", backupLocation(backup.last)],
+    backup?.last && ["Location", backupLocation(backup.last, backup)],
+    backup?.uses_cluster_secret && ["Backup key", app.canWrite ? saveKeyButton(refresh) : "Not saved yet"],
     archive && ["Recoverable until", relativeTime(archive.recoverable_time)],
     archive && ["Restore verified", archive.verified_time ? relativeTime(archive.verified_time) : "Not yet"],
   ];
@@ -97,6 +98,16 @@ export async function setScheduled(enabled, refresh) {
   await refresh();
 }
 
+/** @param {() => Promise<void>} refresh */
+export function saveKeyButton(refresh) {
+  const save = async () => {
+    if (!(await saveWithFirstKey())) return;
+    notify("Backups now use your key.");
+    await refresh();
+  };
+  return writeButton("Save the key", save, { class: "small" });
+}
+
 /** @param {Schedule} schedule */
 function lastBackup({ last, interval_seconds: interval }) {
   if (!last) return null;
@@ -120,17 +131,17 @@ function frequency({ interval_seconds: seconds }) {
   return `Every ${amount === 1 ? unit.name : count(amount, unit.name)}`;
 }
 
-/** @param {import("../../types").Backup} backup */
-function backupLocation({ path }) {
+/**
+ * @param {import("../../types").Backup} backup
+ * @param {Schedule} schedule
+ */
+function backupLocation({ path }, { is_local_only: isLocalOnly }) {
   const advice = [
     "A backup on a replica's own disk is lost with that server. Copy it elsewhere, or ",
     settingLink("cluster.backup.s3.url", "add a bucket"),
     ".",
   ];
-  return [
-    h("span", { class: "mono" }, breakable(path)),
-    !path.startsWith("s3://") && h("p", { class: "help" }, advice),
-  ];
+  return [h("span", { class: "mono" }, breakable(path)), isLocalOnly && h("p", { class: "help" }, advice)];
 }
 
 function downloadBackup() {

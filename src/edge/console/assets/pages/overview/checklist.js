@@ -5,7 +5,7 @@ import { button, linkButton, writeButton } from "../../ui/buttons.js";
 import { h } from "../../ui/dom.js";
 import { icon } from "../../ui/icons.js";
 import { card } from "../../ui/layout.js";
-import { setScheduled } from "../cluster/backups.js";
+import { saveKeyButton, setScheduled } from "../cluster/backups.js";
 import { hasQuorum, isHealthy, isVoter } from "../cluster/status.js";
 import { createOwnAccount } from "../users/invites.js";
 
@@ -121,15 +121,21 @@ function clusterSteps({ members, client_access: access, backup }, refresh) {
           action: linkButton("Set the address", "#/settings/server_url", small),
         },
     {
-      title: "Backups",
-      text:
-        backup && !backup.last
-          ? "Turned on, but there is no backup yet."
-          : "Save an encrypted copy of all data on a schedule.",
-      isDone: Boolean(backup?.last),
+      title: "Backup key",
+      text: "You need it to restore a backup on another server.",
+      isDone: Boolean(backup && !backup.uses_cluster_secret),
       action: backup
-        ? linkButton("Check backups", "#/cluster", small)
+        ? saveKeyButton(refresh)
         : writeButton("Turn on backups", () => setScheduled(true, refresh), small),
+    },
+    {
+      title: "Backup destination",
+      text: "Backups on a server are lost with it.",
+      isDone: Boolean(backup?.last && !backup.is_local_only),
+      action:
+        backup && !backup.is_local_only
+          ? linkButton("Check backups", "#/cluster", small)
+          : linkButton("Choose one", "#/settings/cluster.backup.directory", small),
     },
   ];
 }

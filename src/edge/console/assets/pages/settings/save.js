@@ -15,7 +15,7 @@ import { moveUsers } from "./move-users.js";
 
 export const BACKUPS_ENABLED = "cluster.backup.enabled";
 export const BACKUP_KEY = "cluster.backup.key";
-export const BACKUP_DESTINATIONS = ["cluster.backup.directory", "cluster.backup.s3.url"];
+const BACKUP_DESTINATIONS = ["cluster.backup.directory", "cluster.backup.s3.url"];
 
 /** The generated key that is not stored yet. A canceled dialog offers it again, since the user may have saved it. */
 let pendingKey = "";
@@ -29,18 +29,21 @@ let takenKey = "";
  */
 export async function saveSettings(values) {
   if (Object.keys(values).some((key) => key.startsWith("oidc."))) return saveProviders(values);
-  const needsKey = [BACKUPS_ENABLED, ...BACKUP_DESTINATIONS].some((key) => values[key]) && !values[BACKUP_KEY];
-  if (!needsKey || (await hasBackupKey())) return patch(values);
-  return withNewKey(
-    "Backups are encrypted with this key.",
-    values[BACKUPS_ENABLED] ? "Turn on backups" : "Save",
-    async (key) => {
-      // Replacing that key would leave its owner with a copy that cannot restore anything.
-      if (await hasBackupKey())
-        throw new Error("A backup key was set while this dialog was open. Cancel, and try again to use that key.");
-      return patch({ ...values, [BACKUP_KEY]: key });
-    },
-  );
+  const needsKey = BACKUP_DESTINATIONS.some((key) => values[key]) && !values[BACKUP_KEY];
+  return needsKey && !(await hasBackupKey()) ? saveWithFirstKey(values) : patch(values);
+}
+
+/**
+ * Sets the cluster's first backup key, together with any other values. Returns `undefined` if the user cancels.
+ * @param {Values} values
+ */
+export function saveWithFirstKey(values = {}) {
+  return withNewKey("From now on, backups are encrypted with this key.", "Use this key", async (key) => {
+    // Replacing that key would leave its owner with a copy that cannot restore anything.
+    if (await hasBackupKey())
+      throw new Error("A backup key was set while this dialog was open. Cancel, and try again to use that key.");
+    return patch({ ...values, [BACKUP_KEY]: key });
+  });
 }
 
 /** @param {Values} values */

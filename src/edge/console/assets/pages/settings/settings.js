@@ -11,7 +11,6 @@ import { callout, emptyState, pageHeader, tabStrip } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 import { cleanupPreview } from "./cleanup.js";
 import { sectionTitle } from "./labels.js";
-import { BACKUP_DESTINATIONS, BACKUPS_ENABLED } from "./save.js";
 import { SettingsSection } from "./section.js";
 import { providerActions } from "./provider.js";
 
@@ -45,10 +44,10 @@ export async function settingsView(app, page, target = "") {
   const [initial, status] = await Promise.all([get("/settings"), get("/cluster")]);
   /** @param {Setting[]} settings */
   const update = (settings) => {
-    for (const setting of withBackupDefault(settings)) rows.get(setting.key)?.update(setting);
+    for (const setting of settings) rows.get(setting.key)?.update(setting);
   };
   const options = { replicas: status.members.map(({ id }) => id), onSaved: update };
-  const all = withBackupDefault(initial.settings).filter(({ key }) => key.startsWith("dns.") !== (page === "settings"));
+  const all = initial.settings.filter(({ key }) => key.startsWith("dns.") !== (page === "settings"));
   const sections = [...new Set(all.map(sectionTitle))].map(
     (title) =>
       new SettingsSection(
@@ -142,15 +141,6 @@ function navigation(sections, key, page) {
       empty,
     ),
   );
-}
-
-/**
- * Resolves the default of the backup switch, which is on if a destination is set.
- * @param {Setting[]} settings
- */
-function withBackupDefault(settings) {
-  const isOn = settings.some(({ key, value }) => BACKUP_DESTINATIONS.includes(key) && value);
-  return settings.map((setting) => (setting.key === BACKUPS_ENABLED ? { ...setting, default: String(isOn) } : setting));
 }
 
 /** @param {(data: Settings) => void} render */
