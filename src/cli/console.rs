@@ -34,6 +34,12 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Console) -> Result<(),
             context.eprintln("The session is READ-ONLY, lasts one hour, and works only on this replica.");
             context.eprintln(&format!("Reason: {reason}."));
         }
+        if let Some(fingerprint) = &link.certificate_fingerprint {
+            context.eprintln(&format!(
+                "Your browser will warn about the cluster's own certificate. Accept it if its SHA-256 fingerprint is\n  \
+                 {fingerprint}"
+            ));
+        }
         for url in &link.other_urls {
             context.eprintln(&format!("If your browser cannot open that address, try {url}"));
         }

@@ -2,6 +2,7 @@
 
 mod backup_settings;
 mod body_timeout;
+mod browser_transport;
 mod client_settings;
 mod cluster_options;
 mod declared_routes;
@@ -18,6 +19,7 @@ mod listener_limiter;
 mod log;
 mod metrics_listener;
 mod name_server;
+mod own_certificate;
 mod placement;
 mod policy_file;
 mod predecessor;
@@ -165,9 +167,15 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let (policies, sites) = (default.control.policies.clone(), tailnets::Sites::new(common, default));
     spawn_cancellable(&stop, crashes::watch(cluster.clone()));
     spawn_cancellable(&stop, sites.clone().run());
-    let routers = Components { sites: &sites, config: &config, relay: relay.as_ref(), acme: acme.as_ref() }
-        .routers(recorder)
-        .await;
+    let own_certificate = own_certificate::start(&live.borrow().clone(), &cluster, &stop)?;
+    let components = Components {
+        sites: &sites,
+        config: &config,
+        relay: relay.as_ref(),
+        acme: acme.as_ref(),
+        own_certificate: own_certificate.clone(),
+    };
+    let routers = components.routers(recorder).await;
     let relay_handle = relay.as_ref().map(|parts| parts.relay.clone());
     if let Some(parts) = &relay {
         quorumscale_derp::separate_tailnets(&parts.relay, cluster.clone(), move |a, b| sharing.are_linked(a, b));
@@ -197,7 +205,9 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &stop);
     let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());
     let former_url = routers.former_url.clone();
-    let tls = tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main, former_url: former_url.clone() });
+    let tls =
+        tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main, former_url: Some(former_url.clone()) });
+    let tls = tls.or_else(|| own_certificate.as_ref().map(own_certificate::listener));
     watchdog.watch([("main", tokio::runtime::Handle::current()), ("Raft", cluster.runtime())], deflector.clone());
     spawn_cancellable(&stop, deflector.run(cluster.clone(), live.clone()));
     let loopback =

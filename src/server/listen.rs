@@ -63,8 +63,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub struct Tls {
     pub acceptor: TlsAcceptor,
     pub sharing: PortSharing,
-    /// Serves the connections that don't start with a TLS handshake.
-    pub former_url: FormerUrl,
+    /// Serves the connections that don't start with a TLS handshake. Without it, they are served like the others.
+    pub former_url: Option<FormerUrl>,
 }
 
 /// Serves `router` over TCP until `stop` is canceled, with TLS if an acceptor is given. Handlers receive the client's
@@ -178,14 +178,19 @@ async fn tls_connection(
         extensions.insert(ConnectInfo(client));
         local.and_then(|local| extensions.insert(LocalIp(local)));
     };
+    let tls = match tls {
+        Some(tls) if tls.former_url.is_none() => {
+            let Some(is_plain) = is_plain(&stream).await else { return };
+            (!is_plain).then_some(tls)
+        }
+        tls => tls,
+    };
     let Some(Tls { acceptor, sharing, former_url }) = tls else { return serve(stream, ends, router, stop).await };
     // The TLS state takes several KiB, which plain connections shouldn't have to allocate.
     Box::pin(async move {
-        if former_url.is_in_use() {
-            let mut first = [0];
-            let Ok(Ok(1)) = tokio::time::timeout(HEAD_TIMEOUT, stream.peek(&mut first)).await else { return };
-            // An HTTP method starts with a letter, and a TLS record with a control character.
-            if first[0].is_ascii_alphabetic() {
+        if let Some(former_url) = former_url.filter(FormerUrl::is_in_use) {
+            let Some(is_plain) = is_plain(&stream).await else { return };
+            if is_plain {
                 return serve(stream, ends, former_url.router(), stop).await;
             }
         }
@@ -205,6 +210,14 @@ async fn tls_connection(
         }
     })
     .await;
+}
+
+/// Returns whether a connection starts without TLS, or `None` if it sends nothing.
+async fn is_plain(stream: &TcpStream) -> Option<bool> {
+    const HANDSHAKE_RECORD: u8 = 22;
+    let mut first = [0];
+    let Ok(Ok(1)) = tokio::time::timeout(HEAD_TIMEOUT, stream.peek(&mut first)).await else { return None };
+    Some(first[0] != HANDSHAKE_RECORD)
 }
 
 /// Serves HTTP requests on a connection. `ends` adds the connection's client and local addresses to the extensions of

@@ -1,13 +1,16 @@
 //! Builds the HTTP router for each listener.
 
+use super::browser_transport;
 use super::declared_routes::Listener;
 use super::former_url::FormerUrl;
 use super::relay;
 use super::tailnets::Sites;
 use axum::Extension;
-use axum::middleware::from_fn;
+use axum::middleware::{from_fn, from_fn_with_state};
+use quorumscale_api::ConsoleCertificate;
 use quorumscale_api::gateway::HostedApis;
 use quorumscale_certificates::acme;
+use quorumscale_certificates::self_signed::SelfSigned;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::key;
 use quorumscale_config::{Config, LiveConfig};
@@ -37,14 +40,17 @@ pub(super) struct Components<'a> {
     pub config: &'a Config,
     pub relay: Option<&'a relay::RelayParts>,
     pub acme: Option<&'a acme::Acme>,
+    pub own_certificate: Option<Arc<SelfSigned>>,
 }
 
 impl Components<'_> {
     pub async fn routers(self, recorder: metrics::Handle) -> Routers {
-        let Self { sites, config, relay, acme } = self;
+        let Self { sites, config, relay, acme, own_certificate } = self;
         let ((api, local), pages) = (sites.default.api_parts.clone(), sites.default.pages().await);
         let debug::TailnetParts { cluster, policies, hub, config: live } = &sites.default.debug();
         let (server_url, hosts) = (api.server_url.clone(), pages.hosts.clone());
+        let browser_rules = browser_rules(config, live, cluster, own_certificate.is_some());
+        let console_certificate = Extension(console_certificate(own_certificate, browser_rules.clone()));
         let handle = recorder.clone();
         quorumscale_api::types::debug_bundle::share(api.clone(), Live::new(move || handle.values()));
         let hosted_apis = Extension(HostedApis(sites.opener(|site| ready(site.api()))));
@@ -65,7 +71,7 @@ impl Components<'_> {
         }
         let network_api =
             quorumscale_api::limited(quorumscale_api::authenticated(api.clone()), cluster.clone(), config.limits)
-                .layer((Extension(local.clone()), hosted_apis.clone()));
+                .layer((Extension(local.clone()), hosted_apis.clone(), console_certificate.clone()));
         let public = quorumscale_pages::router(pages)
             .layer(hosted_pages)
             .merge(quorumscale_web::no_foreign_origin(network_api, hosts.clone()))
@@ -90,19 +96,47 @@ impl Components<'_> {
             .merge(node_metrics(api.clone()));
         let public =
             quorumscale_web::common(public, quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()))
-                .layer(Extension(quorumscale_web::PublicOrigin::new(server_url.clone(), config.tls.is_some())));
+                .layer(Extension(quorumscale_web::PublicOrigin::new(server_url.clone(), config.tls.is_some())))
+                .layer(from_fn_with_state(browser_rules, browser_transport::enforce));
         let acme = acme.map(|acme| Listener::Acme.declared(acme.router(config.server_url.as_str())));
         let metrics = quorumscale_web::inside(metrics, hosts).merge(quorumscale_pages::probes(cluster.clone()));
         Routers {
             former_url: FormerUrl::new(cluster.clone(), config, public.clone(), acme, server_url),
             public,
             socket: quorumscale_api::router(api)
-                .layer((Extension(local), hosted_apis))
+                .layer((Extension(local), hosted_apis, console_certificate))
                 .merge(socket_debug)
                 .layer(from_fn(request_id::assign)),
             metrics: Listener::Metrics.declared(metrics).layer(from_fn(request_id::assign)),
         }
     }
+}
+
+fn browser_rules(
+    file: &Config,
+    live: &LiveConfig,
+    cluster: &Cluster,
+    has_own_certificate: bool,
+) -> Live<browser_transport::Rules> {
+    let (configured_url, cluster) = (file.server_url.clone(), cluster.clone());
+    let has_certificate = has_own_certificate || file.tls.is_some();
+    Live::derived(live, move |config| browser_transport::Rules {
+        server_url: config.server_url.clone(),
+        configured_url: configured_url.clone(),
+        has_certificate,
+        is_active: cluster.view().has_current_rules(),
+        allows_http: config.get(key::CONSOLE_ALLOW_HTTP),
+    })
+}
+
+fn console_certificate(
+    certificate: Option<Arc<SelfSigned>>,
+    rules: Live<browser_transport::Rules>,
+) -> ConsoleCertificate {
+    ConsoleCertificate(Live::new(move || {
+        let browser_transport::Rules { is_active, allows_http, .. } = rules.get();
+        certificate.as_ref().filter(|_| is_active && !allows_http).map(|certificate| certificate.fingerprint())
+    }))
 }
 
 fn node_metrics(quorumscale_api::Options { cluster, history, settings, .. }: quorumscale_api::Options) -> axum::Router {

@@ -166,7 +166,9 @@ async fn virtual_ip_follows_the_setting() {
         let holder = lan.holder(address, None).await;
         assert!(previous.replace(address).is_none_or(|previous| lan.holders(previous).is_empty()));
         // The console is only served under the cluster's own names and addresses.
-        lan.shell(20, &format!("curl -gsfL --noproxy '*' --retry 3 --retry-all-errors {}/console/", url(address)));
+        let curl = "curl -gsfLk --noproxy '*' --retry 3 --retry-all-errors -o /dev/null -w '%{url_effective}'";
+        let console = format!("{}/console/", url(address));
+        assert_eq!(lan.shell(20, &format!("{curl} {console}")), console.replace("http:", "https:"));
         let route = lan.shell(host_of(holder), &format!("ip route get {peer}"));
         assert!(
             route.contains(" src ") && !route.contains(&address.to_string()),

@@ -19,6 +19,7 @@ mod client_updates;
 mod command_line;
 mod compatibility;
 mod console;
+mod console_https;
 mod crashes;
 mod cut_off;
 mod debug_pages;

@@ -495,6 +495,11 @@ declare! {
              so use HTTPS with a name. Nodes keep the URL that they logged in with.",
             example("http://127.0.0.1:8080"), in_headscale(), label("Server URL"),
             help("The address for new logins. A DNS name needs HTTPS."), manual("guides/client-access");
+        CONSOLE_ALLOW_HTTP: Boolean = "console.allow_http", Value("false"),
+            "Accepts passwords and console sessions over plain HTTP from other machines. Anyone on the network can then \
+             read them.",
+            label("Console over plain HTTP"), help("Only for a network that is encrypted in another way."),
+            manual("guides/console#https");
         CLUSTER_VIRTUAL_IP: Text = "cluster.virtual_ip", Unset,
             "An unused address on the replicas' subnet that one healthy replica holds at a time.",
             example("192.0.2.100"), label("Virtual IP"), help("An unused address that moves to a healthy replica."),

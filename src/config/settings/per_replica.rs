@@ -58,7 +58,7 @@ declare! {
         example("zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W");
     TLS_CERT_PATH: Path = "tls_cert_path", Unset,
         "A PEM file with the certificate chain for listen_addr. It is reloaded when it changes. Without a \
-         certificate, the server uses plain HTTP.",
+         certificate, clients use plain HTTP, and the console uses the cluster's own certificate.",
         example("tls/cert.pem"), in_headscale();
     TLS_KEY_PATH: Path = "tls_key_path", Unset,
         "A PEM file with the private key for tls_cert_path.",

@@ -88,6 +88,7 @@ pub mod declarations {
     pub use crate::auth::request_limits::EXPENSIVE;
     pub use crate::console::SIGN_IN_PATH;
     pub use crate::openapi::Version;
+    pub use crate::people::sign_in::ROOT as ACCOUNT_ROOT;
     pub use crate::rest::body::MAX_POLICY_BODY;
     pub use crate::rest::operation::{Operation, Reach};
     pub use crate::routing::{declared, declared_method, limit_by_address, open_endpoint, permissions};
@@ -98,6 +99,7 @@ pub mod declarations {
 
 pub use auth::headers::presented;
 pub use auth::limited;
+pub use console::certificate::ConsoleCertificate;
 pub use keys::{apikeys, preauthkeys};
 pub use nodes::machines::types::MachinePage;
 use openapi::Version;

@@ -17,9 +17,9 @@ use quorumscale_oidc::{
     PendingRequest, RegisteredMachine,
 };
 use quorumscale_state::{AuthId, Refused, User};
-use quorumscale_web::ClientIp;
 use quorumscale_web::error::{self, error_page};
 use quorumscale_web::page::{Page, escape};
+use quorumscale_web::{ClientIp, HttpsLocation};
 use std::sync::Arc;
 
 /// The maximum size of the confirmation form, whose only field has a few hundred bytes.
@@ -130,6 +130,7 @@ fn is_server_host(server_url: &str, headers: &HeaderMap) -> bool {
 pub async fn callback(
     Extension(options): Extension<Arc<Options>>,
     ClientIp(ip): ClientIp,
+    https: Option<Extension<HttpsLocation>>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
@@ -145,6 +146,10 @@ pub async fn callback(
         cookies: &cookies(&headers),
         ip,
     };
+    // The provider has a plain `server_url`, whereas the sign-in began over HTTPS, and its cookie is only sent there.
+    if let Some(response) = https.filter(|_| oidc.is_for_console(params.state)).and_then(|it| redirect_to(&it.0.0)) {
+        return response;
+    }
     let retry = |error: &LoginError| choose(&[oidc.retry(&params, error)?], false, None);
     if let Some(test) = oidc.finish_test(&params).await.transpose() {
         return test

@@ -15,7 +15,7 @@ pub mod request_id;
 pub use client_ip::{ClientIp, ConnectionEnds, TrustedProxies};
 pub use error::error_page;
 pub use hosts::{KnownHosts, LocalIp};
-pub use origin::PublicOrigin;
+pub use origin::{HttpsLocation, PublicOrigin, is_loopback_host};
 pub use page::{Page, escape};
 
 use axum::Router;

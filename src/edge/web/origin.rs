@@ -81,3 +81,13 @@ fn requested_host(request: &Request) -> Option<Authority> {
 fn first_value<'a>(request: &'a Request, header: &str) -> Option<&'a str> {
     request.headers().get(header)?.to_str().ok()?.split(',').next().map(str::trim)
 }
+
+/// The URL of a request over HTTPS. It is an extension of plain requests, which must not start a session.
+#[derive(Clone, Debug)]
+pub struct HttpsLocation(pub String);
+
+/// Returns true if a browser reaches this host of a URL without a network.
+pub fn is_loopback_host(host: &str) -> bool {
+    let ip = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
+    ip.is_ok_and(|ip| ip.is_loopback()) || host == "localhost" || host.ends_with(".localhost")
+}

@@ -4,4 +4,5 @@
 
 pub mod acme;
 pub mod certificate_expiry;
+pub mod self_signed;
 pub mod served_certificate;

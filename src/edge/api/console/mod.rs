@@ -5,6 +5,7 @@
 //! with that credential. While the cluster cannot store a session, links requested through the Unix socket start local,
 //! read-only sessions instead.
 
+pub mod certificate;
 mod outage;
 
 use crate::auth::AuthAttempts;
@@ -25,6 +26,7 @@ use axum::extract::{Extension, Path, Request, State};
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
+use certificate::{ConsoleCertificate, over_https};
 use quorumscale_admin::auth::{Permission, Principal, now};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
@@ -158,18 +160,33 @@ async fn link(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ctx: WriteContext,
+    certificate: Option<Extension<ConsoleCertificate>>,
     OptionalBody(body): OptionalBody<NewLink>,
 ) -> Result<Json<types::ConsoleLink>, OperationError> {
     let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
     let Link { key, expires, read_only_reason } = sessions::create_link(&options, &principal, ctx, role, owner).await?;
-    let servers = match read_only_reason {
+    let mut servers = match read_only_reason {
         Some(_) => outage::server_urls(&options),
         None => [options.server_url.get()].into_iter().chain(fallback_url(&options)).collect(),
     };
+    let fingerprint = certificate.and_then(|Extension(certificate)| certificate.0.get());
+    let fingerprint = fingerprint.filter(|_| servers.iter().any(|server| over_https(server).is_some()));
+    if fingerprint.is_some() {
+        // A proxy at `server_url` may not pass TLS on.
+        let own = outage::server_urls(&options).into_iter().find(|own| !servers.contains(own));
+        servers = servers.into_iter().chain(own).map(|server| over_https(&server).unwrap_or(server)).collect();
+    }
     let mut urls = servers.iter().map(|server| link_url(&options, server, &key));
     let url = urls.next().unwrap_or_else(|| link_url(&options, &options.server_url.get(), &key));
     let other_urls = urls.collect();
-    Ok(Json(types::ConsoleLink { url, other_urls, key, expiration: expires.to_string(), read_only_reason }))
+    Ok(Json(types::ConsoleLink {
+        url,
+        other_urls,
+        key,
+        expiration: expires.to_string(),
+        read_only_reason,
+        certificate_fingerprint: fingerprint,
+    }))
 }
 
 /// Returns this replica's own URL if `server_url` is the address of another replica, which may be down.

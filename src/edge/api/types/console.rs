@@ -40,4 +40,7 @@ pub struct ConsoleLink {
     /// The same link at other addresses of the responding replica, in case `url` cannot be reached.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_urls: Vec<String>,
+    /// The SHA-256 fingerprint of the cluster's own certificate, if a link uses it. Browsers warn about that certificate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub certificate_fingerprint: Option<String>,
 }

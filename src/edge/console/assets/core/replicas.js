@@ -44,8 +44,12 @@ document.addEventListener("securitypolicyviolation", ({ blockedURI }) => {
   if (URL.canParse(blockedURI)) unchecked.add(new URL(blockedURI).origin);
 });
 
-/** @param {string} url */
-const isUnchecked = (url) => unchecked.has(new URL(url).origin);
+/**
+ * A page with the cluster's own certificate cannot probe plain HTTP either.
+ * @param {string} url
+ */
+const isUnchecked = (url) =>
+  unchecked.has(new URL(url).origin) || (location.protocol === "https:" && url.startsWith("http:"));
 
 /** @param {Replica[]} urls */
 export function remember(urls) {
@@ -148,7 +152,7 @@ async function responding() {
 function others() {
   try {
     const known = /** @type {Replica[]} */ (JSON.parse(localStorage.getItem(storageKey(REPLICAS_KEY)) ?? "[]"));
-    return known.filter(({ url }) => /^https?:/.test(url) && new URL(url).origin !== location.origin);
+    return known.filter(({ url }) => /^https?:/.test(url) && new URL(url).host !== location.host);
   } catch {
     return [];
   }

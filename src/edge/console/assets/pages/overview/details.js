@@ -30,7 +30,8 @@ export function details(app, status, refresh) {
 function certificate({ has_tls: hasTls, certificate_end: end, certificate_overdue: isOverdue, server_url: url }) {
   if (end) return ["Expires ", relativeTime(end), " ", isOverdue && badge("Not renewed", "bad")];
   if (hasTls) return "In use. Its expiry date is unknown.";
-  return url.startsWith("https:") ? "Managed by a reverse proxy" : "None (plain HTTP)";
+  if (url.startsWith("https:")) return "Managed by a reverse proxy";
+  return location.protocol === "https:" ? "Only for the console" : "None (plain HTTP)";
 }
 
 /** @param {ClusterStatus} status */
