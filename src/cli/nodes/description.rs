@@ -55,6 +55,7 @@ fn client(machine: &Machine, now: Timestamp) -> Vec<Field> {
     let time = |time: &Option<String>| relative_time::long(time.as_deref(), now);
     let update = match machine {
         Machine { updating: true, .. } => " (updating)",
+        Machine { security_update: Some(_), .. } => " (needs a security update)",
         Machine { update_available: true, .. } => " (update available)",
         _ => "",
     };

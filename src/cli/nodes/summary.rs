@@ -56,7 +56,10 @@ fn row(machine: &Machine, now: Timestamp) -> Vec<Cell> {
         node.ip_addresses.first().map_or("", String::as_str).into(),
         Cell::list(&labels::owner(node)),
         machine.os.as_str().into(),
-        cell(version, machine.update_available.then_some(Color::Yellow)),
+        match machine.security_update {
+            Some(_) => Cell::colored(&format!("{version} (unsafe)"), Color::Red),
+            None => cell(version, machine.update_available.then_some(Color::Yellow)),
+        },
         cell(status, status_color),
         if node.online { "now".into() } else { relative_time::short(node.last_seen.as_deref(), now).into() },
         cell(&relative_time::short(node.expiry.as_deref(), now), machine.expiring.then_some(Color::Yellow)),

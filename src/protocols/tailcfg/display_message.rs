@@ -35,22 +35,31 @@ pub struct ClientVersion {
     /// Set only if the latest version is newer than the client's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub latest_version: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub urgent_security_update: bool,
 }
 
 impl ClientVersion {
     /// Compares a client's release with the latest one.
     pub fn new(own: ClientRelease, latest: ClientRelease) -> Self {
-        let ClientRelease([major, minor, patch]) = latest;
         Self {
             running_latest: own >= latest,
-            latest_version: (own < latest).then(|| format!("{major}.{minor}.{patch}")),
+            latest_version: (own < latest).then(|| latest.to_string()),
+            urgent_security_update: false,
         }
     }
 }
 
 /// The major, minor and patch numbers of a version such as `1.102.5-t1a2b3c`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ClientRelease([u32; 3]);
+pub struct ClientRelease(pub(crate) [u32; 3]);
+
+impl fmt::Display for ClientRelease {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [major, minor, patch] = self.0;
+        write!(f, "{major}.{minor}.{patch}")
+    }
+}
 
 impl std::str::FromStr for ClientRelease {
     type Err = ();

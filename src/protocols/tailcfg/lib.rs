@@ -17,6 +17,7 @@ mod peerchange;
 mod service;
 pub mod tka;
 mod userprofile;
+mod vulnerability;
 
 // Client requests and the registration response.
 mod go_json;
@@ -37,6 +38,7 @@ pub use node::{ExitNodeResolver, Node, ShownHostinfo, WireguardFields};
 pub use peerchange::{KeyExpiry, PeerChange};
 pub use service::ServiceDetails;
 pub use userprofile::{UserProfile, plain};
+pub use vulnerability::{SecurityUpdate, Vulnerability};
 
 pub use hostinfo_parse::MAX_ANNOUNCED;
 pub use one_line::one_line;

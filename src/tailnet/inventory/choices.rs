@@ -49,6 +49,7 @@ choices! {
         Funnel "funnel",
         Ephemeral "ephemeral",
         UpdateAvailable "update-available",
+        SecurityUpdate "security-update",
         ExpiryDisabled "expiry-disabled",
         Wireguard "wireguard",
     }

@@ -106,6 +106,7 @@ impl<'v> Inventory<'v> {
             MachineProperty::UpdateAvailable => self
                 .latest_version
                 .is_some_and(|latest| host.ipn_version.parse::<ClientRelease>().is_ok_and(|own| own < latest)),
+            MachineProperty::SecurityUpdate => host.security_update().is_some(),
             MachineProperty::ExpiryDisabled => self.view.is_expiry_disabled(node),
             MachineProperty::Wireguard => node.wireguard.is_some(),
         }

@@ -72,6 +72,7 @@ impl Policy {
         Diagnosis::of(text, parse::is_stored(text, state), |policy, document| {
             check_domains(document, &state.users().filter_map(|user| domain_of(&user.email)).collect());
             check_replicas(document, state);
+            super::ssh_forwarding::check_release(document, state);
             let unknown = check_users(document, state, budget)?;
             warn_about_users(document, state, unknown);
             warn_about_services(document, state);

@@ -73,7 +73,8 @@ pub(super) struct Class {
     pub nodes: OrdSet<NodeId>,
     /// Computed on first use.
     filter: Stamped<Arc<ClassFilter>>,
-    ssh: Stamped<Arc<str>>,
+    /// For safe and for vulnerable clients.
+    ssh: [Stamped<Arc<str>>; 2],
     pub attributes: OnceLock<Arc<Attributes>>,
 }
 
@@ -198,8 +199,8 @@ impl Classes {
     }
 
     /// Returns the cached SSH policy of a class. Only valid if all its nodes have the same SSH policy.
-    pub fn ssh(&self, class: ClassId, make: impl FnOnce() -> Arc<str>) -> Arc<str> {
-        self.class(class).ssh.get_or_compute(self.stamp(class), make)
+    pub fn ssh(&self, class: ClassId, is_vulnerable: bool, make: impl FnOnce() -> Arc<str>) -> Arc<str> {
+        self.class(class).ssh[usize::from(is_vulnerable)].get_or_compute(self.stamp(class), make)
     }
 
     /// Returns whether the class exists, even if it is now empty.
@@ -432,7 +433,7 @@ impl Classes {
                 traits,
                 nodes: OrdSet::new(),
                 filter: Stamped::default(),
-                ssh: Stamped::default(),
+                ssh: Default::default(),
                 attributes: OnceLock::new(),
             };
             self.classes.insert(id, Arc::new(class));
@@ -490,7 +491,7 @@ impl Classes {
             let Some(class) = self.classes.get(&number) else { continue };
             Arc::make_mut(&mut self.stamps)[number] = stamp;
             class.filter.clear();
-            class.ssh.clear();
+            class.ssh.iter().for_each(Stamped::clear);
         }
     }
 }

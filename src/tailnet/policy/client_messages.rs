@@ -4,8 +4,8 @@
 
 use crate::PolicyView;
 use ipnet::IpNet;
-use quorumscale_state::{Node, Owner, State, Time};
-use quorumscale_tailcfg::{ClientRelease, ClientVersion, DisplayMessage, Severity};
+use quorumscale_state::{Node, Owner, SshForwarding, State, Time};
+use quorumscale_tailcfg::{ClientRelease, ClientVersion, DisplayMessage, SecurityUpdate, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -40,18 +40,35 @@ impl MessageSettings {
             warnings.extend(login_required(state, node).map(|message| ("login-required", message)));
             warnings.extend(key_expiry(state, node, now).map(|message| ("key-expires-soon", message)));
         }
-        let versions = self.latest_version.zip(node.hostinfo.ipn_version.parse().ok());
-        let version = versions.map(|(latest, own)| ClientVersion::new(own, latest));
+        let security = node.hostinfo.security_update();
+        let latest = self.latest_version.max(security.as_ref().map(|update| update.fixed_in));
+        let versions = latest.zip(node.hostinfo.ipn_version.parse().ok());
+        let mut version = versions.map(|(latest, own)| ClientVersion::new(own, latest));
+        version.iter_mut().for_each(|version| version.urgent_security_update = security.is_some());
         // Version 1.102 clients drop `ClientVersion`, because their event bus publishes it with a different type than
         // the one `LocalBackend.onClientVersion` subscribes to.
-        warnings.extend(version.as_ref().and_then(update).map(|message| ("update-available", message)));
+        match security {
+            Some(it) => _ = warnings.insert("security-update", security_update(state, node, &it, now)),
+            None => warnings.extend(version.as_ref().and_then(update).map(|message| ("update-available", message))),
+        }
         ClientMessages { warnings, version }
     }
 }
 
+/// Returns when a node's messages or SSH rules next change, even if nothing is written about the node.
+pub fn next_change(state: &State, node: &Node, now: Time) -> Option<Time> {
+    let forwarding = match state.ssh_forwarding(node, now) {
+        SshForwarding::Ends(end) => Some(end),
+        // Streams are not notified when an upgrade is finished.
+        SshForwarding::EndsAfterUpgrade if node.hostinfo.runs_ssh() => Some(now + Duration::from_secs(60)),
+        _ => None,
+    };
+    expiry_warning_start(state, node).filter(|start| *start > now).into_iter().chain(forwarding).min()
+}
+
 /// Returns the time at which a node's key expiry warning starts. The warning period shrinks for short key lifetimes, so
 /// that the warning isn't shown permanently.
-pub fn expiry_warning_start(state: &State, node: &Node) -> Option<Time> {
+fn expiry_warning_start(state: &State, node: &Node) -> Option<Time> {
     let lifetime = state.settings().map(|settings| settings.node_expiry).filter(|lifetime| !lifetime.is_zero());
     Some(node.expiry? - lifetime.map_or(EXPIRY_WARNING, |lifetime| EXPIRY_WARNING.min(lifetime / 4)))
 }
@@ -128,6 +145,18 @@ fn key_expiry(state: &State, node: &Node, now: Time) -> Option<DisplayMessage> {
     let end = node.expiry?.to_jiff().strftime("%Y-%m-%d at %H:%M UTC");
     let text = format!("This device's key expires on {end}. Log in again before then: tailscale up --force-reauth");
     Some(DisplayMessage { title: "Key expires soon", text, severity: Severity::Medium, impacts_connectivity: false })
+}
+
+fn security_update(state: &State, node: &Node, update: &SecurityUpdate, now: Time) -> DisplayMessage {
+    let flaws: Vec<_> = update.vulnerabilities.iter().map(|flaw| flaw.description()).collect();
+    let restriction = state.ssh_forwarding(node, now).description().map(|text| format!(" Until then, {text}."));
+    let text = format!(
+        "In this version, {}. Update to {} or later: tailscale update.{}",
+        flaws.join(", and "),
+        update.fixed_in,
+        restriction.unwrap_or_default()
+    );
+    DisplayMessage { title: "Security update needed", text, severity: Severity::Medium, impacts_connectivity: false }
 }
 
 fn update(version: &ClientVersion) -> Option<DisplayMessage> {

@@ -59,6 +59,8 @@ pub(super) struct SshRule {
     pub destinations: Vec<Alias>,
     pub users: Vec<SshUser>,
     pub accept_env: Vec<String>,
+    /// `None` allows forwarding wherever it cannot give a login more rights than the rule does.
+    pub forwarding: Option<bool>,
     pub recording: Option<Recording>,
     /// Same as in [`Rule`].
     pub postures: Postures,

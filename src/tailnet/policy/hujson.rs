@@ -66,6 +66,8 @@ pub(super) enum Reference {
     Region(u32),
     Recorders(super::recording::Recording),
     Service(quorumscale_state::ServiceName),
+    /// A field that the previous release rejects.
+    NewField(&'static str),
 }
 
 /// The text is not a HuJSON object.

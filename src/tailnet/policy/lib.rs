@@ -110,6 +110,7 @@ pub mod sharing;
 mod source;
 mod spelling;
 mod ssh;
+mod ssh_forwarding;
 mod tailnet;
 #[cfg(test)]
 mod tailscale_syntax_tests;
@@ -140,6 +141,7 @@ pub use posture::{PUBLIC_ADDRESS, reported_attributes};
 pub use recording::{NO_RECORDER_MESSAGE, RECORDER_PORT, RecorderAction, RuleRecording, SessionRecording};
 pub use source::SourceList;
 pub use ssh::{NO_RECORDER_URL, SshAnswer};
+pub use ssh_forwarding::Forwarding;
 pub use users::user_named;
 pub use view::{PolicyView, RulesId, ViewerClass};
 pub use wire_filter::PacketFilter;

@@ -25,12 +25,17 @@ pub(super) struct SshEntry {
     pub check: Option<CheckPeriod>,
     pub accept_env: Vec<String>,
     pub recording: SessionRecording,
+    /// The rule's `forwarding`.
+    pub forwarding: Option<bool>,
+    /// Whether port forwarding is unsafe on the destination.
+    pub is_withheld: bool,
 }
 
 impl SshEntry {
     pub fn new(rule: &SshRule, principals: Vec<IpAddr>, users: BTreeMap<String, String>) -> Self {
         let (check, accept_env) = (rule.check, rule.accept_env.clone());
-        Self { principals, users, check, accept_env, recording: SessionRecording::Off }
+        let (recording, forwarding) = (SessionRecording::Off, rule.forwarding);
+        Self { principals, users, check, accept_env, recording, forwarding, is_withheld: false }
     }
 
     pub fn wire(&self) -> Value {
@@ -40,11 +45,12 @@ impl SshEntry {
         } else if self.recording == SessionRecording::Impossible {
             json!({ "holdAndDelegate": NO_RECORDER_URL, "message": NO_RECORDER_MESSAGE })
         } else {
+            let allowed = self.allowed_forwarding();
             json!({
                 "accept": true,
-                "allowAgentForwarding": true,
-                "allowLocalPortForwarding": true,
-                "allowRemotePortForwarding": true,
+                "allowAgentForwarding": allowed.agent,
+                "allowLocalPortForwarding": allowed.ports,
+                "allowRemotePortForwarding": allowed.ports,
             })
         };
         if let SessionRecording::To(recording) = &self.recording {
@@ -59,7 +65,7 @@ impl SshEntry {
     }
 
     /// Returns whether the entry allows any session to run as `local`.
-    fn allows_local_user(&self, local: &str) -> bool {
+    pub fn allows_local_user(&self, local: &str) -> bool {
         let is_passthrough = |requested: &str| requested == "*" && !self.users.contains_key(local);
         let mut users = self.users.iter();
         !local.is_empty()

@@ -241,20 +241,15 @@ impl PolicyView {
             .map_or(0, |classified| self.classes.filter(classified.class).fingerprint(&self.classes, classified))
     }
 
-    /// Returns the node's `SSHPolicy` as JSON (docs/contributing/protocol.md, "SSH policy").
-    pub fn ssh_policy(&self, node: &Node) -> Arc<str> {
-        self.ssh_of(node.id)
-    }
-
     /// Like [`PolicyView::ssh_policy`], but takes a node ID.
-    pub(super) fn ssh_of(&self, node: NodeId) -> Arc<str> {
+    pub(super) fn ssh_of(&self, node: NodeId, is_vulnerable: bool) -> Arc<str> {
         static NO_RULES: LazyLock<Arc<str>> = LazyLock::new(|| r#"{"rules":[]}"#.into());
         match self.classes.classified(node) {
             Some(classified) if !self.policy.ssh.is_empty() => {
-                let make = || wire_ssh::policy(&self.classes, classified).into();
+                let make = || wire_ssh::policy(&self.classes, classified, is_vulnerable).into();
                 match wire_ssh::applies_to_itself(&self.classes, classified.class) {
                     true => make(),
-                    false => self.classes.ssh(classified.class, make),
+                    false => self.classes.ssh(classified.class, is_vulnerable, make),
                 }
             }
             _ => NO_RULES.clone(),

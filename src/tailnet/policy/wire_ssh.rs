@@ -12,8 +12,11 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// Renders a node's `SSHPolicy`. It is the same for the whole class, unless a rule lists each node's own addresses.
-pub(super) fn policy(classes: &Classes, classified: &ClassifiedDevice) -> String {
-    let entries = entries(classes, classified);
+pub(super) fn policy(classes: &Classes, classified: &ClassifiedDevice, is_vulnerable: bool) -> String {
+    let mut entries = entries(classes, classified);
+    if is_vulnerable {
+        super::ssh_forwarding::withhold(&mut entries);
+    }
     serde_json::json!({ "rules": entries.iter().map(SshEntry::wire).collect::<Vec<_>>() }).to_string()
 }
 

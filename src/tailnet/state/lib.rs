@@ -128,6 +128,7 @@ pub use node::posture::{
     PostureValue,
 };
 pub use node::session::SessionId;
+pub use node::ssh_forwarding::SshForwarding;
 pub use node::wireguard::{Masquerade, Wireguard, WireguardPeer};
 pub use node::{Endpoint, ExpirySwitch, Node, RegisterMethod};
 pub use outcome::{Done, Outcome, Refused, tagged_devices};

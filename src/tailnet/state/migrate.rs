@@ -17,6 +17,7 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
     if is_switch {
         merge_key_people(txn);
         crate::confirmation::start_all(txn);
+        crate::node::ssh_forwarding::give_notice(txn);
     }
     if from < PREVIOUS_FORMAT {
         // Earlier formats looked up the owner of a credential by its label at each use.

@@ -99,6 +99,7 @@ async fn filters_agree_with_counts() {
         ("property=", "properties", "subnets", "web-10"),
         ("property=", "properties", "ssh", "web-10"),
         ("property=", "properties", "update-available", "laptop web-2"),
+        ("property=", "properties", "security-update", "web-10"),
         ("property=", "properties", "expiry-disabled", "web-2 web-10"),
         ("os=", "os", "macOS", "laptop"),
         ("tag=", "tags", "tag:web", "web-2 web-10"),

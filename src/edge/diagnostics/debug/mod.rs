@@ -293,10 +293,15 @@ fn filter(ctx: &DebugContext, selection: &NodeQuery) -> DebugPage {
 }
 
 fn ssh(ctx: &DebugContext, selection: &NodeQuery) -> DebugPage {
-    policy_page(ctx, selection, PolicyView::ssh_policy)
+    let view = ctx.cluster.view();
+    policy_page(ctx, selection, |policy, node| policy.ssh_policy(&view, node, ctx.cluster.now()))
 }
 
-fn policy_page(ctx: &DebugContext, selection: &NodeQuery, render: fn(&PolicyView, &Node) -> Arc<str>) -> DebugPage {
+fn policy_page(
+    ctx: &DebugContext,
+    selection: &NodeQuery,
+    render: impl Fn(&PolicyView, &Node) -> Arc<str>,
+) -> DebugPage {
     let compiled = ctx.policies.in_force(&ctx.cluster.view());
     DebugPage::Value(selection.each(|node| serde_json::from_str(&render(&compiled, node)).unwrap_or(Value::Null)))
 }

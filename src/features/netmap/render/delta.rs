@@ -70,7 +70,8 @@ impl Renderer {
         if may_differ || changes.tailnet_lock || choice_changed || changes.nodes.iter().any(router_changed) {
             self.add_differing_peers(&context, sent, &mut message);
         }
-        if may_differ {
+        let is_due = sent.messages_due.is_some_and(|due| due <= context.now);
+        if may_differ || is_due {
             add_rules(&context, sent, &mut message);
         }
         // Sending the DNS configuration makes clients rebuild their whole map. Only then do clients with
@@ -90,7 +91,7 @@ impl Renderer {
         if changes.dns || profile_may_differ || with_dns || own_changed || options_changed || connectors_may_differ {
             self.add_dns(&context, with_dns, sent, &mut message);
         }
-        if may_differ || sent.are_messages_due() {
+        if may_differ || is_due {
             self.add_display_messages(&context, sent, &mut message);
         }
         if message.is_empty() { Delta::Nothing } else { Delta::Message(MessageDraft::of_change(&message)) }

@@ -3,8 +3,7 @@
 use super::message::Message;
 use super::sent_state::{SentState, fingerprint};
 use super::{RenderContext, Renderer};
-use quorumscale_policy::client_messages::{ClientMessages, expiry_warning_start};
-use quorumscale_state::Time;
+use quorumscale_policy::client_messages::{ClientMessages, next_change};
 use quorumscale_tailcfg::CapVer;
 
 /// The first capability version that supports `DisplayMessages`.
@@ -13,8 +12,8 @@ const DISPLAY_MESSAGES: CapVer = CapVer(117);
 impl Renderer {
     /// Adds the display messages if they differ from those last sent. A new stream starts with none.
     pub(super) fn add_display_messages(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
-        let now = Time::cluster_now();
-        sent.messages_due = expiry_warning_start(context.state, context.viewer).filter(|start| *start > now);
+        let now = context.now;
+        sent.messages_due = next_change(context.state, context.viewer, now);
         let messages = self.settings.load().messages.messages(context.state, &context.policy, context.viewer, now);
         let current = if messages == ClientMessages::default() { 0 } else { fingerprint(&messages) };
         if std::mem::replace(&mut sent.messages, current) == current {

@@ -48,7 +48,7 @@ use quorumscale_policy::sharing::Guest;
 use quorumscale_policy::{
     Attributes, CompiledPolicies, DISABLE_HYBRID, NetworkOptions, PacketFilter, PeerVisibility, PolicyView,
 };
-use quorumscale_state::{Node, NodeId, ReplicaId, Service, State};
+use quorumscale_state::{Node, NodeId, ReplicaId, Service, State, Time};
 use quorumscale_tailcfg::{CapVer, DerpMap};
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -88,6 +88,7 @@ struct RenderContext<'a> {
     viewer: &'a Arc<Node>,
     policy: Arc<PolicyView>,
     options: StreamOptions,
+    now: Time,
     /// A viewer without access gets no peers, rules or DNS settings. Expired nodes remain in the policy, because their
     /// peers still list them.
     has_access: bool,
@@ -213,6 +214,7 @@ impl Renderer {
             viewer,
             policy,
             options,
+            now: Time::cluster_now(),
             has_access,
             publishes,
             guests,
@@ -339,7 +341,7 @@ impl RenderContext<'_> {
     }
 
     fn ssh(&self) -> Arc<str> {
-        if self.has_access { self.policy.ssh_policy(self.viewer) } else { NO_SSH_RULES.into() }
+        if self.has_access { self.policy.ssh_policy(self.state, self.viewer, self.now) } else { NO_SSH_RULES.into() }
     }
 }
 

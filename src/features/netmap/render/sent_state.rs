@@ -47,7 +47,7 @@ pub struct SentState {
     pub dns: u64,
     /// The fingerprint of the display messages, or 0 if there are none.
     pub messages: u64,
-    /// When the display messages will next change even if the state doesn't.
+    /// When the display messages or the SSH rules will next change even if the state doesn't.
     pub messages_due: Option<Time>,
     /// The fingerprints of viewer-specific peer details, for the peers that have any.
     pub visibilities: HashMap<u64, u64>,

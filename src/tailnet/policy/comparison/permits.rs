@@ -339,8 +339,9 @@ fn ssh(
         SshUser::NonRoot => "autogroup:nonroot".into(),
         SshUser::LocalPart(domain) => format!("localpart:*@{domain}"),
     };
+    let forwarding = rule.forwarding.map_or("", |on| if on { " with forwarding" } else { " without forwarding" });
     let login = |user| {
-        let name: String = name(user);
+        let name: String = name(user) + forwarding;
         budget.spend(name.len())?;
         let service = services.number(Service::Ssh(name.into(), rule.conditions()));
         Ok(Permit { from, service, first: Ports::ALL.first, last: Ports::ALL.last })

@@ -114,10 +114,14 @@ fn rule<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>, number: u
     // `defaultSrcPosture` does not apply to SSH rules, because the packet filter already enforces it.
     let postures = fields.take("srcPosture").map(|value| postures::named(document, names, value, "srcPosture"));
     let recording = recording(document, names, &mut fields, value);
+    let forwarding = fields.typed("forwarding", "true or false", |value| Some(value.as_boolean_lit()?.value));
+    if forwarding.is_some() {
+        document.refer(value, Reference::NewField("forwarding"));
+    }
     fields.finish();
     document.ok(value, check_direction(&sources, &destinations));
     let postures = postures.unwrap_or_default();
-    Some(SshRule { number, check, sources, destinations, users, accept_env, recording, postures })
+    Some(SshRule { number, check, sources, destinations, users, accept_env, forwarding, recording, postures })
 }
 
 /// Parses `recorder` and `enforceRecorder`.

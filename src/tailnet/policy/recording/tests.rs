@@ -33,7 +33,7 @@ fn world(policy: &Value) -> State {
 }
 
 fn action(view: &PolicyView) -> Value {
-    serde_json::from_str::<Value>(&view.ssh_of(SERVER)).unwrap()["rules"][0]["action"].take()
+    serde_json::from_str::<Value>(&view.ssh_of(SERVER, false)).unwrap()["rules"][0]["action"].take()
 }
 
 #[test]

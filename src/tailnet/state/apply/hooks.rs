@@ -76,6 +76,7 @@ impl Features {
         restoration::rewind(txn);
         retired_relays::expire(txn, Time(i64::MAX));
         sharing::rewind(txn);
+        crate::node::ssh_forwarding::rewind(txn);
         outbox::end_delays(txn);
         people::rewind(txn, expiry);
         confirmation::rewind(txn, expiry);

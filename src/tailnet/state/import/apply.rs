@@ -51,6 +51,7 @@ pub(crate) fn import(txn: &mut Transaction, content: &PackedImport, options: &Im
         txn.put::<OauthClients>(client.id.clone(), client.clone());
     }
     import_nodes(txn, import);
+    crate::node::ssh_forwarding::give_notice(txn);
     advance_counters(txn, &import.last, import);
     if let (Some(text), true) = (&import.policy, options.with_policy) {
         policy::put(txn, text, options.author, None, None)?;

@@ -13,6 +13,7 @@ pub(crate) mod owner;
 pub(crate) mod posture;
 pub(crate) mod routes;
 pub(crate) mod session;
+pub(crate) mod ssh_forwarding;
 pub(crate) mod warnings;
 pub(crate) mod wireguard;
 

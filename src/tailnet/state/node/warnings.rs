@@ -35,7 +35,10 @@ impl State {
         let suspects: BTreeSet<_> = self.tables.duplicate_sessions.keys().map(|session| session.node).collect();
         let clones: Vec<_> = suspects.into_iter().filter(|node| self.has_multiple_connections(*node)).collect();
         let stayed = &self.tables.former_url_nodes;
-        self.describe_warnings(self.names(clones.iter(), clones.len()), self.names(stayed.keys(), stayed.len()))
+        let mut warnings =
+            self.describe_warnings(self.names(clones.iter(), clones.len()), self.names(stayed.keys(), stayed.len()));
+        warnings.extend(self.ssh_forwarding_warning());
+        warnings
     }
 
     /// Returns the warnings about one node.
@@ -73,7 +76,7 @@ impl State {
         clones.into_iter().chain(stayed).collect()
     }
 
-    fn names<'a>(&self, nodes: impl Iterator<Item = &'a NodeId>, count: usize) -> Option<String> {
+    pub(super) fn names<'a>(&self, nodes: impl Iterator<Item = &'a NodeId>, count: usize) -> Option<String> {
         let names: Vec<_> = nodes.filter_map(|id| Some(self.node(*id)?.given_name.as_str())).take(NAMED).collect();
         match count - names.len() {
             _ if names.is_empty() => None,

@@ -3,6 +3,7 @@
 //!
 //! These decide the outcome of commands, so a change to an existing declaration needs `State::has_current_rules`.
 
+use super::ForwardingNotice;
 use super::declaration::Export::{Adjusted, Local, Portable};
 use super::declaration::OnDelete::{Cascade, Handled, Stays};
 use super::declaration::OnMerge::{Combined, Moved};
@@ -201,6 +202,7 @@ declare! {
     OfflineAlerts: Exempt, Portable, unaudited(), [of_node(Cascade, Restored, Kept)];
     // A restored node gets the full period again.
     AbsentSince: Exempt, Local, unaudited(), [of_node(Cascade, Lost, Cleared)];
+    ForwardingNotice: Exempt, Local, unaudited(), [];
     AbsenceClock: Exempt, Local, unaudited(), [];
     WakeAddresses: Counted, Portable, audited(node, |_, it| json!({"mac": it.to_string()})), [
         of_node(Cascade, Restored, Kept),

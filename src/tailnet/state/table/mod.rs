@@ -311,6 +311,7 @@ tables! {
     129 Handover handover: Single<(), Time>, index::none, write_set::none;
     132 Confirmations confirmations: ById<UserId, confirmation::Confirmation>, confirmation::reindex, write_set::none;
     133 AllowListTable allow_lists: Single<(), allow_lists::ProviderLists>, index::none, write_set::none;
+    141 ForwardingNotice forwarding_notice: Single<(), Time>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -27,6 +27,7 @@ pub fn machine(inventory: &Inventory, node: &Node) -> Machine {
         signed_by: crate::lock::signed_by(inventory.view, node),
         ssh: inventory.has_property(node, MachineProperty::Ssh),
         update_available: inventory.has_property(node, MachineProperty::UpdateAvailable),
+        security_update: node.hostinfo.security_update().map(|update| update.fixed_in.to_string()),
         updating: inventory.view.is_updating_client(node, inventory.now),
     }
 }

@@ -44,6 +44,8 @@ pub struct Machine {
     pub ssh: bool,
     /// Whether the client is older than the setting `devices.latest_version`.
     pub update_available: bool,
+    /// The release to update to, if the client has a known vulnerability in a feature that it uses.
+    pub security_update: Option<String>,
     /// Whether a client update that an admin started is still running.
     pub updating: bool,
 }

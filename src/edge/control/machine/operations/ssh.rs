@@ -6,7 +6,7 @@ use crate::machine::lookup_limiter::{LookupLimiter, RetryLater};
 use crate::machine::node_lookup::now;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_policy::{
-    CompiledPolicies, NO_RECORDER_MESSAGE, NO_RECORDER_URL, RecorderAction, SessionRecording, SshAnswer,
+    CompiledPolicies, Forwarding, NO_RECORDER_MESSAGE, NO_RECORDER_URL, RecorderAction, SessionRecording, SshAnswer,
 };
 use quorumscale_state::people::accounts;
 use quorumscale_state::{AuthId, Authorized, Command, NodeId, Owner, Refused, SshCheck, SshVerdict, State, Time};
@@ -158,11 +158,12 @@ impl SshSessions {
                 return Ok(SshAction { message, hold_and_delegate, ..SshAction::default() });
             }
         };
+        let forwarding = policy.ssh_forwarding(view, source.id, &destination, session.local_user, now(view));
         match policy.ssh_answer(source.id, destination.id, session.local_user) {
             SshAnswer::Denied => Ok(refuse(Denied::NotAllowed)),
-            SshAnswer::Accepted => Ok(accept(recording)),
-            SshAnswer::Checked(_) if approved => Ok(accept(recording)),
-            SshAnswer::Checked(period) if session.is_approved(view, period) => Ok(accept(recording)),
+            SshAnswer::Accepted => Ok(accept(forwarding, recording)),
+            SshAnswer::Checked(_) if approved => Ok(accept(forwarding, recording)),
+            SshAnswer::Checked(period) if session.is_approved(view, period) => Ok(accept(forwarding, recording)),
             SshAnswer::Checked(period) => self.start_check(view, session, period).await,
         }
     }
@@ -259,13 +260,13 @@ fn escape(byte: u8) -> String {
     }
 }
 
-fn accept(recording: Option<RecorderAction>) -> SshAction {
+fn accept(forwarding: Forwarding, recording: Option<RecorderAction>) -> SshAction {
     SshAction {
         recording,
         accept: true,
-        allow_agent_forwarding: true,
-        allow_local_port_forwarding: true,
-        allow_remote_port_forwarding: true,
+        allow_agent_forwarding: forwarding.agent,
+        allow_local_port_forwarding: forwarding.ports,
+        allow_remote_port_forwarding: forwarding.ports,
         ..SshAction::default()
     }
 }

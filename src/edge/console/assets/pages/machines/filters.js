@@ -30,6 +30,7 @@ const PROPERTIES = {
   funnel: "Funnel",
   ephemeral: "Ephemeral",
   "update-available": "Update available",
+  "security-update": "Needs a security update",
   "expiry-disabled": "Expiry disabled",
   wireguard: "WireGuard",
 };

@@ -61,6 +61,8 @@ export function machineBadges(machine) {
     machine.awaitsApproval && (machine.rejected ? badge("Rejected", "bad") : badge("Needs approval", "warn")),
     machine.lockedOut && badge("Locked out", "bad", { icon: "lock", title: "Not signed by a trusted key" }),
     machine.multipleConnections && badge("Cloned", "bad", { title: "Several running clients share its identity" }),
+    machine.securityUpdate &&
+      badge("Security update", "bad", { title: `Its SSH server is vulnerable. Update to ${machine.securityUpdate}` }),
     machine.formerUrl && badge("Old URL", "warn", { title: "Still connects through a former server URL" }),
     machine.expiring && badge(h("span", {}, "Expires ", relativeTime(machine.expiry)), "warn"),
     routeBadge(machine, "Exit node", isExit),
