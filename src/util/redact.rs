@@ -65,13 +65,22 @@ pub fn for_each_string(value: &mut Value, visit: &mut dyn FnMut(&mut String)) {
 
 /// Like [`text`], for the URL of a service that may expect its key as a path segment or under any name.
 pub fn endpoint(url: &str) -> String {
-    const SHORTEST_KEY: usize = 20;
     let url = text(url);
-    let (origin, path) = url.split_at(url.match_indices(['/', '?']).nth(2).map_or(url.len(), |(at, _)| at));
-    path.split_inclusive(['/', '?', '&', '=']).fold(origin.into(), |done: String, part| {
-        let value = part.trim_end_matches(['/', '?', '&', '=']);
-        done + if value.len() >= SHORTEST_KEY { REDACTED } else { value } + &part[value.len()..]
-    })
+    let (origin, rest) = split_origin(&url);
+    let (path, query) = rest.split_once('?').map_or((rest, None), |(path, query)| (path, Some(query)));
+    let is_key = |part: &str| part.len() >= 20 || part.len() >= 6 && part.contains(|c: char| c.is_ascii_digit());
+    let path: Vec<_> = path.split('/').map(|part| if is_key(part) { REDACTED } else { part }).collect();
+    let parameter = |text: &str| match text.split_once('=') {
+        Some((name, _)) if !is_key(name) => format!("{name}={REDACTED}"),
+        _ => REDACTED.into(),
+    };
+    let query = query.map(|query| format!("?{}", query.split('&').map(parameter).collect::<Vec<_>>().join("&")));
+    format!("{origin}{}{}", path.join("/"), query.unwrap_or_default())
+}
+
+/// Splits a URL before its path or query.
+pub fn split_origin(url: &str) -> (&str, &str) {
+    url.split_at(url.match_indices(['/', '?']).nth(2).map_or(url.len(), |(at, _)| at))
 }
 
 fn is_url_safe(c: char) -> bool {
@@ -122,7 +131,9 @@ mod tests {
             assert_eq!(text(&template.replace('*', &secret)), expected);
             assert_eq!(text(&expected), expected);
         }
-        let url = "https://collectors.logs.example.com/receiver/*?k=*&index=vpn";
-        assert_eq!(endpoint(&url.replace('*', &secret)), url.replace('*', REDACTED));
+        let url = "https://collectors.logs.example.com/v1/receiver/*?k=*&*";
+        for secret in [secret.as_str(), "hunter2"] {
+            assert_eq!(endpoint(&url.replace('*', secret)), url.replace('*', REDACTED));
+        }
     }
 }

@@ -14,6 +14,8 @@ pub const REDACTED: &str = redact::REDACTED;
 const MAX_BYTES: usize = 256 << 10;
 const MAX_TEXT: usize = 16 << 10;
 const MAX_ITEMS: usize = 16_384;
+/// Every replica polls each provider.
+const MAX_PROVIDERS: usize = 50;
 /// The maximum number of characters of a value to quote in an error.
 const MAX_SHOWN: usize = 80;
 
@@ -60,6 +62,8 @@ enum Reason {
     /// Omits the parser's message, which can quote secrets.
     #[error("must be a YAML or JSON map from each provider's name to a section with the same keys as oidc")]
     NotProviderMap,
+    #[error("has {0} providers, but the limit is {MAX_PROVIDERS}")]
+    TooManyProviders(usize),
     #[error("{}", NO_FILES)]
     SecretInFile,
     #[error("the client secret of {provider:?} {}", NO_FILES)]
@@ -163,8 +167,25 @@ impl Setting {
             Kind::Providers => client_secrets(&mut value).for_each(|(_, secret)| *secret = REDACTED.into()),
             _ => {}
         }
-        redact::json(&mut value);
+        redact::for_each_string(&mut value, &mut |text| *text = self.redact_text(text));
         value
+    }
+
+    fn redact_text(&self, text: &str) -> String {
+        if self.lists_endpoints() { redact::endpoint(text) } else { redact::text(text).into_owned() }
+    }
+
+    /// Returns true if the value has URLs that the server fetches, which can have a token anywhere.
+    fn lists_endpoints(&self) -> bool {
+        self.key == crate::key::DERP_URLS.name()
+    }
+
+    /// Returns true if this value has to be stored encrypted.
+    pub fn is_sealed(&self, value: &Value) -> bool {
+        // All clients receive these, and the state machine reads them.
+        let is_public = self.key.starts_with("dns.") || self.key == crate::key::SERVER_URL.name();
+        let has_secret_url = || value.to_string().contains("://") && self.redact(value) != *value;
+        self.has_secrets() || self.lists_endpoints() || !is_public && has_secret_url()
     }
 
     /// Puts the current secrets back into a value that was read, edited and sent back.
@@ -184,12 +205,14 @@ impl Setting {
         }
         let mut originals = HashMap::new();
         redact::for_each_string(&mut current.cloned().unwrap_or_default(), &mut |text| {
-            originals.insert(redact::text(text).into_owned(), text.clone());
+            // A placeholder that could stand for two values is refused.
+            let entry = originals.entry(self.redact_text(text)).or_insert_with(|| Some(text.clone()));
+            entry.take_if(|other| other != text);
         });
         let mut is_complete = true;
         redact::for_each_string(&mut value, &mut |text| match originals.get(text) {
-            Some(original) => text.clone_from(original),
-            None => is_complete &= !text.contains(REDACTED),
+            Some(Some(original)) => text.clone_from(original),
+            _ => is_complete &= !text.contains(REDACTED),
         });
         if is_complete { Ok(value) } else { Err(missing()) }
     }
@@ -293,6 +316,9 @@ fn dns_provider(value: &Value) -> Result<Value, Reason> {
 
 fn providers(value: &Value) -> Result<Value, Reason> {
     let Ok(Value::Object(mut all)) = structure(value) else { return Err(Reason::NotProviderMap) };
+    if all.len() > MAX_PROVIDERS {
+        return Err(Reason::TooManyProviders(all.len()));
+    }
     for (name, section) in &mut all {
         let entries = std::mem::take(section.as_object_mut().ok_or(Reason::NotProviderMap)?);
         *section = entries.into_iter().map(|(key, value)| (key.to_lowercase(), value)).collect();

@@ -8,6 +8,7 @@
 //! | [`entry`] | Tailscale's format for audit log entries, which API v2 also returns |
 //! | `batch` | Selects, encodes and compresses the entries of one request |
 //! | `collector`, `bucket` | Send a batch to each kind of destination |
+//! | [`url`] | Encrypts and redacts a collector's URL |
 //! | `sender` | The leader's loop: when to send, and when to retry |
 //! | `monitor` | Metrics, and the warnings in `cluster status` |
 //!
@@ -41,6 +42,7 @@ mod monitor;
 mod sender;
 #[cfg(test)]
 mod tests;
+pub mod url;
 
 pub use bucket::{InvalidBucket, location};
 

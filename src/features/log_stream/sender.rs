@@ -51,11 +51,13 @@ pub struct Sender {
     unrecorded: Option<LogStreamEdit>,
     /// The stream version whose last request failed, and the time of the next attempt.
     retry: Option<(u64, Instant)>,
+    /// The stream version whose URL this replica has tried to encrypt.
+    sealed: Option<u64>,
 }
 
 impl Sender {
     pub fn new(cluster: Cluster, outbound: Outbound) -> Self {
-        Self { cluster, outbound, collector: Collector::new(), unrecorded: None, retry: None }
+        Self { cluster, outbound, collector: Collector::new(), unrecorded: None, retry: None, sealed: None }
     }
 
     pub async fn run(mut self) {
@@ -74,7 +76,11 @@ impl Sender {
     /// Sends a batch if one is due, and records the result. Returns false if none was due.
     pub async fn step(&mut self) -> Result<bool, WriteError> {
         self.record_result().await?;
-        if !self.cluster.is_leader() || self.due(&self.cluster.view()).is_none() {
+        if !self.cluster.is_leader() {
+            return Ok(false);
+        }
+        self.seal_old_url().await?;
+        if self.due(&self.cluster.view()).is_none() {
             return Ok(false);
         }
         // An isolated leader may not know that the stream has been advanced or deleted.
@@ -93,6 +99,22 @@ impl Sender {
         });
         self.record_result().await?;
         Ok(true)
+    }
+
+    /// Encrypts a URL that an earlier release stored. The state machine has no key, so it cannot.
+    async fn seal_old_url(&mut self) -> Result<(), WriteError> {
+        let view = self.cluster.view();
+        if let Some(stream) = view.log_stream().filter(|stream| self.sealed != Some(stream.version))
+            && let Some(config) = crate::url::sealed(&self.cluster, &stream.config)
+        {
+            let edit = LogStreamEdit::Seal { version: stream.version, config: Box::new(config) };
+            match self.cluster.write(Command::EditLogStream { edit }).await {
+                // A full storage quota must not stop the stream.
+                Ok(_) | Err(WriteError::Refused(_)) => self.sealed = Some(stream.version),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     async fn record_result(&mut self) -> Result<(), WriteError> {
@@ -125,6 +147,7 @@ impl Sender {
     }
 
     async fn send(&mut self, config: &LogStreamConfig, body: Bytes) -> Result<(), SendError> {
+        let config = &crate::url::unsealed(&self.cluster, config).ok_or(SendError::Secret)?;
         let secret = self.cluster.unseal(SEALED_FOR, &config.sealed_secret).ok_or(SendError::Secret)?;
         let secret = Sensitive::new(String::from_utf8_lossy(&secret).into_owned());
         match &config.destination {

@@ -56,6 +56,7 @@ impl Fixture {
             destination: LogDestination::Splunk { url: format!("{}/services/collector/event", self.url) },
             user: String::new(),
             sealed_secret: self.cluster.seal(SEALED_FOR, b"hunter2").unwrap(),
+            sealed_url: String::new(),
             upload_period_minutes: 60,
             compression: LogCompression::None,
         }
@@ -233,4 +234,16 @@ async fn authentication_scheme_is_detected_once() {
     fixture.add_entries(MAX_ENTRIES, "").await;
     let [(request, _)] = &fixture.send().await[..] else { panic!("expected one request") };
     assert_eq!(request.headers["x-splunk-request-channel"].len(), 36);
+}
+
+#[tokio::test]
+async fn url_from_an_earlier_release_is_encrypted_and_still_used() {
+    let mut fixture = Fixture::new().await;
+    let destination = LogDestination::Splunk { url: format!("{}/services/collector/event?k=swordfish", fixture.url) };
+    let requested = LogStreamConfig { destination, ..fixture.collector() };
+    fixture.configure(requested.clone()).await;
+    assert!(fixture.sender.step().await.unwrap());
+    let stored = fixture.cluster.view().log_stream().unwrap().clone();
+    assert!(stored.progress.is_verified && !format!("{stored:?}").contains("swordfish"), "{stored:?}");
+    assert_eq!(crate::url::unsealed(&fixture.cluster, &stored.config), Some(requested));
 }

@@ -161,7 +161,12 @@ impl TailnetSettings {
                     Err(WriteError::Refused(Refused::Stale)) => continue,
                     written => drop(written?),
                 }
-                self.audit_providers(context, &view, &changes).await;
+                for (setting, value) in changes.values.values() {
+                    let hides_text = !setting.has_secrets() && value.as_ref().is_some_and(|it| setting.is_sealed(it));
+                    if setting.kind == Kind::Providers || hides_text {
+                        self.audit_sealed(context, &view, setting).await;
+                    }
+                }
                 if changes_lists {
                     self.enforce(context, &view, &consequences).await;
                 }
@@ -172,9 +177,8 @@ impl TailnetSettings {
         Err(ChangeError::Invalid(vec![ChangeProblem::Contention]))
     }
 
-    /// Records a change to `oidc.providers`, which grants roles. The state machine cannot, because it is encrypted.
-    async fn audit_providers(&self, context: &WriteContext, before: &State, changes: &Changes) {
-        let Some(setting) = changes.settings().find(|setting| setting.kind == Kind::Providers) else { return };
+    /// Records the parts of a value that are not secret. The state machine cannot, because all of it is encrypted.
+    async fn audit_sealed(&self, context: &WriteContext, before: &State, setting: &Setting) {
         let shown = |view: &State| self.value_of(view, setting).map_or("unset".into(), |value| setting.display(&value));
         let (before, now) = (shown(before), shown(&self.cluster.view()));
         let note = AdminAction {

@@ -10,9 +10,10 @@ use std::time::Duration;
 const INTERVAL: Duration = Duration::from_secs(2);
 
 impl TailnetSettings {
-    /// Keeps this replica's report up to date. Never returns.
+    /// Keeps this replica's report up to date, and encrypts old values while it leads. Never returns.
     pub async fn report_file(self) {
         let (replica, mut applied) = (self.cluster.id(), self.cluster.applied());
+        let mut sealed_version = None;
         loop {
             // The first report must not wait, because it puts some of the file's settings into effect.
             tokio::select! {
@@ -22,6 +23,10 @@ impl TailnetSettings {
             let view = self.cluster.view();
             if view.replica(replica).is_none() || !*self.cluster.quorum().borrow() {
                 continue;
+            }
+            let is_due = view.has_current_rules() && sealed_version != Some(view.settings_version());
+            if is_due && self.cluster.is_leader() && self.reseal(&view).await.is_ok() {
+                sealed_version = Some(view.settings_version());
             }
             let settings = self.clone();
             let Ok(values) = boxed::spawn_blocking(move || settings.summarize_file()).await else { continue };

@@ -43,6 +43,7 @@ mod drift;
 mod examples;
 mod follow;
 mod initial;
+mod reseal;
 #[cfg(test)]
 mod tests;
 
@@ -183,7 +184,7 @@ impl TailnetSettings {
     /// Encodes a value for storage. Returns `None` if it contains secrets and the cluster's keys are unavailable.
     fn encode(&self, setting: &Setting, value: &Value) -> Option<StoredValue> {
         Some(match value {
-            _ if setting.has_secrets() => {
+            _ if setting.is_sealed(value) => {
                 StoredValue::Sealed(self.cluster.seal(SEALED_FOR, Sensitive::new(value.to_string()).as_bytes())?)
             }
             Value::Array(_) | Value::Object(_) => StoredValue::Json(value.to_string()),

@@ -378,3 +378,27 @@ async fn list_over_the_limit_can_move_from_the_file_and_shrink() {
     let error = world.set(json!({"dns.search_domains": domains(120)})).await.unwrap_err();
     assert!(error.to_string().contains("120 search domains exceed the limit"), "{error}");
 }
+
+#[tokio::test]
+async fn secrets_in_urls_are_not_stored_in_plain_text() {
+    let world = World::new("");
+    let stored = || String::from_utf8(world.view().rows().filter_map(|row| row.value).flatten().collect()).unwrap();
+    let url = "https://maps.example.org/hunter2/map?t=hunter2";
+    world.set(json!({"derp.urls": url, "policy.external_link": "https://hunter2@git.example.org"})).await.unwrap();
+    assert!(!stored().contains("hunter2"));
+
+    let values = [("derp.urls".into(), Some(StoredValue::Json(json!([url]).to_string())))].into();
+    let version = world.view().settings_version();
+    let edit = quorumscale_state::SettingsEdit { version, values, core: None, removed_nameservers: Vec::new() };
+    world.settings.cluster.write(Command::EditSettings { edit }).await.unwrap();
+    world.settings.reseal(&world.view()).await.unwrap();
+    assert!(!stored().contains("hunter2"));
+    assert_eq!(world.config().derp.urls, [url]);
+}
+
+#[test]
+fn providers_are_bounded() {
+    let providers: Value = (0..51).map(|number| (format!("p{number}"), json!({}))).collect();
+    let error = Changes::parse([("oidc.providers".into(), providers)]).unwrap_err().to_string();
+    assert!(error.contains("has 51 providers, but the limit is 50"), "{error}");
+}

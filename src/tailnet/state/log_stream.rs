@@ -25,6 +25,9 @@ pub struct LogStreamConfig {
     pub user: String,
     /// The collector's token or the S3 secret access key, encrypted under the cluster's data key.
     pub sealed_secret: String,
+    /// The collector's full URL, encrypted. Empty if `destination` has it, as in releases before 0.6.0.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub sealed_url: String,
     /// How long entries are collected before they are sent.
     pub upload_period_minutes: u32,
     pub compression: LogCompression,
@@ -115,6 +118,8 @@ pub enum LogStreamEdit {
     ReserveObjectTime(Time),
     /// Advances the position.
     Delivered(LogDelivery),
+    /// Replaces a configuration from an earlier release by its encrypted form.
+    Seal { version: u64, config: Box<LogStreamConfig> },
     /// Records a failed request.
     Failed { version: u64, error: String },
 }
@@ -170,6 +175,11 @@ pub(crate) fn edit(txn: &mut Transaction, edit: &LogStreamEdit) -> Outcome {
         LogStreamEdit::Delete => txn.delete::<LogStreamTable>(&()),
         LogStreamEdit::ReserveObjectTime(time) if *time <= txn.last_log_object_time() => return Err(Refused::Stale),
         LogStreamEdit::ReserveObjectTime(time) => txn.put::<LogObjectTime>((), *time),
+        LogStreamEdit::Seal { version, config } => {
+            if let Some(stream) = txn.log_stream().filter(|stream| stream.version == *version).cloned() {
+                txn.put::<LogStreamTable>((), LogStream { config: LogStreamConfig::clone(config), ..stream });
+            }
+        }
         LogStreamEdit::Delivered(delivery) => advance(txn, delivery),
         LogStreamEdit::Failed { version, error } => record_failure(txn, *version, error),
     }
@@ -243,6 +253,9 @@ pub(crate) fn describe(txn: &Transaction, edit: &LogStreamEdit) -> Option<AuditE
             let detail = format!("entries not streamed: {pending} pending, {} evicted", progress.evicted);
             event("logstream.delete", config.destination.to_string(), detail)
         }
-        LogStreamEdit::ReserveObjectTime(_) | LogStreamEdit::Delivered(_) | LogStreamEdit::Failed { .. } => None,
+        LogStreamEdit::ReserveObjectTime(_)
+        | LogStreamEdit::Seal { .. }
+        | LogStreamEdit::Delivered(_)
+        | LogStreamEdit::Failed { .. } => None,
     }
 }

@@ -118,7 +118,7 @@ pub struct StreamingResponse {
     response: Response<Incoming>,
     /// The timeout for each chunk.
     idle: Duration,
-    _connection: ConnectionGuard,
+    _connection: (ConnectionGuard, Option<tokio::sync::OwnedSemaphorePermit>),
 }
 
 /// Why a request failed. The message never includes the request's URL, which may be signed.
@@ -280,6 +280,10 @@ impl HttpClient {
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
     {
         let url = request.uri().clone();
+        let slot = match &self.guard {
+            Some(guard) => guard.reserve().await,
+            None => None,
+        };
         let route = self.connect(&url).await?;
         let mut request = to_origin(request)?;
         let stream = match route {
@@ -289,8 +293,8 @@ impl HttpClient {
                 stream
             }
         };
-        let (response, _connection) = exchange(stream, request).await.map_err(RequestError::Http)?;
-        Ok(StreamingResponse { response, idle: self.limits.time, _connection })
+        let (response, connection) = exchange(stream, request).await.map_err(RequestError::Http)?;
+        Ok(StreamingResponse { response, idle: self.limits.time, _connection: (connection, slot) })
     }
 
     fn connect<'a>(&'a self, url: &'a Uri) -> BoxFuture<'a, Result<Route, RequestError>> {

@@ -13,9 +13,13 @@ use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 use tokio::net::TcpStream;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The maximum length of a URL, in bytes.
 pub const MAX_URL_LENGTH: usize = 2048;
+
+/// Enough for all of a hosted tailnet's webhooks and identity providers at once. Further requests wait.
+const HOSTED_CONNECTIONS: usize = 128;
 
 /// Leaves time for the request on networks that drop DNS queries.
 const PROXIED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,6 +42,8 @@ pub struct Outbound {
     allowed: Live<Vec<IpNet>>,
     reach: Reach,
     tls: ClientTls,
+    /// Shared by all clients of a hosted tailnet.
+    connections: Option<std::sync::Arc<Semaphore>>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -85,7 +91,7 @@ pub enum RestrictedAddress {
 impl Outbound {
     /// Creates a guard that allows the restricted addresses in `allowed`, which is read for each connection.
     pub fn new(allowed: Live<Vec<IpNet>>) -> Self {
-        Self { allowed, reach: Reach::Private, tls: ClientTls::default() }
+        Self { allowed, ..Self::default() }
     }
 
     /// Returns the guard for services that only a cluster's operators configure, such as mail and DNS servers. These
@@ -97,7 +103,13 @@ impl Outbound {
 
     /// Returns a guard for the admins of a hosted tailnet, who must not reach the replicas' private networks.
     pub fn public_only(&self, allowed: Live<Vec<IpNet>>) -> Self {
-        Self { allowed, reach: Reach::Public, tls: self.tls.clone() }
+        let connections = Some(Semaphore::new(HOSTED_CONNECTIONS).into());
+        Self { allowed, reach: Reach::Public, tls: self.tls.clone(), connections }
+    }
+
+    /// Waits until another connection may be opened. Keep the result for as long as it is open.
+    pub(crate) async fn reserve(&self) -> Option<OwnedSemaphorePermit> {
+        self.connections.clone()?.acquire_owned().await.ok()
     }
 
     /// Creates a guard that allows loopback addresses, for tests that start their own servers.

@@ -1,4 +1,4 @@
-//! Only the last test opens connections, and only to its own listener. The others call functions that do no I/O.
+//! Only the last two tests open connections, and only to their own listeners. The others call functions that do no I/O.
 
 use super::*;
 use std::time::Duration;
@@ -97,4 +97,23 @@ fn operators_reach_local_services_but_no_metadata() {
     for address in ["127.0.0.1", "169.254.1.2", "10.0.0.1"] {
         assert_eq!(check(address.parse().unwrap()), Ok(()));
     }
+}
+
+#[tokio::test]
+async fn hosted_tailnet_holds_a_bounded_number_of_sockets() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    let guard = Outbound::default().public_only(vec!["127.0.0.1/32".parse().unwrap()].into());
+    for _ in 0..HOSTED_CONNECTIONS + 10 {
+        let limits = RequestLimits { time: Duration::from_secs(60), body: 1 };
+        let (client, url) = (guard.client(limits).without_proxy(), url.clone());
+        tokio::spawn(async move { client.get(&url).await.is_ok() });
+    }
+    let mut open = Vec::new();
+    while open.len() < HOSTED_CONNECTIONS {
+        open.push(listener.accept().await.unwrap());
+    }
+    assert!(tokio::time::timeout(Duration::from_millis(200), listener.accept()).await.is_err());
+    open.pop();
+    listener.accept().await.unwrap();
 }

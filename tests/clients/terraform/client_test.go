@@ -29,7 +29,8 @@ const basePolicy = `{
 
 func newClient(tailnetName string, auth tailscale.Auth) *tailscale.Client {
 	address := &url.URL{Scheme: "https", Host: tailnet.balancer.Listener.Addr().String()}
-	return &tailscale.Client{BaseURL: address, Tailnet: tailnetName, Auth: auth}
+	agent := "Terraform/1.9.0 (+https://www.terraform.io) terraform-provider-tailscale/0.29.0"
+	return &tailscale.Client{BaseURL: address, Tailnet: tailnetName, Auth: auth, UserAgent: agent}
 }
 
 func admin() *tailscale.Client {

@@ -198,11 +198,12 @@ async fn suggested_approval_keeps_the_other_routes() {
 }
 
 #[tokio::test]
-async fn member_wakes_their_own_node_through_visible_ones() {
+async fn member_wakes_their_own_node_only_through_their_own() {
     let world = world().await;
+    world.come_online(world.join("desktop", Owner::User(UserId(1))).await, &[]).await;
     respond(&world, |_| Ok(json!({"SentTo": ["eth0"]})));
     let (member, api) = (alice(&world).await, world.network());
-    for (node, via, status) in [(1, "wiki", 200), (1, "vault", 409), (2, "laptop", 403)] {
+    for (node, via, status) in [(1, "desktop", 200), (1, "wiki", 409), (1, "vault", 409), (2, "laptop", 403)] {
         let body = json!({"mac": "00:00:5e:00:53:01", "via": via});
         let response = member.call(&api, "POST", &format!("/api/v1/node/{node}/wake"), body).await;
         assert_eq!(response.status, status, "{via}: {}", response.text);

@@ -138,6 +138,8 @@ async fn readers_see_no_secrets_in_ordinary_values() {
     world.ok("PATCH", "/settings", json!({"values": {"derp.urls": url, "policy.external_link": link}})).await;
     let stream = json!({"destinationType": "splunk", "url": "https://logs.example.org/?api-key=hunter2", "token": "t"});
     world.api_key(json!({})).await.ok(&api, "PUT", STREAM, stream).await;
+    let rows = world.cluster.view().rows().filter_map(|row| row.value).collect::<Vec<_>>().concat();
+    assert!(!String::from_utf8_lossy(&rows).contains("hunter2"));
     let auditor = world.api_key(json!({"role": "auditor"})).await;
     for path in ["/settings", "/audit", STREAM, LOG] {
         let text = auditor.ok(&api, "GET", path, Value::Null).await.to_string();

@@ -34,8 +34,8 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/tailnet/{tailnet}/acl", "getACL", "Shows the active policy", show)
             .description("Returns the policy as it was set, or without comments for `Accept: application/json`."),
         Operation::post("/tailnet/{tailnet}/acl", "setACL", "Sets the policy", set).audits(&["policy.set"]).errors(&[412, 413]).description(
-            "The request body is the policy in HuJSON format. An empty body restores the default policy, which allows \
-             all traffic. With `If-Match`, the request fails unless the active policy has that ETag.",
+            "The request body is the policy in HuJSON format. An empty body is refused, unless `reset` is set. With \
+             `If-Match`, the request fails unless the active policy has that ETag.",
         ),
     ]
 }
@@ -92,14 +92,36 @@ async fn show(
     Ok(PolicyResponse(([(header::ETAG, canonical_hash(text))], Json(details)).into_response()))
 }
 
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct SetOptions {
+    /// Restores the default policy, which allows all traffic. The body must be empty.
+    reset: bool,
+}
+
+/// Returns true for Tailscale's Terraform provider, which sends an empty body only for `reset_acl_on_destroy`: it
+/// rejects an empty `acl` when it plans.
+fn is_terraform(headers: &HeaderMap) -> bool {
+    let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+    agent.is_some_and(|agent| agent.contains("terraform-provider-tailscale/"))
+}
+
 /// Sets the policy. With `If-Match`, fails if the policy has since been changed through any replica.
 async fn set(
     State(options): State<Arc<Options>>,
+    Query(SetOptions { reset }): Query<SetOptions>,
     ctx: WriteContext,
     request: Request,
 ) -> Result<PolicyResponse, OperationError> {
     let headers = request.headers().clone();
-    let text = read_text(request).await?.unwrap_or_else(|| DEFAULT.to_owned());
+    let invalid = |reason| Err(OperationError::bad_request(ACTION).because(reason));
+    let text = match read_text(request).await? {
+        Some(_) if reset => return invalid("reset=true needs an empty body: remove one of them"),
+        Some(text) => text,
+        None if reset || is_terraform(&headers) => DEFAULT.to_owned(),
+        // This is what a script sends if its file is missing.
+        None => return invalid("the body is empty: send the policy, or add ?reset=true to allow all traffic"),
+    };
     let expected = headers.get(header::IF_MATCH).map(|tag| tag.to_str().unwrap_or_default().trim());
     let is_expected = expected.filter(|tag| *tag != "*").map(|tag| move |view: &View| matches(tag, current(view)));
     if let Err(error) = policy::set(&options, ctx, text.clone(), is_expected.as_ref().map(|it| it as _)).await? {

@@ -95,16 +95,14 @@ async fn validate(
 ) -> Result<Json<Validation>, OperationError> {
     // Tailscale's message for failed tests.
     const FAILED: &str = "test(s) failed: ";
-    let validation = match body {
-        // Setting an empty body restores the default policy.
-        None => Validation::default(),
-        Some(tests) if hujson::is_list(&tests) => {
+    let validation = match body.unwrap_or_default() {
+        tests if hujson::is_list(&tests) => {
             let run =
                 READS.run(&options, view, move |view, budget| run_separate_tests(current(view), &tests, view, budget));
             let errors = run.await?.map_err(|error| refused("loading the active policy", &error))?;
             Validation::new(FAILED, &errors, &[])
         }
-        Some(policy) => {
+        policy => {
             let diagnosis = diagnose(&options, view, policy).await?;
             let has_failed_tests = diagnosis.policy.as_ref().is_err_and(PolicyError::is_failed_test);
             Validation::new(if has_failed_tests { FAILED } else { "" }, &diagnosis.errors, &diagnosis.warnings)

@@ -47,7 +47,7 @@ pub enum MapSource {
 impl fmt::Display for MapSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MapSource::Url(url) => f.write_str(&quorumscale_util::redact::text(url)),
+            MapSource::Url(url) => f.write_str(&quorumscale_util::redact::endpoint(url)),
             MapSource::Path(path) => path.display().fmt(f),
             MapSource::Setting(_) => f.write_str("derp.map"),
         }
@@ -150,10 +150,8 @@ impl MapLoader {
                 merge(&mut map, part);
             }
         }
-        let urls = &self.sources;
-        self.cache.save(|url| {
-            urls.iter().any(|(source, _)| matches!(source, MapSource::Url(configured) if configured == url))
-        });
+        let sources = self.sources.iter();
+        self.cache.save(sources.filter_map(|(it, _)| if let MapSource::Url(url) = it { Some(url) } else { None }));
         let loaded = LoadedMap { map, failed };
         if let Some(observer) = &self.observer {
             observer(&loaded);

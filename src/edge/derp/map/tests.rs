@@ -220,6 +220,7 @@ async fn unreachable_url_uses_cache_after_restart() {
         MapLoader::new(MapSources { urls: vec![url.to_owned()], paths: vec![] }).remembering(cache_file.clone())
     };
     assert_eq!(regions(&start(&server.url).load().await.map), [1, 2]);
+    assert!(!std::fs::read_to_string(&cache_file).unwrap().contains(&server.url), "a URL can contain a token");
 
     server.set(StatusCode::BAD_GATEWAY, "upstream is down");
     let loaded = start(&server.url).load().await;
@@ -228,6 +229,9 @@ async fn unreachable_url_uses_cache_after_restart() {
     // The cache drops maps from URLs that are no longer configured.
     let other = Server::start(r#"{"Regions":{}}"#).await;
     assert!(start(&other.url).load().await.map.regions.is_empty());
+    assert!(start(&server.url).load().await.map.regions.is_empty());
+    std::fs::write(&cache_file, serde_json::json!({&server.url: JSON}).to_string()).unwrap();
+    assert_eq!(regions(&start(&server.url).load().await.map), [1, 2], "the cache of 0.5.0 should be used");
     assert!(!std::fs::read_to_string(&cache_file).unwrap().contains(&server.url));
     std::fs::write(&cache_file, "{ half").unwrap();
     assert!(start(&server.url).load().await.map.regions.is_empty(), "a corrupt cache should be ignored");

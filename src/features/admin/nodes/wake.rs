@@ -50,13 +50,8 @@ pub async fn wake(
     if addresses.is_empty() {
         return Err(OperationError::conflict(format!("the MAC address of {name} is not known: give it once (--mac)")));
     }
-    let policy = options.policies.in_force(&view);
-    // A node reports its own endpoints, so a member could otherwise use any node, and learn its name.
-    let may_use = |it: &Node| {
-        principal
-            .member()
-            .is_none_or(|me| it.owner == Owner::User(me) || view.authorized(id).is_some() && policy.sees(node, it))
-    };
+    // Nothing proves that a MAC address is her node's, so through others' nodes a member could wake any machine.
+    let may_use = |it: &Node| principal.member().is_none_or(|me| it.owner == Owner::User(me));
     let rank = |it: &Node| {
         if request.via.is_empty() {
             closeness(node, it)
@@ -72,6 +67,9 @@ pub async fn wake(
     senders.sort_by_key(|(rank, it)| (["iOS", "android"].contains(&it.hostinfo.os.as_str()), std::cmp::Reverse(*rank)));
     if senders.is_empty() {
         return Err(OperationError::conflict(match request.via.as_str() {
+            _ if principal.member().is_some() => {
+                format!("only your own online nodes can wake {name}: name one on its LAN (--via), or ask an admin")
+            }
             "" => {
                 format!("no online node is on the LAN where {name} was last seen: start one there, or name one (--via)")
             }

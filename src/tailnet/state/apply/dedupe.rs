@@ -114,7 +114,10 @@ pub(super) fn fingerprint(command: &Command) -> SecretHash {
         }
         Command::BackfillIps { seed } => *seed = 0,
         Command::Import { sealed, .. } => sealed.clear(),
-        Command::EditLogStream { edit: LogStreamEdit::Set(config) } => config.sealed_secret.clear(),
+        Command::EditLogStream { edit: LogStreamEdit::Set(config) } => {
+            config.sealed_secret.clear();
+            config.sealed_url.clear();
+        }
         Command::RegisterWithKey { registration, .. } => {
             registration.seed = 0;
             registration.v4_pools.clear();

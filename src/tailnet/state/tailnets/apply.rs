@@ -51,12 +51,15 @@ pub(crate) fn run(root: &mut Transaction, proposal: &Proposal) -> Outcome {
         proposal.origin.is_some() || matches!(command, Command::StartLogin(_) | Command::StartBoundedLogin { .. });
     let before = root.hosted(id).cloned().ok_or_else(|| missing(id))?;
     check(command, &before, operator.is_some(), is_request)?;
+    let trimmed = super::reports::within_quota(root, &before, proposal);
+    let proposal = trimmed.as_ref().unwrap_or(proposal);
     let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| apply::run_request(txn, proposal))?;
     if state.base_domain() != before.base_domain() {
         SettingScope::check(setting_names::DNS_BASE_DOMAIN, operator.is_some())?;
     }
     let is_exempt = may_exceed_storage(root, command, &before, &state, &writes.0);
-    check_quotas(root, &before, &state, if is_request && !is_exempt { &writes.0 } else { &[] })?;
+    let is_charged = is_request || super::reports::follows_report(root, command);
+    check_quotas(root, &before, &state, if is_charged && !is_exempt { &writes.0 } else { &[] })?;
     commit(root, id, Some(state), writes)?;
     sharing::deliver(root)?;
     Ok(done)

@@ -21,6 +21,7 @@ mod claim;
 mod directory;
 mod edit;
 mod export;
+mod reports;
 pub mod transfer;
 pub mod usage;
 

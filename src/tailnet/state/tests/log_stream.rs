@@ -10,6 +10,7 @@ fn config(url: &str) -> LogStreamEdit {
         destination: LogDestination::Splunk { url: url.into() },
         user: String::new(),
         sealed_secret: "c2VhbGVk".into(),
+        sealed_url: String::new(),
         upload_period_minutes: 0,
         compression: LogCompression::None,
     }))

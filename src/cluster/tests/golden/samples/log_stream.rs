@@ -10,7 +10,14 @@ use quorumscale_state::{
 pub(super) fn commands() -> Vec<Command> {
     let set = |destination, compression| {
         let (user, sealed_secret) = ("user".into(), "c2VhbGVk".into());
-        let config = LogStreamConfig { destination, user, sealed_secret, upload_period_minutes: 5, compression };
+        let config = LogStreamConfig {
+            destination,
+            user,
+            sealed_secret,
+            sealed_url: String::new(),
+            upload_period_minutes: 5,
+            compression,
+        };
         LogStreamEdit::Set(Box::new(config))
     };
     let bucket = LogBucket {

@@ -115,3 +115,23 @@ async fn failed_requests_delay_only_their_sender() {
     assert_eq!(delays, [0, 3, 0]);
     assert!((0..100).all(|_| host.root.cluster.charge_refusal("script").is_zero()));
 }
+
+#[tokio::test]
+async fn advertised_routes_stay_within_the_storage_quota() {
+    let host = Host::new();
+    let acme = host.create("acme").await;
+    host.root.ok("PATCH", "/tailnets/acme", json!({"quotas": {"storageMib": 1}})).await;
+    let owner = Owner::User(acme.world.user("alice").await);
+    let routes: Vec<_> = (0..10_000).map(|n| format!("10.{}.{}.0/24", n / 256, n % 256)).collect();
+    let mut nodes = Vec::new();
+    for number in 0..10 {
+        nodes.push(acme.world.join(&format!("router-{number}"), owner.clone()).await);
+    }
+    for node in &nodes {
+        acme.world.come_online(*node, &routes.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    }
+    let view = acme.world.cluster.view();
+    let stored: usize = view.nodes().map(|node| json!(node.hostinfo).to_string().len()).sum();
+    assert!((512 << 10..1 << 20).contains(&stored), "{stored}");
+    assert!(nodes.iter().all(|node| view.is_online(*node)));
+}

@@ -60,14 +60,20 @@ async fn policy_is_served_as_json_or_with_details() {
 }
 
 #[tokio::test]
-async fn only_an_empty_body_restores_the_default() {
+async fn only_an_explicit_reset_restores_the_default() {
     let client = Client::new().await;
     let default = client.ok("GET", ACL, Value::Null).await;
     client.ok("POST", ACL, json!({"acls": []})).await;
-    for blank in ["\n", "// nothing"] {
+    for blank in ["", "\u{feff}", "null", "\n", "// nothing"] {
         assert_eq!(client.error("POST", ACL, blank).await.0, 400, "{blank:?}");
     }
-    assert_eq!(client.ok("POST", ACL, Value::Null).await, default);
+    let reset = format!("{ACL}?reset=true");
+    assert_eq!(client.error("POST", &reset, "{}").await.0, 400);
+    assert_eq!(client.ok("GET", ACL, Value::Null).await, json!({"acls": []}));
+    assert_eq!(client.ok("POST", &reset, Value::Null).await, default);
+    client.ok("POST", ACL, json!({"acls": []})).await;
+    let terraform = ("user-agent", "Terraform/1.9.0 (+https://www.terraform.io) terraform-provider-tailscale/0.29.0");
+    assert_eq!(client.call("POST", ACL, &[terraform], "").await.json(), default);
     assert_eq!(client.call("POST", ACL, &[("if-match", "\"ts-default\"")], "{}").await.status, StatusCode::OK);
 }
 
@@ -95,14 +101,13 @@ async fn validate(client: &Client, body: &str) -> Value {
 async fn validation_reports_errors_with_status_200() {
     let client = Client::new().await;
     client.world.user("alice").await;
-    for valid in ["", "{} // nothing"] {
-        assert_eq!(validate(&client, valid).await, json!({}));
-    }
+    assert_eq!(validate(&client, "{} // nothing").await, json!({}));
     let warned = validate(&client, r#"{"groups": {"group:dev": ["nobody@"]}}"#).await;
     assert!(warned["message"].is_null() && warned["data"].is_null() && warned["warnings"][0].is_string(), "{warned}");
     let failing = r#"{"acls": [], "tests": [{"src": "alice@", "accept": ["100.64.0.1:22"]}]}"#;
     for (body, start, user) in [
         ("{\n\"acl\": []}", "line 2, column 8: ", ""),
+        ("", "the policy is empty", ""),
         ("\n", "the policy is empty", ""),
         (failing, "test(s) failed: line 1, column 24: ", "alice@"),
     ] {

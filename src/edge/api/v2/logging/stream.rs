@@ -11,6 +11,7 @@ use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::log_stream;
 use quorumscale_cluster::WriteContext;
+use quorumscale_log_stream::url;
 use quorumscale_state::{LogDestination, LogStream, LogStreamConfig, State as View};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -92,15 +93,18 @@ pub struct LogStreamStatus {
 }
 
 pub(crate) async fn show(
+    State(options): State<Arc<Options>>,
     principal: Principal,
     ReadState(view): ReadState,
 ) -> Result<Json<LogStreamConfiguration>, OperationError> {
-    let mut config = LogStreamConfiguration::from(configured(&view)?.config.clone());
+    let stored = &configured(&view)?.config;
     // Terraform must read back the URL that it wrote.
-    if !principal.has(Permission::ManageLogStream) {
-        config.url = quorumscale_util::redact::endpoint(&config.url);
-    }
-    Ok(Json(config))
+    let full = principal.has(Permission::ManageLogStream).then(|| url::unsealed(&options.cluster, stored)).flatten();
+    let redacted = || {
+        let config = LogStreamConfiguration::from(stored.clone());
+        LogStreamConfiguration { url: url::redacted(&config.url), ..config }
+    };
+    Ok(Json(full.map_or_else(redacted, Into::into)))
 }
 
 pub(crate) async fn set(
@@ -109,7 +113,8 @@ pub(crate) async fn set(
     Body(request): Body<StreamRequest>,
 ) -> Result<Json<LogStreamConfiguration>, OperationError> {
     let config = request.into_config(&options)?;
-    log_stream::set(&options, ctx, config.clone()).await?;
+    let stored = url::sealed(&options.cluster, &config).unwrap_or_else(|| config.clone());
+    log_stream::set(&options, ctx, stored).await?;
     Ok(Json(config.into()))
 }
 

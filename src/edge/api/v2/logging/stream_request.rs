@@ -85,7 +85,14 @@ impl StreamRequest {
         let sealed_secret = options.cluster.seal(SEALED_FOR, secret.as_bytes()).ok_or_else(|| {
             OperationError::new(ErrorKind::Unavailable, "this replica cannot decrypt the cluster's keys yet")
         })?;
-        Ok(LogStreamConfig { destination, user: self.user, sealed_secret, upload_period_minutes: minutes, compression })
+        Ok(LogStreamConfig {
+            destination,
+            user: self.user,
+            sealed_secret,
+            sealed_url: String::new(),
+            upload_period_minutes: minutes,
+            compression,
+        })
     }
 
     fn reject_unsupported(&self) -> Result<(), OperationError> {
@@ -120,7 +127,7 @@ impl StreamRequest {
         let url = self.checked_url(options)?;
         if form_urlencoded::parse(url.query().unwrap_or_default().as_bytes()).any(|(name, _)| name == "token") {
             return Err(OperationError::bad_request(
-                "url must not contain the token, because the URL is not stored as a secret: remove that parameter",
+                "url must not contain the token, which is sent in a header: remove that parameter",
             ));
         }
         check_text("token", &self.token, MAX_SECRET)?;
